@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/machine_names.h"
+#include "broker/own_names.h"
 #include "runtime/text/form.h"
 #include "runtime/text/hex.h"
 #include "runtime/utf8.h"
@@ -134,7 +135,8 @@ bool broker_name_is_system(const struct broker_name *topic) {
     static const struct rt_bytes locals[] = {
         RT_BYTES_LITERAL("__change_events"), RT_BYTES_LITERAL("__transaction_buffer_snapshot"),
         RT_BYTES_LITERAL("__transaction_buffer_snapshot_segments"),
-        RT_BYTES_LITERAL("__transaction_buffer_snapshot_indexes")};
+        RT_BYTES_LITERAL("__transaction_buffer_snapshot_indexes"),
+        RT_BYTES_LITERAL(BROKER_SESSIONS_TOPIC)};
     struct rt_bytes local = whole_local(topic);
     for (size_t i = 0; i < sizeof(locals) / sizeof(locals[0]); i++) {
         if (rt_bytes_equal(local, locals[i])) return true;

@@ -19,6 +19,9 @@
 #define BROKER_QUEUE_NAME_PREFIX "amqp."
 #define BROKER_QUEUE_SUBSCRIPTION "amqp"  // of a queue on its own topic
 
+// With the value "local", this property of a namespace keeps its queues in their clusters.
+#define BROKER_QUEUES_PROPERTY "geminga.amqpQueues"
+
 // The system topic on which the MQTT sessions of a standby namespace travel.
 #define BROKER_SESSIONS_TOPIC "__mqtt_standby"
 

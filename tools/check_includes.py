@@ -45,7 +45,7 @@ ORDER = {
                                "transactions", "produce", "operating", "."),
     "broker/listeners/amqp": ("core", "routing", "topology", "link", "backlog", "queue", "session", "management", "."),
     "broker/listeners/mqtt": ("core", "rules", "link", "front", "log", "feed", "publishing", "retained", "groups",
-                              "sessions", "shard", "operating", "."),
+                              "sessions", "standby", "shard", "operating", "."),
     "broker/listeners/pulsar": (".", "front"),
     "broker/http": ("call", "topics", "trace", "search", "namespaces", "standby", "stats", "transactions", "cluster",
                     "region", "metrics", "console", "functions", "."),

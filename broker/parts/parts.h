@@ -32,6 +32,8 @@
     X(compaction)       \
     X(replication)      \
     X(positions)        \
+    X(queue_copies)     \
+    X(listener_drains)  \
     X(shadows)          \
     X(shadow_access)    \
     X(migration)        \

@@ -4,6 +4,7 @@ gem_library(gem_broker_service
         connection_limits.c
         listener.c
         operator_call.c
+        regions.c
         service.c
         unique_ids.c
         attach/attachment.c

@@ -13,9 +13,6 @@
 // The topic was in use before its queue was declared, and outlives it.
 #define BROKER_QUEUE_ADOPTED_PROPERTY "geminga.queueAdopted"
 
-// With the value "local", this property of a namespace keeps its queues in their clusters.
-#define BROKER_QUEUES_PROPERTY "geminga.amqpQueues"
-
 // A queue recognises a repeated message by its identity for at least this time, which covers the
 // failover of its publisher. The next owner finds identities in so many bytes at the end of the
 // log. The topic retains that much while this number of the queue's cursor has this flag.

@@ -9,6 +9,7 @@
 #include "broker/machine_names.h"
 #include "broker/partitions.h"
 #include "broker/topic/queue_topic.h"
+#include "broker/topic/sessions_topic.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -51,9 +52,12 @@ static void half_settings_force(const struct broker_topic *topic,
     settings->compaction_bytes = 0;
 }
 
-// A queue has its own limits and times to live, and belongs to one cluster.
-static void queue_settings_force(struct broker_settings *settings) {
-    settings->deletes_idle = settings->replicates = settings->pauses_on_ack_state = false;
+// A queue has its own limits and times to live.
+static void queue_settings_force(const struct broker_topic *topic,
+                                 struct broker_settings *settings) {
+    if (broker_queues_stay_local(broker_namespace_properties(&topic->topics->spaces, &topic->name)))
+        settings->replicates = false;
+    settings->deletes_idle = settings->pauses_on_ack_state = false;
     settings->delays = true;
     settings->ttl_s = 0;
     settings->compaction_bytes = 0;
@@ -73,6 +77,15 @@ static void standby_settings_force(const struct broker_name *name,
     settings->ttl_s = settings->subscription_expiry_min = 0;
 }
 
+// The shards of the standby cluster read it without a cursor, and ask again for what they miss.
+static void sessions_settings_force(struct broker_settings *settings) {
+    enum { RETENTION_MS = 600000 };
+    settings->retention_ms = RETENTION_MS;
+    settings->retention_bytes = -1;
+    settings->deduplicates = false;
+    settings->ttl_s = 0;
+}
+
 static void overrides_apply(const struct broker_topic *topic, struct broker_settings *settings) {
     json_t *record = NULL;
     // Brokers themselves write to these topics, and do not encrypt.
@@ -87,10 +100,13 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
 }
 
 void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings) {
+    const bool space_replicates = settings->replicates;
     overrides_apply(topic, settings);
+    if (broker_topic_is_queue(topic)) settings->replicates = space_replicates;
     if (settings->standby) standby_settings_force(&topic->name, settings);
     half_settings_force(topic, settings);
-    if (broker_topic_is_queue(topic)) queue_settings_force(settings);
+    if (broker_topic_has_sessions(topic)) sessions_settings_force(settings);
+    if (broker_topic_is_queue(topic)) queue_settings_force(topic, settings);
 }
 
 // SINGLE SUBSCRIPTIONS

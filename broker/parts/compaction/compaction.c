@@ -7,6 +7,7 @@
 #include "broker/parts/compaction/cleanup_policy.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/thinning.h"
+#include "broker/topic/sessions_topic.h"
 #include "broker/topic/trimming.h"
 #include "runtime/log.h"
 
@@ -31,7 +32,7 @@ static struct broker_compaction *part_get(struct broker_topic *topic) {
 }
 
 static bool is_on(const struct broker_topic *topic) {
-    return topic->name.is_persistent &&
+    return topic->name.is_persistent && !broker_topic_has_sessions(topic) &&
            (topic->settings.compaction_bytes || broker_name_is_system(&topic->name));
 }
 

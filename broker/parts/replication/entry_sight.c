@@ -8,6 +8,7 @@
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/queue_copies.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/pulsar_form.h"
 #include "runtime/log.h"
@@ -44,8 +45,9 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
     if (facts->is_marker && !is_foreign_marker(facts) && self->on_marker &&
         replication_entry_is_from(facts->parts.metadata, self->cluster))
         self->on_marker(self, entry, facts);
-    bool is_report = facts->marker == REPLICATION_REPORT && broker_replicator_has_additions(self);
-    if ((is_foreign_marker(facts) && !is_report) || is_expired(self, facts) ||
+    bool is_addition = facts->marker == REPLICATION_REPORT || facts->marker == QUEUE_MARKER;
+    bool is_understood = is_addition && broker_replicator_has_additions(self);
+    if ((is_foreign_marker(facts) && !is_understood) || is_expired(self, facts) ||
         !replication_entry_is_for(facts->parts.metadata, self->cluster, schema))
         return BROKER_SIGHT_SKIPPED;
     for (; *kind && !sight; kind++) {

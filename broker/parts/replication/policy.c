@@ -78,12 +78,16 @@ bool replication_entry_is_for(struct rt_bytes metadata, const char *remote,
     return !has_list || is_listed;
 }
 
-bool replication_entry_is_from(struct rt_bytes metadata, const char *cluster) {
+struct rt_bytes replication_entry_origin(struct rt_bytes metadata) {
     struct proto_pb_item item;
     struct rt_reader r = rt_reader_over(metadata);
     while (proto_pb_next(&r, &item)) {
-        if (item.number == PROTO_METADATA_REPLICATED_FROM)
-            return rt_bytes_equal(item.bytes, rt_bytes_of(cluster));
+        if (item.number == PROTO_METADATA_REPLICATED_FROM) return item.bytes;
     }
-    return false;
+    return RT_BYTES(NULL, 0);
+}
+
+bool replication_entry_is_from(struct rt_bytes metadata, const char *cluster) {
+    const struct rt_bytes origin = replication_entry_origin(metadata);
+    return origin.size && rt_bytes_equal(origin, rt_bytes_of(cluster));
 }

@@ -39,5 +39,7 @@ bool replication_entry_is_for(struct rt_bytes metadata, const char *remote,
 
 // Whether the entry came from this cluster.
 bool replication_entry_is_from(struct rt_bytes metadata, const char *cluster);
+// Returns the cluster that the entry came from; empty: it was published here.
+struct rt_bytes replication_entry_origin(struct rt_bytes metadata);
 
 #endif

@@ -11,6 +11,7 @@
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/queue_topic.h"
+#include "broker/topic/sessions_topic.h"
 #include "runtime/log.h"
 
 enum { SNAPSHOT_MS = 1000, CURSOR_RETRY_MS = 1000 };
@@ -112,12 +113,19 @@ static void policy_of(const struct broker_topic *topic, struct replication_polic
     replication_policy_read(broker_namespace_record(spaces, space),
                             topic->overrides ? rt_buf_bytes(topic->overrides) : RT_BYTES(NULL, 0),
                             spaces->cluster, policy);
+    if (!topic->overrides || !broker_topic_is_queue(topic)) return;
+    // A queue exists in all clusters of its namespace, so its messages go to the same.
+    struct replication_policy of_space = {0};
+    replication_policy_read(broker_namespace_record(spaces, space), RT_BYTES(NULL, 0),
+                            spaces->cluster, &of_space);
+    json_decref(policy->clusters);
+    policy->clusters = of_space.clusters;
 }
 
 // Of the system topics only that of policies is replicated, as in Pulsar. The others are about
 // transactions of one cluster, and would damage those of another.
 static bool is_local(const struct broker_topic *topic) {
-    return broker_name_is_system(&topic->name) &&
+    return broker_name_is_system(&topic->name) && !broker_topic_has_sessions(topic) &&
            !rt_bytes_starts_with(topic->name.local, RT_BYTES_LITERAL("__change_events"));
 }
 
@@ -162,6 +170,10 @@ bool broker_replication_view(const struct broker_subscription *cursor,
     view->is_connected = replicator->state == REPLICATOR_STARTED;
     view->connected_ms = replicator->connected_ms;
     view->dropped = replicator->dropped;
+    if (replicator->standstill.was_reported)
+        view->held_up_ns = rt_loop_now(replicator->loop) - replicator->standstill.reported_ns;
+    view->queue = replicator->queue;
+    view->has_confirmed = replicator->confirmed.ledger >= 0;
     view->delay_s = broker_replicator_delay_s(replicator);
     view->trouble = broker_replicator_trouble(replicator);
     return true;
@@ -277,6 +289,8 @@ static void cursor_open(struct broker_topic *topic, const char *cluster,
     const char *start = config && config->replication.start ? config->replication.start : "";
     bool is_early = strcasecmp(start, "earliest") == 0 || strcmp(start, "-1:-1:-1") == 0;
     if (is_early) opening->wait.mark = REPLICATION_COMPACTED_LEDGER;
+    // Consumers there would acknowledge the waiting messages of a queue without having seen them.
+    is_early |= broker_topic_is_queue(topic);
     broker_topic_cursor_open(topic, rt_buf_bytes(&name),
                              is_early ? broker_ledger_list_first(spans)
                                       : broker_ledger_list_last(spans),
@@ -374,10 +388,12 @@ static void list_follow(struct replication *self, const struct replication_polic
         const char *cluster = json_string_value(item);
         if (!cluster || !*cluster || strcmp(cluster, local) == 0) continue;
         struct broker_replicator *replicator = replicator_find(self, cluster);
-        if (replicator)
+        if (replicator) {
             replicator->limit = policy->rate;
-        else
+            broker_replicator_follow_queue(replicator);
+        } else {
             replicator_add(self, cluster, &policy->rate);
+        }
     }
 }
 
@@ -413,9 +429,9 @@ static void replicators_update(struct broker_topic *topic) {
         broker_part_add(topic, &self->part, &broker_part_replication);
     }
     policy_of(topic, &policy);
-    // These topics have cursors from earlier releases, or from the moment before they became
-    // queues.
-    if (is_shadow(topic) || has_local_halves(topic) || broker_topic_is_queue(topic)) {
+    // These topics have cursors from earlier releases, or from before their queue stayed local.
+    const bool is_local_queue = broker_topic_is_queue(topic) && !topic->settings.replicates;
+    if (is_shadow(topic) || has_local_halves(topic) || is_local_queue) {
         removed_end(self, &(struct replication_policy){0});
     } else if (replication_policy_is_known(&policy, topic->topics->spaces.cluster)) {
         removed_end(self, &policy);

@@ -21,7 +21,10 @@ struct broker_replication_view {
     uint64_t connected_ms;  // wall clock; 0: not connected
     uint64_t dropped;       // entries of a non-persistent topic that could not be sent
     uint64_t delay_s;       // age of the oldest entry that is on its way
-    const char *trouble;    // why nothing is sent; "": nothing is wrong. Valid in this turn
+    uint64_t held_up_ns;    // since the trouble was logged; 0: there is none
+    bool has_confirmed;     // any message, ever
+    enum replicated_queue queue;
+    const char *trouble;  // why nothing is sent; "": nothing is wrong. Valid in this turn
 };
 // `cursor` is one of topic->cursors. Returns false if it is not that of a replicator.
 bool broker_replication_view(const struct broker_subscription *cursor,

@@ -8,13 +8,15 @@
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/delivery.h"
+#include "broker/topic/queue_topic.h"
 
 enum {
     QUEUE_BYTES = 64 << 20,
     QUEUE_COUNT_MAX = 1000000,
     PATIENCE_S = 10,      // without an answer of the other cluster, then it counts as a standstill
     PAUSE_MIN_MS = 5000,  // the longest pause between attempts, while there are few topics
-    PAUSE_PER_TOPIC_MS = 10
+    PAUSE_PER_TOPIC_MS = 10,
+    UNSUPPORTED_PAUSE_MS = 60000  // while the other cluster takes no queues
 };
 
 // THE END
@@ -54,6 +56,7 @@ static void retry_later(struct broker_replicator *self) {
     uint64_t pause_ms = replication_pause_ms(self->standstill.failures);
     uint64_t most_ms =
         PAUSE_MIN_MS + (uint64_t)PAUSE_PER_TOPIC_MS * HASH_COUNT(self->topic->topics->items);
+    if (self->queue == REPLICATED_QUEUE_UNSUPPORTED) pause_ms = most_ms = UNSUPPORTED_PAUSE_MS;
     uint64_t pause_ns = (pause_ms < most_ms ? pause_ms : most_ms) * RT_NS_PER_MS;
     // Less up to 10 %: topics do not all try again at the same moment.
     pause_ns -= rt_random_below(rt_loop_random(self->topic->loop), pause_ns / 10 + 1);
@@ -155,7 +158,8 @@ void broker_replicator_rewind(struct broker_replicator *self) {
 }
 
 void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns) {
-    bool is_busy = self->in_flight || self->has_entries || self->is_reading;
+    // The copies of a queue learn from their connections whether they can reach each other.
+    bool is_busy = self->in_flight || self->has_entries || self->is_reading || self->queue_id;
     if (self->state != REPLICATOR_STARTED || is_busy || replicator_has_backlog(self) ||
         rt_loop_now(self->loop) - self->busy_ns < idle_ns)
         return;
@@ -163,10 +167,47 @@ void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns) {
     stop(self);
 }
 
+// QUEUES
+
+void broker_replicator_follow_queue(struct broker_replicator *self) {
+    const uint64_t queue_id = broker_topic_queue_id(self->topic);
+    if (self->queue_id == queue_id) return;
+    self->queue_id = queue_id;
+    self->queue = REPLICATED_QUEUE_UNREFUSED;
+    self->is_idle = false;
+    if (self->state != REPLICATOR_WAITING) return stop(self);
+    rt_timer_cancel(&self->timer);
+    replicator_start(self);
+}
+
+// The other cluster gets the messages that wait in the queue, and none that were consumed before it
+// had the queue. So a cluster that never takes the queue keeps nothing from being trimmed.
+static void consumed_skip(const struct broker_replicator *self) {
+    const struct broker_subscription *queue =
+        broker_topic_subscription(self->topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
+    if (queue && queue->cursor && self->confirmed.ledger < 0)
+        (void)managed_cursor_ack_upto(self->cursor->cursor, broker_subscription_acks(queue)->done);
+}
+
+static enum replicated_queue queue_after(const struct broker_replicator *self,
+                                         client_result result) {
+    if (!self->queue_id) return REPLICATED_QUEUE_UNREFUSED;
+    if (!result && !client_producer_replication_level(self->producer))
+        return REPLICATED_QUEUE_UNSUPPORTED;
+    if (result == client_result_of(PROTO_PULSAR_ERR_TOPIC_NOT_FOUND))
+        return REPLICATED_QUEUE_MISSING;
+    return result == client_result_of(PROTO_PULSAR_ERR_NOT_ALLOWED_ERROR)
+               ? REPLICATED_QUEUE_REFUSED
+               : REPLICATED_QUEUE_UNREFUSED;
+}
+
 // STARTING
 
 static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
+    self->queue = queue_after(self, result);
+    if (self->queue == REPLICATED_QUEUE_UNSUPPORTED)
+        return replicator_fail(self, "only Geminga 0.4 and later takes the messages of a queue");
     if (result)
         self->needs_schema = result == client_result_of(PROTO_PULSAR_ERR_INCOMPATIBLE_SCHEMA);
     if (result) return replicator_fail(self, why && *why ? why : client_result_text(result));
@@ -218,11 +259,18 @@ static void producer_open(struct broker_replicator *self) {
     rt_buf_print(&name, "pulsar.repl.%s-->%s", self->topic->topics->spaces.cluster, self->cluster);
     rt_buf_append(&name, RT_BYTES("", 1));
     if (self->topic->log) replication_log_describe(self->topic, self->confirmed, &log);
-    const struct proto_pulsar_property property = {RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY),
-                                                   rt_buf_bytes(&log)};
+    struct proto_pulsar_property properties[2];
+    size_t count = 0;
+    if (log.size)
+        properties[count++] = (struct proto_pulsar_property){
+            RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY), rt_buf_bytes(&log)};
+    if (self->queue_id)
+        properties[count++] = (struct proto_pulsar_property){
+            RT_BYTES_LITERAL(BROKER_QUEUE_ID_PROPERTY),
+            managed_ledger_property(self->topic->log, BROKER_QUEUE_ID_PROPERTY)};
     const struct client_producer_options options = {.topic = self->topic->full,
-                                                    .properties = &property,
-                                                    .properties_count = log.size ? 1 : 0,
+                                                    .properties = properties,
+                                                    .properties_count = count,
                                                     .name = (const char *)name.data,
                                                     .no_batching = true,
                                                     .adopts_schema = self->needs_schema,
@@ -256,14 +304,16 @@ void replicator_start(struct broker_replicator *self) {
     if (self->state != REPLICATOR_WAITING || self->is_closing || !self->cursor) return;
     if (self->is_idle && !replicator_has_backlog(self)) return;
     self->is_idle = false;
+    if (self->queue_id) consumed_skip(self);
     replicator_patience_begin(self);
     self->peer = replication_peer_hold(&self->user);
     if (!self->peer) return;  // remote_changed follows
     self->holds_topic = true;
     broker_topic_hold(self->topic);
     // Without an address for HTTP the other cluster creates the topic as for any producer. As in
-    // Pulsar, so it does with a non-persistent topic.
-    if (!self->peer->data.web_url || !self->topic->name.is_persistent) return producer_open(self);
+    // Pulsar, so it does with a non-persistent topic. A queue creates its topic itself.
+    if (!self->peer->data.web_url || !self->topic->name.is_persistent || self->queue_id)
+        return producer_open(self);
     self->state = REPLICATOR_PREPARING;
     self->preparing.done = on_prepared;
     replication_remote_topic_check(&self->preparing, self->topic, &self->peer->data,
@@ -297,8 +347,8 @@ struct broker_replicator *broker_replicator_new(struct broker_topic *topic,
     self->loop = topic->loop;
     self->queue_size = 1000;
     self->cluster = rt_strdup(cluster);
-    self->standstill =
-        (struct replication_standstill){.topic = topic->full, .cluster = self->cluster};
+    self->standstill = (struct replication_standstill){
+        .topic = topic->full, .cluster = self->cluster, .loop = topic->loop};
     self->user.changed = remote_changed;
     self->user.tenant_name = topic->name.tenant;
     self->schemas = (struct replication_schemas){.topic = topic, .copied = on_schema};
@@ -319,6 +369,11 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
     self->confirmed = (struct proto_ml_position){-1, -1};
     if (cursor->cursor) replication_confirmed_load(cursor->cursor, &self->confirmed);
     if (cursor->cursor) replication_compacted_open(&self->compacted, cursor, false);
+    // A new topic with such a name is about to get its queue, and must not be created there before.
+    self->queue_id = broker_topic_queue_id(self->topic);
+    self->is_idle =
+        !self->queue_id && cursor->cursor && !self->offered &&
+        rt_bytes_starts_with(self->topic->name.local, RT_BYTES_LITERAL(BROKER_QUEUE_NAME_PREFIX));
     replicator_start(self);
 }
 

@@ -36,6 +36,14 @@ enum replicator_state {
     REPLICATOR_STOPPING
 };
 
+// What the last attempt has shown about the other cluster's copy of a queue (queue_copies.h).
+enum replicated_queue {
+    REPLICATED_QUEUE_UNREFUSED,   // it is there, or nothing is known
+    REPLICATED_QUEUE_MISSING,     // it has not arrived there, or another queue has its name
+    REPLICATED_QUEUE_REFUSED,     // that cluster takes no queues of this namespace
+    REPLICATED_QUEUE_UNSUPPORTED  // its broker is Apache's, or older than 0.4
+};
+
 struct broker_replicator {
     struct rt_list link;  // of the topic's replicators
     struct broker_topic *topic;
@@ -96,6 +104,8 @@ struct broker_replicator {
     struct rt_list sends;  // struct replicated_send, oldest first
     struct rt_flush flush;
     uint64_t connected_ms;  // wall clock; 0: not connected
+    uint64_t queue_id;      // of the topic's queue; 0: it has none
+    enum replicated_queue queue;
 };
 
 // Starts as soon as the cursor is set with broker_replicator_begin.
@@ -105,6 +115,8 @@ struct broker_replicator *broker_replicator_new(struct broker_topic *topic,
 void broker_replicator_begin(struct broker_replicator *self, struct broker_subscription *cursor);
 void broker_replicator_wake(struct broker_replicator *self);    // there are new entries
 void broker_replicator_rewind(struct broker_replicator *self);  // its cursor was reset
+// The topic may have got or lost a queue.
+void broker_replicator_follow_queue(struct broker_replicator *self);
 // An entry of a non-persistent topic. It is dropped if it cannot be sent at once.
 void broker_replicator_pass(struct broker_replicator *self, const struct broker_entry_facts *facts,
                             struct rt_slice entry);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "runtime/log.h"
+#include "runtime/loop.h"
 
 enum { REPORTED_AFTER = 3 };
 
@@ -20,6 +21,7 @@ void replication_standstill_begin(struct replication_standstill *self, enum repl
     why_set(self, why);
     if (self->was_reported) return;
     self->was_reported = true;
+    self->reported_ns = rt_loop_now(self->loop);
     rt_log_warn("broker", "replication is held up topic=%s side=%s cluster=%s why=%s", self->topic,
                 side == REPLICATION_LOCAL ? "local" : "remote", self->cluster, self->why);
 }

@@ -6,14 +6,19 @@
 #define GEMINGA_BROKER_PARTS_REPLICATION_STANDSTILL_H
 
 #include <stdbool.h>
+#include <stdint.h>
+
+struct rt_loop;
 
 enum replication_side { REPLICATION_REMOTE, REPLICATION_LOCAL };  // where the cause is
 
 struct replication_standstill {
     const char *topic, *cluster;  // borrowed
     unsigned failures;            // attempts in a row
-    bool was_reported;            // the log has it
-    char why[256];                // empty: none
+    struct rt_loop *loop;
+    uint64_t reported_ns;
+    bool was_reported;  // the log has it
+    char why[256];      // empty: none
 };
 
 // An attempt has failed. It is logged after a few in a row.

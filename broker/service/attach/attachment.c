@@ -198,9 +198,13 @@ static struct broker_wait *wait_begin(struct attachment *self) {
     return &self->setup->wait;
 }
 
-static void topic_get(struct attachment *self) {
+void attachment_get_topic(struct attachment *self) {
     broker_topic_get(self->service->topics, &self->setup->name, wait_begin(self),
                      self->setup->creates);
+}
+
+static void topic_get(struct attachment *self) {
+    (self->setup->gate ? self->setup->gate : attachment_get_topic)(self);
 }
 
 // Only records that were read prove that a permission is missing.

@@ -33,6 +33,8 @@ struct attachment_setup {
     struct broker_name name;      // borrows from `full`
     struct schema_check *schema;  // NULL: there is none to check
     attachment_fn *step;          // what follows the operation under way
+    // Runs between the permission and the load, and goes on with attachment_get_topic; may be NULL.
+    attachment_fn *gate;
     struct broker_refusal refusal;
     char why[160];  // memory for a text of `refusal` that is not constant
     bool creates, has_reported_load;
@@ -84,6 +86,7 @@ void attachment_refuse_later(struct attachment *self, struct broker_refusal refu
 // topic.
 void attachment_load_topic(struct attachment *self, const struct service_attachment *options,
                            enum broker_action action, attachment_fn *next);
+void attachment_get_topic(struct attachment *self);
 // Finds or creates the durable subscription, which is then in setup->wait.
 void attachment_open_subscription(struct attachment *self, uint64_t start, attachment_fn *next);
 // Checks setup->schema, which then has its version.

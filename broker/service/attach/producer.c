@@ -9,6 +9,7 @@
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/migration.h"
+#include "broker/parts/replication/queue_copies.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/service/attach/producer_state.h"
 #include "broker/service/attach/replicator_name.h"
@@ -282,6 +283,7 @@ static void copy_options(struct service_producer *self,
     setup->schema = schema_check_new(self->attachment.service, common->principal, common->schema,
                                      SCHEMA_OF_PRODUCER);
     setup->wait.is_of_replicator = self->core.is_replicator;
+    if (queue_copies_id_of(&self->core)) setup->gate = producer_find_queue;
     // The replicator of a shadow topic must not bring that topic back after its deletion.
     setup->creates &= !rt_bytes_starts_with(common->name, RT_BYTES_LITERAL("pulsar.repl-"));
     bool is_own = broker_label_is_own(common->name);

@@ -1,5 +1,6 @@
 #include "broker/service/attach/queue_search.h"
 
+#include "broker/parts/replication/queue_copies.h"
 #include "broker/service/attach/producer_state.h"
 #include "broker/service/documents/folder.h"
 #include "broker/topic/limits.h"
@@ -139,4 +140,48 @@ void producer_prepare_queues(struct attachment *attachment, attachment_fn *next)
     meta_record_stat(broker_service_records(attachment->service), &self->folder,
                      rt_buf_bytes(&path), on_folder);
     rt_buf_fini(&path);
+}
+
+// THE REPLICATOR OF A QUEUE. Only the queue creates its topic, and replaces that of a predecessor.
+
+static void on_copy_searched(struct service_queue_search *search, rt_err err) {
+    struct preparation *self = rt_container_of(search, struct preparation, search);
+    struct attachment *attachment = self->attachment;
+    if (broker_service_is_stopping(attachment->service)) err = RT_ECANCELED;
+    if (err && err != RT_EUNSUPPORTED) return preparation_end(self, err);
+    if (attachment->state == ATTACHMENT_ATTACHING) {
+        attachment->setup->creates = false;
+        if (err)
+            attachment_refuse(
+                attachment, BROKER_REASON_NOT_ALLOWED,
+                "The namespace keeps its queues local in this cluster, or lists no other cluster");
+        else if (search->is_of_queue)
+            attachment_get_topic(attachment);
+        else
+            attachment_refuse(attachment, broker_reason_of(RT_ENOTFOUND),
+                              "This cluster does not have the queue yet, or has another one with "
+                              "its name; 'geminga region status' tells which");
+    }
+    rt_free(self);
+    attachment_unref(attachment);
+}
+
+void producer_find_queue(struct attachment *attachment) {
+    const struct searcher *searcher = searcher_of(attachment->service);
+    const struct service_producer *producer =
+        rt_container_of(attachment, struct service_producer, attachment);
+    if (broker_service_is_stopping(attachment->service))
+        return attachment_refuse_later(
+            attachment, (struct broker_refusal){BROKER_REASON_NOT_READY, "The broker is stopping"});
+    if (!searcher)
+        return attachment_refuse_later(
+            attachment, (struct broker_refusal){BROKER_REASON_NOT_ALLOWED,
+                                                "This broker has no listener for AMQP's queues"});
+    struct preparation *self = RT_NEW(struct preparation);
+    *self = (struct preparation){.attachment = attachment,
+                                 .search = {.topic = &attachment->setup->name,
+                                            .copied_id = queue_copies_id_of(&producer->core),
+                                            .done = on_copy_searched}};
+    attachment_ref(attachment);
+    searcher->start(searcher->context, &self->search);
 }

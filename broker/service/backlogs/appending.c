@@ -122,8 +122,9 @@ static void on_recalled(void *context, const struct managed_read *read, rt_err e
         struct broker_entry_facts facts;
         uint64_t publisher;
         appends->recalled = read->entries[i].ordinal;
+        // A feed names publishers by positions, which mean other messages in another cluster.
         if (broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts) ||
-            !backlog_entry_publisher(&facts, &publisher))
+            facts.is_replicated || !backlog_entry_publisher(&facts, &publisher))
             continue;
         backlog_publishers_add(&appends->former, publisher, facts.sequence);
         identity_note(self, &appends->former_identities, identity_of(&facts));

@@ -15,6 +15,7 @@ static void subscription_leave(struct broker_backlog *self) {
     struct broker_topic *topic = self->topic;
     if (self->subscription->out)
         broker_traffic_sampled(self->subscription->out)->subscription.taken = NULL;
+    (void)broker_backlog_note_unused(self, false, false);  // it asks nothing
     broker_subscription_leave(&self->consumer);
     backlog_checkpoint_end(self);
     backlog_intake_end(self);

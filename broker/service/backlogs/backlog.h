@@ -13,6 +13,7 @@
 
 #include "broker/service/handles/message.h"
 #include "broker/service/service.h"
+#include "broker/settings.h"
 #include "proto/pulsar/managed_ledger.h"
 #include "proto/pulsar/pulsar.h"
 
@@ -36,7 +37,8 @@ struct broker_backlog_message {
     struct rt_slice entry;
     const struct proto_pulsar_entry *parts;
     uint32_t failures;
-    bool was_delivered;  // an earlier owner may have taken it, or it may be a copy
+    bool
+        was_delivered;  // an earlier owner or another region may have taken it, or it may be a copy
 };
 
 struct broker_backlog_events {
@@ -163,6 +165,24 @@ void broker_backlog_keep_marks(struct broker_backlog *backlog);
 typedef void broker_backlog_mark_fn(void *context, struct broker_backlog_id id, int64_t mark);
 void broker_backlog_visit_marks(struct broker_backlog *backlog, broker_backlog_mark_fn *visit,
                                 void *context);
+
+// OTHER REGIONS. The messages and acknowledgements of a queue are replicated with its topic. What
+// a queue does by itself has to happen in one region only.
+
+enum broker_standby_role broker_backlog_role(const struct broker_backlog *backlog);
+// Whether another region decides that the message has expired or exceeds a limit: the active one,
+// or without standby mode the message's own region until that counts as lost. That is
+// sooner after broker_backlog_note_client.
+void broker_backlog_note_client(struct broker_backlog *backlog);
+bool broker_backlog_is_judged_elsewhere(const struct broker_backlog *backlog,
+                                        const struct broker_backlog_message *message);
+// Whether the messages that the queue gets in `cluster` come here. RT_OK: they do. RT_ENOTFOUND:
+// they do not. RT_EAGAIN: that is not known yet.
+RT_CHECK
+rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_bytes cluster);
+// For a queue that deletes itself when it is not used. With `asks` it returns whether the queue is
+// unused in all regions; if not, the caller asks again at `changed`, and after some seconds.
+bool broker_backlog_note_unused(struct broker_backlog *backlog, bool is_unused, bool asks);
 
 // OPERATIONS
 

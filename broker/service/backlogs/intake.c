@@ -185,7 +185,9 @@ static bool may_be_repeated(const struct broker_backlog *self,
                             const struct broker_delivery *delivery) {
     uint64_t ordinal = delivery->entry->ordinal;
     struct rt_bytes value;
-    if (ordinal <= self->checkpoint.delivered || delivery->redeliveries) return true;
+    if (ordinal <= self->checkpoint.delivered || delivery->redeliveries ||
+        delivery->facts->is_replicated)
+        return true;
     return (ordinal <= self->appends.former_last || self->appends.has_marked_copy) &&
            broker_property_find(broker_entry_properties(&delivery->facts->parts),
                                 RT_BYTES_LITERAL(BACKLOG_COPY_PROPERTY), &value);

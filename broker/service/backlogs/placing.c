@@ -68,7 +68,8 @@ static void on_marked(struct managed_op *op, rt_err err) {
         struct broker_settings settings = topic->settings;
         broker_topic_override(topic, &settings);
         broker_topic_configure(topic, &settings);
-        if (!broker_topic_is_queue(topic)) broker_topics_overridden(topic->topics, &topic->name);
+        if (!broker_topic_is_queue(topic) || topic->overrides)
+            broker_topics_overridden(topic->topics, &topic->name);
     }
     placing_step(self, err);
 }

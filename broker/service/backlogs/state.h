@@ -121,7 +121,7 @@ struct broker_backlog {
     struct broker_backlog_op opening_flush;
     unsigned operations, purges;  // under way
     rt_err err;                   // why it is lost
-    bool may_open, is_open, has_changed, has_reported_loss, is_closing;
+    bool may_open, is_open, has_changed, has_reported_loss, is_closing, has_clients;
 };
 
 // These four need the subscription.

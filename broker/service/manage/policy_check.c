@@ -133,9 +133,9 @@ static void on_space(struct broker_steps *steps, rt_err err) {
                   json_is_object(json_object_get(record, check->overridden->namespace.member));
     bool may = !is_set && broker_namespace_allows_clusters(steps, job->tenant, job->space, record,
                                                            check->clusters[0]);
-    json_decref(record);
     if (is_set) manage_refuse_non_superuser(job);
-    if (may) check->next(job);
+    if (may) manage_check_queue_clusters(job, record, check->clusters[0], check->next);
+    json_decref(record);
 }
 
 static void space_check(struct manage_job *job) {

@@ -1,6 +1,9 @@
-// Checks that a namespace will be empty once its queues are deleted. No topic is loaded.
+// Checks that a namespace will be empty once its queues are deleted, and that a queue gets no
+// clusters of its own. No topic is loaded.
+#include "broker/config/config.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
+#include "broker/service/manage/policy_rules.h"
 #include "broker/storage/log/record_codec.h"
 #include "broker/topic/queue_topic.h"
 
@@ -26,14 +29,17 @@ static void topic_refuse(struct manage_job *job) {
                   job->full, current_topic(job));
 }
 
+// With `queue_ids` NULL: whether the topic has any queue.
 static bool ends_with_queue(const struct proto_ml_info *info, const json_t *queue_ids) {
     bool has_queue = false;
     for (size_t i = 0; i < info->property_count; i++) {
         const struct rt_bytes key = info->properties[i].key, value = info->properties[i].value;
         if (!value.size) continue;
-        if (rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_QUEUE_ADOPTED_PROPERTY))) return false;
+        if (queue_ids && rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_QUEUE_ADOPTED_PROPERTY)))
+            return false;
         if (rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_QUEUE_ID_PROPERTY)))
-            has_queue = json_object_getn(queue_ids, (const char *)value.data, value.size) != NULL;
+            has_queue = !queue_ids ||
+                        json_object_getn(queue_ids, (const char *)value.data, value.size) != NULL;
     }
     return has_queue;
 }
@@ -110,3 +116,36 @@ static void next_topic_check(struct manage_job *job) {
 
 const struct manage_operation manage_check_queue_topics = {.run = list_read,
                                                            .job_size = sizeof(struct queue_job)};
+
+// THE CLUSTERS OF A QUEUE
+
+static void on_own_record(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    if (!err) err = record_check(steps->record.data, NULL);
+    if (err == RT_EBUSY || err == RT_ENOTFOUND) return job->then(job);
+    if (err) return broker_steps_refuse_err(steps, err, NULL);
+    manage_refuse(
+        job, BROKER_MANAGE_INVALID,
+        "An AMQP queue is replicated to the clusters of its namespace, or to none if that "
+        "has the property " BROKER_QUEUES_PROPERTY "=local. Change the namespace instead");
+}
+
+void manage_check_queue_clusters(struct manage_job *job, const json_t *space,
+                                 const json_t *clusters, manage_fn *next) {
+    const json_t *listed = json_object_get(space, "replication_clusters");
+    const bool is_local = json_array_size(listed) < 2 ||
+                          broker_queues_stay_local(json_object_get(space, "properties"));
+    const bool is_same = is_local
+                             ? json_array_size(clusters) == 1 &&
+                                   broker_json_has_text(clusters, job->service->config->cluster)
+                             : !broker_first_not_allowed(clusters, listed) &&
+                                   !broker_first_not_allowed(listed, clusters);
+    if (!clusters || is_same || !job->name.is_persistent ||
+        !rt_bytes_starts_with(job->name.local, RT_BYTES_LITERAL(BROKER_QUEUE_NAME_PREFIX)))
+        return next(job);
+    job->then = next;
+    if (broker_steps_path(&job->steps, "/managed-ledgers/%s/%s/persistent/%s", job->tenant,
+                          job->space,
+                          manage_encode(job, rt_arena_text(job->arena, job->name.local))))
+        broker_steps_read(&job->steps, on_own_record);
+}

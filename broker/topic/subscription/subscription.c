@@ -6,6 +6,7 @@
 #include "broker/own_names.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/events.h"
+#include "broker/topic/queue_topic.h"
 #include "broker/topic/subscription/internal.h"
 
 // Messages of a batch. An entry that claims to have more is delivered whole after a seek into it.
@@ -15,6 +16,9 @@ enum { BATCH_MAX = 1 << 16 };
 
 bool broker_subscription_is_replicated(const struct broker_subscription *subscription) {
     size_t count = 0;
+    if (subscription->cursor && subscription->topic->settings.replicates &&
+        broker_subscription_is_queue(subscription))
+        return true;
     const struct proto_ml_number *numbers =
         subscription->cursor ? managed_cursor_position_properties(subscription->cursor, &count)
                              : NULL;

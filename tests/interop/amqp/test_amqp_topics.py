@@ -491,13 +491,14 @@ class Operating(TopicCase):
         self.await_count(10)
         self.assertEqual(self.drain(), numbered(10, 2))
 
-    def test_a_queue_of_a_replicated_namespace_is_not_replicated(self):
+    def test_a_namespace_may_keep_its_queues_local(self):
         (port,) = free_ports(1)
         clusters = ["standalone", "far"]
         self.server.ask("PUT", "clusters/far", {"serviceUrl": f"http://127.0.0.1:{port}",
                                                 "brokerServiceUrl": f"pulsar://127.0.0.1:{port}"})
         self.server.ask("PUT", "tenants/both", {"allowedClusters": clusters})
-        self.server.ask("PUT", "namespaces/both/n", {"replication_clusters": clusters})
+        self.server.ask("PUT", "namespaces/both/n",
+                        {"replication_clusters": clusters, "properties": {"geminga.amqpQueues": "local"}})
         self.channel(vhost="both/n").declare(self.queue)
         path = f"persistent/both/n/{self.topic}/internalStats"
         wait_until("no replicator is left", lambda: list(self.server.ask("GET", path)["cursors"]) == ["amqp"])

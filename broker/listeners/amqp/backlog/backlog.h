@@ -14,6 +14,7 @@
 
 #include "broker/listeners/amqp/core/deaths.h"
 #include "broker/listeners/amqp/core/queue_events.h"
+#include "broker/settings.h"
 
 struct amqp_queue_terms;
 
@@ -23,6 +24,8 @@ struct amqp_backlog_item {
     uint64_t ready_ms;   // wall time at which it was stored or became due; its TTL starts there
     uint32_t failures;   // from `raise_failures`, also at an earlier owner
     bool was_delivered;  // an earlier owner may have taken it, or it may be a copy
+    // If it expires or exceeds a limit, another region removes it and makes its dead letter.
+    bool is_judged_elsewhere;
 };
 
 struct amqp_backlog_counts {
@@ -106,6 +109,10 @@ struct amqp_backlog_kind {
     // `visit` may claim and acknowledge its message.
     void (*visit_deaths)(struct amqp_backlog *backlog, amqp_backlog_death_fn *visit, void *context);
     void (*note)(struct amqp_backlog *backlog, struct amqp_backlog_notes notes);
+    enum broker_standby_role (*role)(struct amqp_backlog *backlog);
+    void (*note_client)(struct amqp_backlog *backlog);  // an application uses the queue here
+    // As broker_backlog_note_unused (broker/service/backlogs/backlog.h).
+    bool (*note_unused)(struct amqp_backlog *backlog, bool is_unused, bool asks);
     // A policy has changed the terms, which are borrowed during the call.
     void (*set_terms)(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms);
 

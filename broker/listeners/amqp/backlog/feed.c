@@ -117,6 +117,25 @@ static void trouble_log(struct amqp_feed *self, const char *why) {
     self->has_logged = true;
 }
 
+// A message enters the queue in the region where it was published, and the queue takes it to the
+// others. Returns false if it has to be moved here.
+static bool other_region_moves(struct amqp_feed *self, const struct broker_message *source) {
+    struct broker_backlog *backlog = self->store->backlog;
+    rt_err err = source->replicated_from.size
+                     ? broker_backlog_check_sender(backlog, source->replicated_from)
+                     : RT_ENOTFOUND;
+    const enum broker_standby_role role = broker_backlog_role(backlog);
+    if (err == RT_ENOTFOUND && role != BROKER_STANDBY_ASKS && role != BROKER_STANDBY_FOLLOWS)
+        return false;
+    if (err) {
+        broker_subscriber_give_back(self->subscriber, &source->id);
+        rt_timer_after(&self->pause, RETRY_MS * RT_NS_PER_MS);
+    } else {
+        broker_subscriber_ack(self->subscriber, &source->id, NULL);
+    }
+    return true;
+}
+
 static void message_move(struct amqp_feed *self, const struct broker_message *source) {
     const struct broker_message_id id = source->id;
     const struct transfer_key key = {id.ledger, id.entry, id.batch_index};
@@ -124,9 +143,11 @@ static void message_move(struct amqp_feed *self, const struct broker_message *so
     if (source->is_damaged) return trouble_log(self, "a message is damaged");
     if (source->is_too_large || source->payload.size > amqp_body_size_max(self->store->server))
         return trouble_log(self, "a message above the limit of bodies stays in the subscription");
-    if (rt_bytes_starts_with(source->producer_name, rt_bytes_of(self->name)))
+    if (rt_bytes_starts_with(source->producer_name, rt_bytes_of(self->name)) &&
+        !source->replicated_from.size)
         return broker_subscriber_ack(self->subscriber, &id, NULL);
     HASH_FIND(hh, self->transfers, &key, sizeof(key), known);
+    if (!known && other_region_moves(self, source)) return;
     if (!known) return transfer_start(self, source, key);
     known->id = id;
     if (!rt_list_is_linked(&known->link)) return;
@@ -206,7 +227,7 @@ static void advance_run(struct rt_flush *flush) {
     if (self->closed && !(self->count && is_paused)) return feed_free(self);
     if (self->is_stopped || is_paused) return;
     if (!self->subscriber) subscriber_open(self);
-    while (self->is_subscribed && has_room(self)) {
+    while (self->is_subscribed && has_room(self) && !rt_timer_is_armed(&self->pause)) {
         const struct broker_message *message = broker_subscriber_pop(self->subscriber);
         if (!message) break;
         message_move(self, message);

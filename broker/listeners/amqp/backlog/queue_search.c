@@ -79,6 +79,10 @@ static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
     if (err || server->is_stopping) return search_end(self, RT_EAGAIN);
     const struct rt_bytes whole = whole_name_of(self->request->topic);
     const struct amqp_queue_definition *own = own_queue_find(self, whole);
+    const uint64_t copied_id = self->request->copied_id;
+    if (copied_id && amqp_vhost_is_local(self->hold.vhost))
+        return search_end(self, RT_EUNSUPPORTED);
+    if (copied_id && !(own && amqp_queue_has_id(own, copied_id))) return search_end(self, RT_OK);
     if (!own) {
         feeds_list(self, whole);
         return search_end(self, RT_OK);

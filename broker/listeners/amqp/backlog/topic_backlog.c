@@ -82,12 +82,13 @@ static struct amqp_backlog_item item_make(const struct amqp_store *store,
                                           const struct broker_backlog_message *source) {
     const struct amqp_message *message = message_convert(store, source);
     bool was_delayed = message->deliver_at_ms > message->published_ms;
-    return (struct amqp_backlog_item){.id = id_pack(source->id),
-                                      .message = message,
-                                      .ready_ms = was_delayed ? message->deliver_at_ms
-                                                              : message->published_ms,
-                                      .failures = source->failures,
-                                      .was_delivered = source->was_delivered};
+    return (struct amqp_backlog_item){
+        .id = id_pack(source->id),
+        .message = message,
+        .ready_ms = was_delayed ? message->deliver_at_ms : message->published_ms,
+        .failures = source->failures,
+        .was_delivered = source->was_delivered,
+        .is_judged_elsewhere = broker_backlog_is_judged_elsewhere(store->backlog, source)};
 }
 
 static void head_drop(struct topic_backlog *self) {
@@ -202,6 +203,18 @@ static void topic_note(struct amqp_backlog *backlog, struct amqp_backlog_notes n
                             (int64_t)notes.holders << NOTE_HOLDERS_SHIFT |
                                 (notes.has_had_consumer ? NOTE_HAS_HAD_CONSUMER : 0) |
                                 (self->has_feed_doubts ? NOTE_FEED_HAS_DOUBTS : 0));
+}
+
+static enum broker_standby_role topic_role(struct amqp_backlog *backlog) {
+    return broker_backlog_role(inner_of(backlog));
+}
+
+static void topic_note_client(struct amqp_backlog *backlog) {
+    broker_backlog_note_client(inner_of(backlog));
+}
+
+static bool topic_note_unused(struct amqp_backlog *backlog, bool is_unused, bool asks) {
+    return broker_backlog_note_unused(inner_of(backlog), is_unused, asks);
 }
 
 static void topic_set_terms(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms) {
@@ -380,6 +393,9 @@ static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .keep_deaths = topic_keep_deaths,
                                                     .visit_deaths = topic_visit_deaths,
                                                     .note = topic_note,
+                                                    .role = topic_role,
+                                                    .note_client = topic_note_client,
+                                                    .note_unused = topic_note_unused,
                                                     .set_terms = topic_set_terms,
                                                     .flush = topic_flush,
                                                     .purge = topic_purge,

@@ -92,7 +92,8 @@ static bool window_has_room(const struct amqp_dead_letters *letters) {
 
 // In the grace time the former owner may still claim a message whose copies it has sent.
 static bool letters_may_begin(const struct amqp_queue *queue) {
-    return !queue->grace.end_ns && !queue->server->queues->drain_end_ns;
+    return !queue->grace.end_ns && !queue->server->queues->drain_end_ns &&
+           !amqp_queue_is_passive(queue);
 }
 
 // DENIALS. A Deny on a topic of the queue holds for its dead letters.
@@ -153,6 +154,7 @@ static void failed_add(struct amqp_dead_letters *letters, struct amqp_taken *tak
     qsort(taken->copies->queues, taken->copies->count, sizeof(uint64_t), ids_compare);
     if (rt_list_is_empty(&letters->failed)) letters->retry_ns = now_ns + RETRY_MS * RT_NS_PER_MS;
     rt_list_push_back(&letters->failed, &taken->link);
+    if (amqp_taken_awaits_region(taken)) return;
     if (is_first_failure) amqp_taken_keep_dead(letters->queue);
 
     if (now_ns < letters->warning_ns) return;
@@ -292,6 +294,13 @@ static const struct amqp_message *letter_compose(const struct letter *letter) {
 static bool letter_route(struct letter *letter) {
     struct amqp_dead_letters *letters = letter->letters;
     struct amqp_taken *taken = letter->taken;
+    if (taken && amqp_taken_awaits_region(taken) && !taken->is_missing) {
+        if (!taken->message) return false;
+        copies_reserve(taken, 0);
+        amqp_taken_drop_body(taken);
+        letter->has_failed = true;
+        return true;
+    }
     if (!letters->queue->terms->has_dead_letter_exchange) return true;
     if (taken && !letters_may_begin(letters->queue)) return false;
     if (taken && !taken->message) return taken->is_missing;

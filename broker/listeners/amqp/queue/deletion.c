@@ -89,13 +89,23 @@ static bool queue_has_expired(struct amqp_queue *queue) {
            amqp_queue_await(queue, queue->used_ns + expires_ms * RT_NS_PER_MS);
 }
 
+// Tells the other regions whether the queue is unused here. Returns whether it is due in all.
+static bool regions_agree(struct amqp_queue *queue, bool is_due) {
+    struct amqp_backlog *backlog = queue->backlog;
+    if (!backlog->kind->note_unused) return is_due;
+    const bool is_unused = is_due || (queue->definition->is_auto_delete && queue_is_unused(queue));
+    if (backlog->kind->note_unused(backlog, is_unused, is_due)) return true;
+    if (is_due) amqp_queue_wake_after(queue, RETRY_MS);
+    return false;
+}
+
 void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker) {
     deletion_join(queue, asker, false);
     queue->deletion->is_requested = true;
 }
 
 void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker asker) {
-    if (queue_is_abandoned(queue))
+    if (queue_is_abandoned(queue) && regions_agree(queue, true))
         deletion_join(queue, asker, true);
     else
         amqp_asker_answer(asker, AMQP_QUEUE_OK);
@@ -114,8 +124,9 @@ static bool deletion_is_due(struct amqp_queue *queue, bool is_calm) {
 
 void amqp_deletion_check(struct amqp_queue *queue, bool is_calm) {
     if (!queue_is_abandoned(queue)) queue->postponed_total = 0;
-    if (deletion_is_due(queue, is_calm) && amqp_queue_await(queue, queue->spared_until_ns))
-        deletion_begin(queue);
+    const bool is_due =
+        deletion_is_due(queue, is_calm) && amqp_queue_await(queue, queue->spared_until_ns);
+    if (regions_agree(queue, is_due)) deletion_begin(queue);
 
     struct amqp_deletion *deletion = queue->deletion;
     if (!deletion || deletion->is_removing_record) return;

@@ -115,7 +115,8 @@ struct amqp_queue {
     } publishes;
 
     struct rt_list gets, inquiries;  // inquiries.h
-    bool is_purging;
+    bool is_purging, has_had_client;
+    enum broker_standby_role role;  // of this cluster, as of the present turn
     bool drops_after_read;  // Messages above the length wait to be read, and are then dropped.
     struct amqp_dead_letters *dead_letters;  // NULL until the first one
     struct amqp_deletion *deletion;          // NULL unless the queue is being deleted
@@ -140,6 +141,11 @@ static inline void amqp_queue_wake(struct amqp_queue *queue) {
 // While it is paused, no message leaves the head of the queue.
 static inline bool amqp_queue_is_paused(const struct amqp_queue *queue) {
     return queue->grace.end_ns || queue->is_purging || queue->deletion;
+}
+
+// On standby a queue serves its clients, and does nothing by itself.
+static inline bool amqp_queue_is_passive(const struct amqp_queue *queue) {
+    return queue->role > BROKER_STANDBY_ACTIVE;
 }
 
 uint64_t amqp_queue_wall_ms(const struct amqp_queue *queue);

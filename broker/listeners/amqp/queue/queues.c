@@ -94,6 +94,10 @@ static void host_request(struct amqp_attachment *attachment,
     assert(request->kind < AMQP_REQUEST_KIND_COUNT);
     if (!queue || queue->state != AMQP_STATE_OPEN) return;
     amqp_queue_wake(queue);
+    if (!queue->has_had_client && request->kind != AMQP_REQUEST_FIGURES) {
+        queue->has_had_client = true;
+        if (queue->backlog->kind->note_client) queue->backlog->kind->note_client(queue->backlog);
+    }
     const struct handler *handler = &handlers[request->kind];
     if (handler->of_queue) return handler->of_queue(attachment, request);
     struct amqp_queue_consumer *consumer = amqp_claim_consumer(attachment, request->consumer);

@@ -34,7 +34,8 @@ struct amqp_traits amqp_traits_of(const struct amqp_queue *queue,
                                 .priority = message->priority < priority_max ? message->priority
                                                                              : priority_max,
                                 .is_redelivered = item->was_delivered || item->failures,
-                                .may_have_copies = item->was_delivered};
+                                .may_have_copies = item->was_delivered,
+                                .is_judged_elsewhere = item->is_judged_elsewhere};
 }
 
 bool amqp_traits_precede(const struct amqp_traits *a, const struct amqp_traits *b) {
@@ -157,6 +158,7 @@ static void body_keep(struct amqp_queue *queue, struct amqp_taken *taken,
                       const struct amqp_backlog_item *item) {
     assert(!taken->message);
     taken->message = amqp_message_compact(rt_loop_slabs(queue->server->loop), item->message);
+    taken->traits.is_judged_elsewhere = item->is_judged_elsewhere;
     if (!taken->is_unread || taken->place == AMQP_PLACE_DEAD) return;
     uint32_t failures = taken->traits.failures;
     amqp_taken_move(queue, taken, AMQP_PLACE_NONE);
@@ -245,9 +247,10 @@ void amqp_taken_ack(struct amqp_queue *queue, struct amqp_taken *taken) {
 
 static void dead_add(struct amqp_queue *queue, struct amqp_taken *taken,
                      enum amqp_death_reason reason) {
-    if (!queue->terms->has_dead_letter_exchange) return amqp_taken_ack(queue, taken);
-    amqp_taken_move(queue, taken, AMQP_PLACE_DEAD);
     taken->reason = (uint8_t)reason;
+    if (!queue->terms->has_dead_letter_exchange && !amqp_taken_awaits_region(taken))
+        return amqp_taken_ack(queue, taken);
+    amqp_taken_move(queue, taken, AMQP_PLACE_DEAD);
     taken->has_died = true;
     taken->copies = NULL;
     rt_list_push_back(&queue->taken.unsent, &taken->link);
@@ -262,7 +265,8 @@ void amqp_taken_kill(struct amqp_queue *queue, struct amqp_taken *taken,
                                 [AMQP_DEATH_DELIVERY_LIMIT] = &queue->totals.exhausted};
     ++*totals[reason];
     // The next owner finds the other reasons by itself.
-    bool needs_note = reason == AMQP_DEATH_REJECTED || reason == AMQP_DEATH_MAXLEN;
+    bool needs_note = reason == AMQP_DEATH_REJECTED ||
+                      (reason == AMQP_DEATH_MAXLEN && !taken->traits.is_judged_elsewhere);
     const struct amqp_backlog_death death = {taken->traits.id, reason, taken->traits.size};
     if (needs_note && queue->terms->has_dead_letter_exchange && queue->backlog->kind->note_death)
         queue->backlog->kind->note_death(queue->backlog, death);

@@ -14,7 +14,8 @@ struct amqp_traits {
     uint32_t failures;  // deliveries that came back; only quorum queues count them
     uint8_t priority;
     bool is_redelivered;
-    bool may_have_copies;  // a former owner or a failed attempt may have stored its dead letter
+    bool may_have_copies;      // a former owner or a failed attempt may have stored its dead letter
+    bool is_judged_elsewhere;  // as of its last read (struct amqp_backlog_item)
 };
 
 enum amqp_place {
@@ -78,6 +79,13 @@ bool amqp_taken_have_room(struct amqp_queue *queue);
 void amqp_taken_review(struct amqp_queue *queue);
 // A message of a quorum queue, taken or not, has come back at least so often.
 void amqp_taken_raise_failures(struct amqp_queue *queue, struct amqp_message_id id, uint32_t count);
+
+// Whether a dead message waits until another region has removed it, or cannot be reached any more.
+// A consumer may hold it there, and only one region is to make its dead letter.
+static inline bool amqp_taken_awaits_region(const struct amqp_taken *taken) {
+    return taken->traits.is_judged_elsewhere &&
+           (taken->reason == AMQP_DEATH_EXPIRED || taken->reason == AMQP_DEATH_MAXLEN);
+}
 
 // These four may free the message.
 void amqp_taken_ack(struct amqp_queue *queue, struct amqp_taken *taken);

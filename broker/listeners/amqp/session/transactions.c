@@ -237,6 +237,7 @@ static void commit_publish(struct amqp_channel *channel, const struct proto_amqp
 
 void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     if (!channel_has_transaction(channel)) return;
+    if (!rt_list_is_empty(&channel->uncommitted) && !amqp_channel_may_publish(channel)) return;
     rt_list_each (node, &channel->uncommitted) {
         if (!publish_is_permitted(channel, rt_container_of(node, struct uncommitted, link))) return;
     }

@@ -77,6 +77,7 @@ static void change_send(struct amqp_change *change, struct amqp_vhost *vhost,
     struct amqp_job *job = amqp_job_new(intent, server);
     job->intent.new_id =
         rt_random_between(rt_loop_random(server->loop), AMQP_BUILT_IN_IDS, INT64_MAX);
+    if (intent->request.copied_id) job->intent.new_id = intent->request.copied_id;
     job->intent.loop = server->service->index;
     job->change = change;
     if (change) change->job = job;
@@ -95,7 +96,7 @@ static void change_complete(struct amqp_change *change, const struct amqp_job *j
         const struct amqp_queue_definition *queue =
             amqp_queue_find(vhost, amqp_intent_name(&job->intent));
         // If the queue has been deleted already, the declare counts as the later of the two.
-        if (!queue || queue->address.id != job->queue_id)
+        if ((!queue || queue->address.id != job->queue_id) && !job->intent.request.copied_id)
             return change_send(change, vhost, &job->intent);
         change->queue = queue;
     }

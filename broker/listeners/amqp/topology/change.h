@@ -43,6 +43,9 @@ struct amqp_change_request {
     bool is_to_exchange, is_of_operator;
     int32_t priority;
     uint64_t queue_id;
+    // Not 0: a declare, bind or unbind copies what another cluster has. A new exchange or queue
+    // gets this id, and a binding from the default exchange is an alias.
+    uint64_t copied_id;
     uint64_t connection;  // random, since all brokers share these ids; 0: the management API
 };
 

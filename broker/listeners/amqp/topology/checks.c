@@ -263,7 +263,9 @@ enum proto_amqp_code amqp_check_new_queue(const struct amqp_resource *queue, str
                                           const struct amqp_change_request *request) {
     bool is_quorum =
         amqp_queue_terms_of(request->arguments, (struct amqp_queue_policies){0}).is_quorum;
-    enum proto_amqp_code code = prefix_check(queue, request->name);
+    // Another cluster may have generated the name.
+    enum proto_amqp_code code =
+        request->copied_id ? PROTO_AMQP_OK : prefix_check(queue, request->name);
     if (!code) code = reference_check(queue, request->arguments, "x-dead-letter-exchange");
     if (!code) code = queue_arguments_check(queue, request->arguments, is_quorum);
     if (!code && is_quorum) code = quorum_check(queue, request);

@@ -9,13 +9,23 @@ enum { TICK_MS = 500, LISTENING_CHECK_MS = 10 };
 
 // THE FOLDER
 
+static void watch_tell(const struct amqp_keeper *keeper, struct rt_bytes key, bool goes) {
+    const struct amqp_item *item =
+        keeper->watch ? amqp_model_item(&keeper->vhost->model, key) : NULL;
+    if (item) keeper->watch->told(keeper->watch, item, goes);
+}
+
 static void on_record(void *context, const struct broker_folder_record *change) {
     struct amqp_keeper *keeper = context;
     struct amqp_model *model = &keeper->vhost->model;
+    const struct amqp_item *former = keeper->watch ? amqp_model_item(model, change->key) : NULL;
+    const bool is_news = !former || !change->exists || !rt_bytes_equal(former->data, change->data);
+    if (is_news) watch_tell(keeper, change->key, true);
     if (amqp_model_apply(model, change) &&
         rt_log_allows(&keeper->server->service->log_limit, "amqp"))
         rt_log_error("amqp", "ignored a record that cannot be read path=%s/%.*s/%.*s",
                      BROKER_FOLDERS_PATH, AMQP_TEXT(model->space), AMQP_TEXT(change->key));
+    if (is_news) watch_tell(keeper, change->key, false);
     amqp_copies_note(keeper, change);
     amqp_keeper_step_soon(keeper);
 }

@@ -23,6 +23,11 @@ struct amqp_copy {
     rt_err end;
 };
 
+// Is told of each record before it is changed or removed, and after it is added or changed.
+struct amqp_record_watch {
+    void (*told)(struct amqp_record_watch *watch, const struct amqp_item *item, bool goes);
+};
+
 struct amqp_keeper {
     struct amqp_server *server;
     struct amqp_vhost *vhost;  // NULL: the keeper has ended
@@ -63,7 +68,8 @@ struct amqp_keeper {
         struct rt_list calls;
         struct rt_timer patience;
     } announcing;
-    uint64_t walked_clock;  // the model's clock at the last walk
+    struct amqp_record_watch *watch;  // NULL: none
+    uint64_t walked_clock;            // the model's clock at the last walk
 
     unsigned copies_awaited;    // in the round under way
     struct amqp_copy copies[];  // by loop
@@ -104,6 +110,10 @@ void amqp_announcing_stop(struct amqp_keeper *keeper);
 void amqp_copies_note(struct amqp_keeper *keeper, const struct broker_folder_record *change);
 // Begins a round, unless one is under way. It answers the finished jobs at its end.
 void amqp_copies_run(struct amqp_keeper *keeper);
+
+// travel.c
+void amqp_travel_open(struct amqp_server *server);
+void amqp_travel_stop(struct amqp_server *server);
 
 // walk.c
 void amqp_walk_open(struct amqp_server *server);

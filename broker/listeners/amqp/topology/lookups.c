@@ -30,6 +30,25 @@ struct rt_bytes amqp_vhost_metadata(const struct amqp_vhost *vhost) {
     return vhost->model.defaults;
 }
 
+bool amqp_vhost_is_local(const struct amqp_vhost *vhost) {
+    const struct broker_region *region = &vhost->regions.region;
+    return region->is_known && (!region->replicates || region->keeps_queues_local);
+}
+
+// Until the role is known, the topics of stored queues refuse by themselves.
+enum proto_amqp_code amqp_vhost_check_publishing(const struct amqp_vhost *vhost,
+                                                 struct proto_amqp_error *error) {
+    const struct broker_region *region = &vhost->regions.region;
+    if (!broker_region_is_passive(region)) return PROTO_AMQP_OK;
+    if (region->role == BROKER_STANDBY_FOLLOWS)
+        return proto_amqp_error_set(error, PROTO_AMQP_CONNECTION_FORCED,
+                                    "vhost '%s' is on standby here; publish in cluster '%s'",
+                                    vhost->model.name, region->active);
+    return proto_amqp_error_set(error, PROTO_AMQP_CONNECTION_FORCED,
+                                "vhost '%s' may be getting another active cluster; try again",
+                                vhost->model.name);
+}
+
 struct amqp_vhost *amqp_vhost_next(const struct amqp_server *server,
                                    const struct amqp_vhost *after) {
     struct amqp_vhost *vhost = after ? after->hh.next : server->topology->vhosts;
@@ -93,6 +112,13 @@ const struct amqp_queue_definition *amqp_queue_access(const struct amqp_vhost *v
     return NULL;
 }
 
+bool amqp_queue_has_id(const struct amqp_queue_definition *queue, uint64_t id) {
+    const struct amqp_end *end = queue_item(queue)->end;
+    uint64_t own = 0;
+    while ((own = amqp_end_next_id(end, own)) != 0 && own != id) continue;
+    return own != 0;
+}
+
 void amqp_queue_watch_start(struct amqp_queue_watch *watch,
                             const struct amqp_queue_definition *queue) {
     amqp_queue_watch_end(watch);
@@ -112,7 +138,7 @@ const struct amqp_binding *amqp_binding_next_from(const struct amqp_exchange *so
     for (; node != list; node = node->next) {
         const struct amqp_binding_item *item =
             rt_container_of(node, struct amqp_binding_item, outgoing);
-        if (item->rule) return &item->binding;
+        if (item->rule && !item->alias) return &item->binding;
     }
     return NULL;
 }
@@ -123,7 +149,7 @@ static const struct amqp_binding *incoming_next(const struct amqp_end *end,
     for (; node != &end->incoming; node = node->next) {
         const struct amqp_binding_item *item =
             rt_container_of(node, struct amqp_binding_item, incoming);
-        if (item->rule) return &item->binding;
+        if (item->rule && !item->alias) return &item->binding;
     }
     return NULL;
 }

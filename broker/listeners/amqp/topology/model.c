@@ -83,6 +83,26 @@ static bool end_is_known(const struct amqp_end *end) {
     return end && (end->exchange || end->queue);
 }
 
+struct amqp_end *amqp_model_end(const struct amqp_model *model, uint64_t id) {
+    struct amqp_end *end = end_find(model, id);
+    struct amqp_binding_item *alias = NULL;
+    if (end_is_known(end)) return end;
+    HASH_FIND(by_alias, model->aliases, &id, sizeof(id), alias);
+    return alias && end_is_known(alias->destination) ? alias->destination : NULL;
+}
+
+uint64_t amqp_end_next_id(const struct amqp_end *end, uint64_t after) {
+    uint64_t previous = end->id;
+    if (!after) return end->id;
+    rt_list_each (node, &end->incoming) {
+        const uint64_t alias = rt_container_of(node, struct amqp_binding_item, incoming)->alias;
+        if (!alias) break;
+        if (previous == after && alias != after && alias != end->id) return alias;
+        previous = alias;
+    }
+    return 0;
+}
+
 static void end_release(struct amqp_model *model, struct amqp_end *end) {
     if (end_is_known(end) || !rt_list_is_empty(&end->outgoing) || !rt_list_is_empty(&end->incoming))
         return;
@@ -147,13 +167,17 @@ static void binding_add(struct amqp_model *model, struct amqp_binding_item *self
     self->source = end_ensure(model, record->source_id);
     self->destination = end_ensure(model, record->destination_id);
     rt_list_push_back(&self->source->outgoing, &self->outgoing);
-    rt_list_push_back(&self->destination->incoming, &self->incoming);
+    if (record->source_id == AMQP_DEFAULT_EXCHANGE_ID) self->alias = amqp_id_parse(record->name);
+    if (self->alias) HASH_ADD(by_alias, model->aliases, alias, sizeof(self->alias), self);
+    (self->alias ? rt_list_push_front : rt_list_push_back)(&self->destination->incoming,
+                                                           &self->incoming);
     rt_list_push_back(&model->orphans, &self->item.link);
     binding_activate(model, self);
 }
 
 static void binding_remove(struct amqp_model *model, struct amqp_binding_item *self) {
     binding_deactivate(model, self);
+    if (self->alias) HASH_DELETE(by_alias, model->aliases, self);
     rt_list_remove(&self->outgoing);
     end_release(model, self->source);
     rt_list_remove(&self->incoming);

@@ -31,7 +31,7 @@ struct amqp_end {
     uint64_t id;
     struct amqp_exchange_item *exchange;  // At most one of these two is set.
     struct amqp_queue_item *queue;
-    struct rt_list outgoing, incoming;  // bindings, orphans included
+    struct rt_list outgoing, incoming;  // bindings, orphans included; incoming aliases come first
     uint64_t reached_by;                // the number of the last route that led here
 };
 
@@ -71,6 +71,9 @@ struct amqp_binding_item {
     struct amqp_end *source, *destination;
     struct rt_list outgoing, incoming;
     struct amqp_rule *rule;  // NULL: it is an orphan
+    // Not 0: it routes nothing, and gives its destination this further id (README.md).
+    uint64_t alias;
+    UT_hash_handle by_alias;
 };
 
 struct amqp_model {
@@ -89,6 +92,7 @@ struct amqp_model {
     struct amqp_end *ends;
     struct amqp_exchange_item *exchanges;
     struct amqp_queue_item *queues;
+    struct amqp_binding_item *aliases;
 
     struct rt_list policies, orphans, tombstones, unreadable;
     struct rt_list fed;        // stored queues with x-pulsar-topic
@@ -114,6 +118,10 @@ struct amqp_item *amqp_model_item(const struct amqp_model *model, struct rt_byte
 struct amqp_exchange_item *amqp_model_exchange(const struct amqp_model *model,
                                                struct rt_bytes name);
 struct amqp_queue_item *amqp_model_queue(const struct amqp_model *model, struct rt_bytes name);
+// Returns the exchange or queue with this id or alias, or NULL.
+struct amqp_end *amqp_model_end(const struct amqp_model *model, uint64_t id);
+// Walks through the id and then the aliases of an end, from 0 to 0.
+uint64_t amqp_end_next_id(const struct amqp_end *end, uint64_t after);
 // The rule by which an exchange with this type and these arguments routes.
 enum amqp_router_kind amqp_exchange_router_kind(struct rt_bytes type, struct rt_bytes arguments);
 

@@ -182,8 +182,8 @@ static enum proto_amqp_code typed_queue_declare(const struct planner *self) {
 static bool takes_quorum_default(const struct planner *self) {
     const struct amqp_change_request *request = self->request;
     struct proto_amqp_value type;
-    if (!self->model->defaults_to_quorum || !request->name.size || !request->is_durable ||
-        request->is_exclusive || request->is_auto_delete)
+    if (!self->model->defaults_to_quorum || request->copied_id || !request->name.size ||
+        !request->is_durable || request->is_exclusive || request->is_auto_delete)
         return false;
     const struct amqp_queue_item *current = amqp_model_queue(self->model, request->name);
     return (!current || current->queue.terms.is_quorum) &&
@@ -381,7 +381,7 @@ enum proto_amqp_code amqp_plan_make(struct amqp_plan *plan, const struct amqp_mo
 
 static bool names_default_exchange(const struct amqp_change_request *request) {
     bool has_source = request->action == AMQP_BIND || request->action == AMQP_UNBIND;
-    return (has_source && !request->source.size) ||
+    return (has_source && !request->source.size && !request->copied_id) ||
            (!request->name.size && strcmp(kind_of(request), "exchange") == 0);
 }
 

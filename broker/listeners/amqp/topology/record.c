@@ -7,6 +7,7 @@
 #include "proto/amqp/tables.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/text/base64.h"
+#include "runtime/text/hex.h"
 
 enum { FORMAT_VERSION = 1, DIGEST_BYTES = 16 };
 
@@ -103,6 +104,16 @@ struct amqp_key amqp_record_key(const struct amqp_record *record) {
     memcpy(key.text, text.data, AMQP_KEY_SIZE);
     rt_buf_fini(&text);
     return key;
+}
+
+uint64_t amqp_id_parse(struct rt_bytes text) {
+    uint64_t id = 0;
+    for (size_t i = 0; i < AMQP_ID_DIGITS; i++) {
+        const int digit = i < text.size ? rt_hex_digit(text.data[i]) : -1;
+        if (digit < 0) return 0;
+        id = id * 16 + (unsigned)digit;
+    }
+    return id;
 }
 
 struct amqp_key amqp_marker_key(uint64_t id) {

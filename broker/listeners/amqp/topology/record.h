@@ -26,6 +26,11 @@ enum {
 
 enum { AMQP_BUILT_IN_IDS = 256 };  // Smaller ids belong to exchanges that have no record.
 
+// An alias is a binding from the default exchange. Its key is the id in 16 hexadecimal digits.
+enum { AMQP_DEFAULT_EXCHANGE_ID = 1, AMQP_ID_DIGITS = 16 };
+// Reads such digits from the start of `text`. Returns 0 if it has none.
+uint64_t amqp_id_parse(struct rt_bytes text);
+
 // Members that a kind does not have are zero.
 struct amqp_record {
     enum amqp_record_kind kind;

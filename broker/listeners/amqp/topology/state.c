@@ -96,6 +96,7 @@ struct amqp_vhost *amqp_vhost_new(struct amqp_server *server, struct rt_bytes sp
     unsigned hash = (unsigned)rt_siphash(topology->secret, 0, space);
     HASH_ADD_KEYPTR_BYHASHVALUE(hh, topology->vhosts, vhost->space.data, space.size, hash, vhost);
     topology->refs++;
+    broker_region_watch_start(&vhost->regions, server->service, vhost->model.space);
     return vhost;
 }
 
@@ -104,6 +105,7 @@ void amqp_vhost_end(struct amqp_vhost *vhost, rt_err reason) {
     assert(reason && !vhost->end);
     vhost->end = reason;
     vhost->keeper = NULL;
+    broker_region_watch_end(&vhost->regions);
     HASH_DEL(topology->vhosts, vhost);
     rt_list_push_back(&topology->ended, &vhost->link);
     if (reason == RT_ENOTFOUND) amqp_model_clear(&vhost->model);

@@ -2,8 +2,10 @@
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_STATE_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_STATE_H
 
+#include "broker/gaps.h"
 #include "broker/listeners/amqp/topology/plan.h"
 #include "broker/listeners/amqp/topology/topology.h"
+#include "broker/service/regions.h"
 #include "broker/service/resolve.h"
 
 struct amqp_topology {
@@ -11,7 +13,8 @@ struct amqp_topology {
     struct rt_list ended;
     uint64_t secret;
     amqp_discard_fn *discard;
-    struct amqp_walk *walk;  // on the first loop
+    struct amqp_walk *walk;  // on the first loop, like the next
+    struct broker_gap_source gaps;
     // Vhosts that have not ended, jobs, keepers and the walk. Other loops may post to these.
     size_t refs;
     bool is_stopping;
@@ -28,6 +31,7 @@ struct amqp_vhost {
     struct rt_buf space, name;
     struct rt_account *account;  // of its tenant; held
     struct amqp_model model;
+    struct broker_region_watch regions;
     struct amqp_keeper *keeper;  // on the first loop, until the end
     bool is_ready;
     rt_err end;  // the reason why it has ended; RT_ENOTFOUND: its namespace is gone

@@ -98,7 +98,9 @@ void amqp_topology_open(struct amqp_server *server) {
     rt_list_init(&topology->ended);
     rt_machine_entropy(rt_loop_machine(server->loop), &topology->secret, sizeof(topology->secret));
     syncs_serve(server);
-    if (server == server->all) amqp_walk_open(server);
+    if (server != server->all) return;
+    amqp_walk_open(server);
+    amqp_travel_open(server);
 }
 
 void amqp_topology_set_discard(struct amqp_server *server, amqp_discard_fn *discard) {
@@ -111,6 +113,7 @@ void amqp_topology_stop(struct amqp_server *server, struct rt_task *stopped) {
     topology->stopped = stopped;
     if (server == server->all) {
         amqp_walk_stop(server);
+        amqp_travel_stop(server);
         while (topology->vhosts) amqp_keeper_end(topology->vhosts->keeper, RT_ECANCELED);
     }
     amqp_topology_unref(server);

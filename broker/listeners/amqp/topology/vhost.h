@@ -36,6 +36,12 @@ struct rt_bytes amqp_vhost_space(const struct amqp_vhost *vhost);
 const char *amqp_vhost_name(const struct amqp_vhost *vhost);          // for texts: "/"
 const char *amqp_vhost_queue_type(const struct amqp_vhost *vhost);    // its default
 struct rt_bytes amqp_vhost_metadata(const struct amqp_vhost *vhost);  // with description and tags
+bool amqp_vhost_is_local(
+    const struct amqp_vhost *vhost);  // known to share nothing with other clusters
+// Refuses while this cluster is not the active one of a standby namespace. The error closes the
+// connection, so that clients with a list of addresses try the other region.
+enum proto_amqp_code amqp_vhost_check_publishing(const struct amqp_vhost *vhost,
+                                                 struct proto_amqp_error *error);
 // Walks through the vhosts of a loop, from NULL to NULL. The first loop has all that have records.
 struct amqp_vhost *amqp_vhost_next(const struct amqp_server *server,
                                    const struct amqp_vhost *after);
@@ -102,6 +108,9 @@ const struct amqp_binding *amqp_binding_next_to_queue(const struct amqp_queue_de
 const struct amqp_policy *amqp_exchange_policy(const struct amqp_exchange *exchange);
 const struct amqp_policy *amqp_queue_policy(const struct amqp_queue_definition *queue,
                                             bool is_of_operator);
+
+// Whether this is the queue's id, here or in another cluster that has declared it too.
+bool amqp_queue_has_id(const struct amqp_queue_definition *queue, uint64_t id);
 
 // Like amqp_queue_find, but sets 404, or 405 for the exclusive queue of another connection.
 const struct amqp_queue_definition *amqp_queue_access(const struct amqp_vhost *vhost,

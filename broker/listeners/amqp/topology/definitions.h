@@ -1,0 +1,39 @@
+// The records of a vhost as definitions that travel between clusters (README.md). Pure.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_DEFINITIONS_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_DEFINITIONS_H
+
+#include "broker/json.h"
+#include "broker/listeners/amqp/topology/model.h"
+
+// KEYS. A key is a text with a NUL behind it.
+
+// Replaces the content of `key`. The record has the ids under which it travels.
+const char *amqp_definition_key(const struct amqp_record *record, struct rt_buf *key);
+// The key by which the cluster with `own` says that it has seen an equal definition with `other`.
+const char *amqp_twin_key(uint64_t own, uint64_t other, struct rt_buf *key);
+bool amqp_twin_key_parse(const char *key, uint64_t *own, uint64_t *other);
+
+typedef void amqp_definition_key_fn(void *context, const char *key);
+// Visits the keys of a record, and none if it stays in its cluster. With `visits_all` these are all
+// keys under which any cluster may have sent it.
+void amqp_definition_keys_visit(const struct amqp_item *item, bool visits_all,
+                                amqp_definition_key_fn *visit, void *context);
+
+// VALUES
+
+// What a vhost has under a key.
+struct amqp_definition {
+    const struct amqp_item *item;  // NULL: nothing
+    struct amqp_record record;     // of the item, with the ids of the key
+};
+struct amqp_definition amqp_definition_find(const struct amqp_model *model, const char *key);
+// Returns the exchange or stored queue with this id or alias, or NULL.
+const struct amqp_end *amqp_definition_end(const struct amqp_model *model, uint64_t id);
+
+json_t *amqp_definition_value(const struct amqp_record *record);
+// The record borrows from `memory`. RT_ECORRUPT: the value is invalid, or does not fit the key.
+RT_CHECK
+rt_err amqp_definition_decode(const char *key, const json_t *value, struct rt_buf *memory,
+                              struct amqp_record *record);
+
+#endif

@@ -1,0 +1,264 @@
+// The kind of definitions by which the records of a vhost travel between clusters, and the report
+// of the queues that do not. An operation opens and syncs the vhost if the lane has none.
+#include "broker/listeners/amqp/topology/arrivals.h"
+#include "broker/listeners/amqp/topology/keeper.h"
+#include "broker/service/definitions/definitions.h"
+
+enum { CHANGES_MAX = 3 };  // for one arrival; more mean that clients work against it
+
+struct lane {
+    struct broker_definition_lane *outer;
+    struct amqp_server *server;
+    struct amqp_vhost_hold hold;
+    struct amqp_vhost_sync sync;
+    struct amqp_record_watch watch;
+    struct broker_region_watch regions;
+    struct amqp_change change;
+    struct rt_flush step;
+    json_t *offers;  // keys of twins that wait for the other cluster
+
+    void (*operation)(struct lane *self);  // under way; NULL: none
+    unsigned change_count;                 // of the operation
+    bool is_waiting, is_synced, was_local;
+};
+
+static void operation_end(struct lane *self, rt_err err, const char *why) {
+    self->operation = NULL;
+    broker_definition_done(self->outer, err, why);
+}
+
+static void lane_resume(struct lane *self) {
+    self->is_waiting = false;
+    rt_flush_later(self->server->loop, &self->step);
+}
+
+// LOCAL DEFINITIONS
+
+static void key_report(void *outer, const char *key) {
+    broker_definition_changed(outer, key);
+}
+
+static void key_list(void *outer, const char *key) {
+    broker_definition_found(outer, key);
+}
+
+static void offers_visit(const struct lane *self, amqp_definition_key_fn *visit) {
+    const char *key;
+    const json_t *value;
+    json_object_foreach(self->offers, key, value) visit(self->outer, key);
+}
+
+static void on_record(struct amqp_record_watch *watch, const struct amqp_item *item, bool goes) {
+    const struct lane *self = rt_container_of(watch, struct lane, watch);
+    if (self->regions.region.keeps_queues_local) return;
+    amqp_definition_keys_visit(item, goes, key_report, self->outer);
+    if (goes && item->kind != AMQP_RECORD_BINDING) offers_visit(self, key_report);
+}
+
+static void list_run(struct lane *self) {
+    for (const struct amqp_item *item = self->hold.vhost->model.items; item; item = item->hh.next) {
+        const struct amqp_binding_item *binding = (const void *)item;
+        // The ends of a binding list it, unless both are built in.
+        if (item->kind != AMQP_RECORD_BINDING || binding->destination->id < AMQP_BUILT_IN_IDS)
+            amqp_definition_keys_visit(item, false, key_list, self->outer);
+    }
+    offers_visit(self, key_list);
+    operation_end(self, RT_OK, NULL);
+}
+
+static json_t *twin_read(struct lane *self, uint64_t own, uint64_t other) {
+    const struct amqp_model *model = &self->hold.vhost->model;
+    const struct amqp_end *end = amqp_definition_end(model, own);
+    const bool is_confirmed = end && end == amqp_model_end(model, other);
+    if (!end || is_confirmed) json_object_del(self->offers, self->outer->key);
+    return is_confirmed || json_object_get(self->offers, self->outer->key) ? json_object() : NULL;
+}
+
+static void read_run(struct lane *self) {
+    const struct amqp_model *model = &self->hold.vhost->model;
+    struct broker_definition_lane *outer = self->outer;
+    uint64_t own, other;
+    if (amqp_twin_key_parse(outer->key, &own, &other)) {
+        outer->value = twin_read(self, own, other);
+    } else {
+        const struct amqp_definition found = amqp_definition_find(model, outer->key);
+        if (found.item) outer->value = amqp_definition_value(&found.record);
+    }
+    if (!outer->value && !rt_list_is_empty(&model->unreadable))
+        return operation_end(self, RT_ECORRUPT, "the vhost has a record that cannot be read");
+    operation_end(self, RT_OK, NULL);
+}
+
+// DEFINITIONS OF OTHER CLUSTERS
+
+static void on_changed(struct amqp_change *change) {
+    struct lane *self = rt_container_of(change, struct lane, change);
+    lane_resume(self);
+    if (change->error.code) operation_end(self, RT_EREFUSED, change->error.text);
+}
+
+static void change_start(struct lane *self, const struct amqp_change_request *request) {
+    if (++self->change_count > CHANGES_MAX)
+        return operation_end(self, RT_EAGAIN, "it does not take effect here");
+    self->is_waiting = true;
+    self->change = (struct amqp_change){.done = on_changed};
+    if (amqp_change_start(&self->change, self->hold.vhost, request)) on_changed(&self->change);
+}
+
+static void offer_add(struct lane *self, const char *key) {
+    if (json_object_get(self->offers, key)) return;
+    json_object_set_new(self->offers, key, json_true());
+    broker_definition_changed(self->outer, key);
+}
+
+static void apply_run(struct lane *self) {
+    struct amqp_arrival arrival = {
+        .key = self->outer->key,
+        .value = self->outer->value,
+        .unused_id =
+            rt_random_between(rt_loop_random(self->server->loop), AMQP_BUILT_IN_IDS, INT64_MAX)};
+    const enum amqp_arrival_step step = amqp_arrival_decide(&arrival, &self->hold.vhost->model);
+    if (step == AMQP_ARRIVAL_OFFERS) offer_add(self, (const char *)arrival.offer.data);
+    switch (step) {
+    case AMQP_ARRIVAL_DONE: operation_end(self, RT_OK, NULL); break;
+    case AMQP_ARRIVAL_CHANGES: change_start(self, &arrival.request); break;
+    case AMQP_ARRIVAL_OFFERS:
+    case AMQP_ARRIVAL_WAITS: operation_end(self, RT_ENOTFOUND, NULL); break;
+    case AMQP_ARRIVAL_CONFLICTS:
+        operation_end(self, RT_EEXIST,
+                      "its name is declared with other properties here; delete one of the two");
+        break;
+    case AMQP_ARRIVAL_IS_INVALID: operation_end(self, RT_ECORRUPT, "it is not understood"); break;
+    }
+    amqp_arrival_fini(&arrival);
+}
+
+// THE LIFE OF A LANE
+
+static void vhost_close(struct lane *self) {
+    struct amqp_keeper *keeper = self->hold.vhost ? self->hold.vhost->keeper : NULL;
+    if (keeper && keeper->watch == &self->watch) keeper->watch = NULL;
+    amqp_vhost_sync_abandon(&self->sync);
+    amqp_vhost_close(&self->hold);
+    self->is_synced = false;
+}
+
+// RT_ENOTFOUND would not be reported.
+static void vhost_fail(struct lane *self) {
+    vhost_close(self);
+    lane_resume(self);
+    operation_end(self, RT_EUNREACHABLE, "the vhost cannot be opened");
+}
+
+static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+    struct lane *self = rt_container_of(sync, struct lane, sync);
+    if (err || !self->hold.vhost->keeper) return vhost_fail(self);
+    self->hold.vhost->keeper->watch = &self->watch;
+    self->is_synced = true;
+    lane_resume(self);
+}
+
+static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
+    struct lane *self = rt_container_of(hold, struct lane, hold);
+    if (err) return vhost_fail(self);
+    amqp_vhost_sync_start(&self->sync, hold->vhost);
+}
+
+// A definition that was sent before the queues became local must not look deleted.
+static void on_step(struct rt_flush *flush) {
+    struct lane *self = rt_container_of(flush, struct lane, step);
+    if (!self->operation || self->is_waiting || !self->regions.region.is_known) return;
+    if (self->regions.region.keeps_queues_local)
+        return operation_end(self, self->operation == list_run ? RT_OK : RT_EUNSUPPORTED,
+                             "the namespace keeps its queues local here");
+    if (self->is_synced && !self->hold.vhost->end) return self->operation(self);
+    vhost_close(self);
+    self->is_waiting = true;
+    amqp_vhost_open(&self->hold, self->server, rt_bytes_of(self->outer->space));
+}
+
+static void on_regions(struct broker_region_watch *watch) {
+    struct lane *self = rt_container_of(watch, struct lane, regions);
+    if (self->was_local && !watch->region.keeps_queues_local) broker_definition_rescan(self->outer);
+    self->was_local = watch->region.keeps_queues_local;
+    rt_flush_later(self->server->loop, &self->step);
+}
+
+static void operation_begin(struct broker_definition_lane *outer, void (*run)(struct lane *self)) {
+    struct lane *self = outer->state;
+    self->operation = run;
+    self->change_count = 0;
+    rt_flush_later(self->server->loop, &self->step);
+}
+
+static void lane_list(struct broker_definition_lane *outer) {
+    operation_begin(outer, list_run);
+}
+
+static void lane_read(struct broker_definition_lane *outer) {
+    operation_begin(outer, read_run);
+}
+
+static void lane_apply(struct broker_definition_lane *outer) {
+    operation_begin(outer, apply_run);
+}
+
+static void lane_open(struct broker_definition_lane *outer) {
+    struct lane *self = outer->state = RT_NEW(struct lane);
+    *self = (struct lane){.outer = outer,
+                          .server = outer->context,
+                          .hold.opened = on_opened,
+                          .sync.done = on_synced,
+                          .watch.told = on_record,
+                          .regions.changed = on_regions,
+                          .offers = json_object()};
+    rt_flush_init(&self->step, on_step, "amqp.travel");
+    broker_region_watch_start(&self->regions, outer->service, rt_bytes_of(outer->space));
+}
+
+static void lane_close(struct broker_definition_lane *outer) {
+    struct lane *self = outer->state;
+    const bool was_busy = self->operation != NULL;
+    amqp_change_abandon(&self->change);
+    vhost_close(self);
+    broker_region_watch_end(&self->regions);
+    rt_flush_forget(self->server->loop, &self->step);
+    json_decref(self->offers);
+    rt_free(self);
+    if (was_busy) broker_definition_done(outer, RT_ECANCELED, NULL);
+}
+
+// QUEUES IN MEMORY. Each broker reports its own.
+
+static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
+    const struct amqp_topology *topology = rt_container_of(source, struct amqp_topology, gaps);
+    for (const struct amqp_vhost *vhost = topology->vhosts; vhost; vhost = vhost->hh.next) {
+        if (!vhost->regions.region.replicates) continue;
+        for (const struct amqp_queue_item *item = vhost->model.queues; item;
+             item = item->by_name.next) {
+            if (item->queue.broker.size &&
+                rt_bytes_equal(item->queue.broker, rt_buf_bytes(&vhost->keeper->broker)))
+                report->add(report, &(struct broker_gap){.kind = BROKER_GAP_MEMORY_QUEUE,
+                                                         .space = vhost->model.space,
+                                                         .subject = item->queue.address.name,
+                                                         .count = 1});
+        }
+    }
+}
+
+void amqp_travel_open(struct amqp_server *server) {
+    static const struct broker_definition_kind kind = {.name = AMQP_LISTENER,
+                                                       .is_translated = true,
+                                                       .open = lane_open,
+                                                       .close = lane_close,
+                                                       .list = lane_list,
+                                                       .read = lane_read,
+                                                       .apply = lane_apply};
+    broker_definitions_register(server->service, &kind, server);
+    server->topology->gaps.tell = gaps_tell;
+    rt_list_push_back(broker_service_gap_sources(server->service), &server->topology->gaps.link);
+}
+
+void amqp_travel_stop(struct amqp_server *server) {
+    rt_list_remove(&server->topology->gaps.link);
+}

@@ -1,0 +1,235 @@
+#include "broker/parts/replication/queue_copies.h"
+
+#include "broker/parts/parts.h"
+#include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/replication.h"
+#include "broker/topic/queue_topic.h"
+
+enum { SENDER_PATIENCE_MS = 15000, ANSWER_PATIENCE_MS = 10000, QUESTION_PAUSE_MAX_MS = 300000 };
+enum { LOST_MS = 10000, LOST_UNUSED_MS = 300000 };
+enum { QUESTION = 0, YES = 1, PAYLOAD_SIZE = 9 };
+
+struct copies {
+    struct broker_part part;
+    struct broker_producer producer;  // of markers; the topic does not know it
+    json_t *senders;                  // keys: the clusters whose replicators have come
+    uint64_t doubted_ns;              // when a sender was first missed; 0: never
+    bool is_unused;
+    uint64_t question, asked_ns;  // 0: none was asked since the queue was last used
+    uint64_t pause_ms;            // before the next one
+    json_t *agreed;               // keys: the clusters that have said yes to it
+};
+
+static struct copies *copies_of(const struct broker_topic *topic) {
+    struct broker_part *part = broker_part_of(topic, &broker_part_queue_copies);
+    return part ? rt_container_of(part, struct copies, part) : NULL;
+}
+
+static bool names_have(const json_t *names, struct rt_bytes name) {
+    return json_object_getn(names, (const char *)name.data, name.size) != NULL;
+}
+
+static void names_add(json_t *names, struct rt_bytes name) {
+    json_object_setn_new_nocheck(names, (const char *)name.data, name.size, json_true());
+}
+
+// Returns false if the topic is not replicated to the cluster.
+static bool view_of(const struct broker_topic *topic, struct rt_bytes cluster,
+                    struct broker_replication_view *view) {
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        const char *name = broker_replication_cluster(at);
+        if (name && rt_bytes_equal(rt_bytes_of(name), cluster))
+            return broker_replication_view(at, view);
+    }
+    return false;
+}
+
+// ORIGINS OF MESSAGES
+
+uint64_t queue_copies_id_of(const struct broker_producer *producer) {
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(&producer->party.metadata));
+    for (struct proto_pulsar_property pair;
+         producer->is_replicator && broker_party_next(&r, &pair);) {
+        if (rt_bytes_equal(pair.key, RT_BYTES_LITERAL(BROKER_QUEUE_ID_PROPERTY)))
+            return broker_queue_id_parse(pair.value);
+    }
+    return 0;
+}
+
+bool queue_copies_reach_origin(const struct broker_topic *topic, struct rt_bytes metadata,
+                               bool has_clients) {
+    const struct rt_bytes origin = replication_entry_origin(metadata);
+    struct broker_replication_view view;
+    if (!origin.size || !view_of(topic, origin, &view)) return false;
+    return view.held_up_ns < (has_clients ? LOST_MS : LOST_UNUSED_MS) * RT_NS_PER_MS;
+}
+
+rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes cluster) {
+    struct copies *self = copies_of(topic);
+    struct broker_replication_view view;
+    if (!self || !view_of(topic, cluster, &view) || view.queue >= REPLICATED_QUEUE_REFUSED)
+        return RT_ENOTFOUND;
+    if (names_have(self->senders, cluster)) return RT_OK;
+    if (topic->settings.standby && view.queue == REPLICATED_QUEUE_UNREFUSED) return RT_OK;
+    const uint64_t now_ns = rt_loop_now(topic->loop);
+    if (!self->doubted_ns) self->doubted_ns = now_ns;
+    return now_ns - self->doubted_ns < SENDER_PATIENCE_MS * RT_NS_PER_MS ? RT_EAGAIN : RT_ENOTFOUND;
+}
+
+// The name of a replicator is "pulsar.repl.FROM-->TO".
+static void copies_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
+    static const struct rt_bytes prefix = RT_BYTES_LITERAL("pulsar.repl.");
+    struct copies *self = producer->is_replicator ? copies_of(topic) : NULL;
+    if (!self || !queue_copies_id_of(producer) || !rt_bytes_starts_with(producer->name, prefix))
+        return;
+    const struct rt_bytes route = rt_bytes_skip(producer->name, prefix.size);
+    const uint8_t *arrow = memmem(route.data, route.size, "-->", strlen("-->"));
+    if (arrow) names_add(self->senders, RT_BYTES(route.data, (size_t)(arrow - route.data)));
+}
+
+// ASKING WHETHER THE QUEUE IS UNUSED
+
+struct writing {
+    struct broker_publish publish;
+    struct broker_topic *topic;
+    struct rt_task start;
+    struct rt_slice entry;
+};
+
+// A question is repeated, so a lost marker only delays the deletion.
+static void on_written(struct broker_publish *publish, rt_err err) {
+    struct writing *writing = rt_container_of(publish, struct writing, publish);
+    struct broker_topic *topic = writing->topic;
+    (void)err;
+    rt_slice_drop(&writing->entry);
+    rt_free(writing);
+    broker_topic_drop(topic);
+}
+
+static void writing_run(struct rt_task *task) {
+    struct writing *writing = rt_container_of(task, struct writing, start);
+    struct broker_entry_facts facts;
+    if (writing->topic->state != BROKER_TOPIC_READY ||
+        broker_entry_facts(rt_slice_bytes(writing->entry), &facts))
+        return on_written(&writing->publish, RT_ECLOSED);
+    broker_producer_publish(&copies_of(writing->topic)->producer, &writing->publish, &facts,
+                            writing->entry, on_written);
+}
+
+// `to` is empty for all clusters.
+static void marker_write(struct broker_topic *topic, uint8_t kind, uint64_t question,
+                         struct rt_bytes to) {
+    const struct proto_pulsar_metadata metadata = {
+        .producer_name = RT_BYTES_LITERAL("pulsar.marker"),
+        .publish_time = broker_stats_now_ms(topic->topics),
+        .replicate_to = &to,
+        .replicate_to_count = to.size ? 1 : 0,
+        .marker_type = QUEUE_MARKER,
+        .has_marker_type = true};
+    uint8_t payload[PAYLOAD_SIZE];
+    struct rt_buf bytes = {0};
+    struct rt_writer fields = rt_writer_over(payload, sizeof(payload)), w = rt_writer_into(&bytes);
+    rt_write_u8(&fields, kind);
+    rt_write_be64(&fields, question);
+    proto_pulsar_entry_encode(&metadata, RT_BYTES(payload, sizeof(payload)), &w);
+    rt_write_bytes(&w, RT_BYTES(payload, sizeof(payload)));
+    struct writing *writing = RT_NEW(struct writing);
+    writing->topic = topic;
+    writing->entry = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(&bytes));
+    rt_buf_fini(&bytes);
+    broker_topic_hold(topic);
+    rt_task_init(&writing->start, writing_run, "broker.queue_marker");
+    rt_defer(topic->loop, &writing->start);
+}
+
+static enum broker_turn copies_publish(struct broker_part *part, struct broker_publish *publish,
+                                       struct rt_bytes entry) {
+    struct copies *self = rt_container_of(part, struct copies, part);
+    struct broker_entry_facts facts;
+    if (!self->is_unused || !publish->producer->is_replicator ||
+        broker_entry_facts(entry, &facts) || !facts.is_marker || facts.marker != QUEUE_MARKER)
+        return BROKER_TURN_GOES_ON;
+    const struct rt_bytes origin = replication_entry_origin(facts.parts.metadata);
+    struct rt_reader r = rt_reader_over(facts.parts.payload);
+    const uint8_t kind = rt_read_u8(&r);
+    const uint64_t question = rt_read_be64(&r);
+    if (rt_reader_failed(&r) || !origin.size) return BROKER_TURN_GOES_ON;
+    if (kind == QUESTION) marker_write(part->topic, YES, question, origin);
+    if (kind == YES && question == self->question) names_add(self->agreed, origin);
+    return BROKER_TURN_GOES_ON;
+}
+
+void queue_copies_set_unused(struct broker_topic *topic, bool is_unused) {
+    struct copies *self = copies_of(topic);
+    if (!self) return;
+    self->is_unused = is_unused;
+    if (!is_unused) self->question = self->pause_ms = 0;
+}
+
+// One broker of a cluster that has the queue may refuse it, for example without the listener.
+static bool may_have_copy(const struct copies *self, const struct broker_subscription *cursor,
+                          const struct broker_replication_view *view) {
+    return view->queue < REPLICATED_QUEUE_REFUSED || view->has_confirmed ||
+           json_object_get(self->senders, broker_replication_cluster(cursor));
+}
+
+// A copy that is still in use gives no answer. It asks by itself when it is not used any more.
+bool queue_copies_are_unused(struct broker_topic *topic) {
+    struct copies *self = copies_of(topic);
+    if (topic->settings.standby) return !broker_settings_are_passive(&topic->settings);
+    if (!self) return true;
+    const uint64_t now_ns = rt_loop_now(topic->loop);
+    const uint64_t age_ms = self->question ? (now_ns - self->asked_ns) / RT_NS_PER_MS : UINT64_MAX;
+    bool have_agreed = true, are_connected = true;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        struct broker_replication_view view;
+        if (!broker_replication_view(at, &view) || !may_have_copy(self, at, &view)) continue;
+        have_agreed &= age_ms < ANSWER_PATIENCE_MS &&
+                       json_object_get(self->agreed, broker_replication_cluster(at));
+        are_connected &= view.is_connected;
+    }
+    if (have_agreed || !are_connected || age_ms < self->pause_ms) return have_agreed;
+    if (self->pause_ms < QUESTION_PAUSE_MAX_MS) self->pause_ms += ANSWER_PATIENCE_MS;
+    self->question = rt_random_between(rt_loop_random(topic->loop), 1, INT64_MAX);
+    self->asked_ns = now_ns;
+    json_object_clear(self->agreed);
+    marker_write(topic, QUESTION, self->question, RT_BYTES(NULL, 0));
+    return false;
+}
+
+// THE LIFE OF THE TOPIC
+
+static void on_throttled(struct broker_producer *producer, uint64_t wait_ns) {
+    (void)producer;  // markers are few
+    (void)wait_ns;
+}
+
+static void copies_configure(struct broker_topic *topic) {
+    static const struct broker_producer_events events = {.throttled = on_throttled};
+    if (!topic->settings.replicates || !broker_topic_is_queue(topic) || copies_of(topic)) return;
+    struct copies *self = RT_NEW(struct copies);
+    self->senders = json_object();
+    self->agreed = json_object();
+    self->producer = (struct broker_producer){.events = &events,
+                                              .name = RT_BYTES_LITERAL("pulsar.marker"),
+                                              .is_unnumbered = true,
+                                              .topic = topic,
+                                              .state = BROKER_PRODUCER_IN};
+    rt_list_init(&self->producer.link);
+    rt_list_init(&self->producer.publishes);
+    broker_part_add(topic, &self->part, &broker_part_queue_copies);
+}
+
+static void copies_end(struct broker_part *part) {
+    struct copies *self = rt_container_of(part, struct copies, part);
+    json_decref(self->senders);
+    json_decref(self->agreed);
+    rt_free(self->producer.in);
+    rt_free(self);
+}
+
+const struct broker_part_kind broker_part_queue_copies = {.name = "queue copies",
+                                                          .configure = copies_configure,
+                                                          .arrives = copies_arrives,
+                                                          .publish = copies_publish,
+                                                          .end = copies_end};

@@ -1,0 +1,38 @@
+// The copies of a queue (broker/topic/queue_topic.h) in the other clusters of its topic.
+//
+// A queue's replicator names the queue's id in the property BROKER_QUEUE_ID_PROPERTY of its
+// producer. The other cluster admits it only while it has that queue, so no message goes to a topic
+// without a queue, or to that of a deleted queue with the same name.
+//
+// A queue deletes itself only after all its copies have said that they are unused, too. A marker of
+// the type QUEUE_MARKER asks or answers that. Its payload is a byte (0: the question, 1: yes) and
+// the number of the question (8 bytes, big-endian).
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_REPLICATION_QUEUE_COPIES_H
+#define GEMINGA_BROKER_PARTS_REPLICATION_QUEUE_COPIES_H
+
+#include "broker/topic/topic.h"
+
+enum { QUEUE_MARKER = 30 };
+
+// Returns the id that a replicator's producer names, or 0.
+uint64_t queue_copies_id_of(const struct broker_producer *producer);
+
+// Whether the entry came from a cluster that has the queue, and does not count as lost. It counts
+// so after ten seconds without a connection if clients use the queue here, else after five minutes.
+bool queue_copies_reach_origin(const struct broker_topic *topic, struct rt_bytes metadata,
+                               bool has_clients);
+
+// Whether `cluster` sends the messages of its copy here. RT_OK: it does. RT_ENOTFOUND: it does not.
+// RT_EAGAIN: that is not known yet; this answer lasts for at most 15 s.
+RT_CHECK
+rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes cluster);
+
+// Sets what the other clusters are told when they ask.
+void queue_copies_set_unused(struct broker_topic *topic, bool is_unused);
+// For a queue that is unused here. Returns whether all copies have just said the same, and asks
+// them otherwise. The topic's watchers hear of answers. The caller also calls again after seconds.
+bool queue_copies_are_unused(struct broker_topic *topic);
+
+#endif
