@@ -162,11 +162,11 @@ void mqtt_feed_barrier(struct mqtt_feed *feed, const struct rt_bytes *filters, s
 
 // POSITIONS: source, ledger and entry as be64 and the index as be32, for each partition
 
-void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes filter,
-                                struct rt_buf *out) {
+static void positions_encode(const struct mqtt_feed *feed, const struct rt_bytes *filters,
+                             size_t count, struct rt_buf *out) {
     struct rt_writer w = rt_writer_into(out);
     for (const struct mqtt_feed_topic *topic = feed->topics; topic; topic = topic->hh.next) {
-        const struct mqtt_tap *tap = can_match(topic, &filter, 1) ? topic->taps : NULL;
+        const struct mqtt_tap *tap = can_match(topic, filters, count) ? topic->taps : NULL;
         for (; tap; tap = tap->hh.next) {
             if (!tap->has_position) continue;
             rt_write_be64(&w, tap->source);
@@ -175,6 +175,15 @@ void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes fi
             rt_write_be32(&w, tap->position.index);
         }
     }
+}
+
+void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes filter,
+                                struct rt_buf *out) {
+    positions_encode(feed, &filter, 1, out);
+}
+
+void mqtt_feed_all_positions_encode(const struct mqtt_feed *feed, struct rt_buf *out) {
+    positions_encode(feed, NULL, 0, out);
 }
 
 static bool position_next(struct rt_reader *r, uint64_t *source, struct mqtt_position *position) {
@@ -222,4 +231,19 @@ bool mqtt_positions_precede(struct rt_bytes positions, uint64_t source,
         if (own_source == source) return mqtt_position_compare(own, position) < 0;
     }
     return false;
+}
+
+// THE GATE
+
+void mqtt_tap_find_routed(struct mqtt_tap *tap) {
+    const struct mqtt_feed *feed = tap->feed;
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(&feed->gate_positions));
+    struct mqtt_position position;
+    uint32_t found = 0;
+    for (uint64_t source; position_next(&r, &source, &position);) {
+        if (source != tap->source) continue;
+        if (!found++ || mqtt_position_compare(position, tap->routed) < 0) tap->routed = position;
+    }
+    if (!found || found != feed->gate_lists) tap->routed = (struct mqtt_position){-1, -1, 0};
+    tap->gate_version = feed->gate_version;
 }

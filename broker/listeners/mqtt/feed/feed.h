@@ -64,6 +64,19 @@ void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable);  // false
 // The same for one namespace. Its messages wait in their data topics.
 void mqtt_feed_set_blocked(struct mqtt_feed *feed, bool is_blocked);
 
+// In a standby namespace, the sessions are offered no message that their copied inboxes have. The
+// retained messages get every offer.
+enum mqtt_gate {
+    MQTT_GATE_OPEN,
+    MQTT_GATE_SKIPS,    // the other cluster's messages that it has routed
+    MQTT_GATE_FOLLOWS,  // the same, and this cluster's once there are positions; others wait
+    MQTT_GATE_CLOSED    // all messages wait
+};
+// `positions` are those of `lists` shards of the other cluster, one after the other, and are
+// copied. A message counts as routed there if all of them have passed it.
+void mqtt_feed_set_gate(struct mqtt_feed *feed, enum mqtt_gate gate, struct rt_bytes positions,
+                        uint32_t lists);
+
 // WAITING. A wait has no time limit and does not fail: a partition that does not answer is asked
 // again.
 
@@ -87,6 +100,7 @@ void mqtt_feed_wait_abandon(struct mqtt_feed_wait *wait);
 // Appends the positions in all partitions that may have messages for `filter`.
 void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes filter,
                                 struct rt_buf *out);
+void mqtt_feed_all_positions_encode(const struct mqtt_feed *feed, struct rt_buf *out);
 // Completes when this shard was offered all that the other one was. The bytes may be invalid.
 void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions,
                                struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done);

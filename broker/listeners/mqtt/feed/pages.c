@@ -75,10 +75,11 @@ static void version_add(struct mqtt_page *page, const struct broker_fetched_entr
         broker_version_of(&parts, rt_bytes_of(page->source->shards->service->config->cluster));
 }
 
-// Returns false, and sets the end of the page, if the rest of the batch does not fit.
+// Returns false, and sets the end of the page, if the rest of the batch does not fit. Sets
+// `is_local` if a message shows that the entry was published in this cluster.
 static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *decoder,
                          const struct broker_fetched_entry *entry, const struct mqtt_rules *rules,
-                         size_t bytes_max) {
+                         size_t bytes_max, bool *is_local) {
     const struct mqtt_position whole = mqtt_position_behind(entry->position);
     const struct broker_message_id id = {
         .ledger = whole.ledger, .entry = whole.entry, .batch_index = -1};
@@ -93,6 +94,7 @@ static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
     while (!err && (stored = broker_entry_next_message(decoder, &err)) != NULL) {
         struct mqtt_position position = whole;
         struct mqtt_message message;
+        *is_local = !stored->replicated_from.size;
         if (stored->id.batch_index >= 0) position.index = (uint32_t)stored->id.batch_index;
         if (mqtt_position_compare(position, page->after) <= 0) continue;
         if (page->bytes >= bytes_max) {
@@ -123,8 +125,15 @@ static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules) 
                                      : mqtt_buffer_size(shards->service->loop, PAGE_BYTES_MAX);
     bool is_whole = true;
     broker_entry_decoder_refuse_chunks(decoder);
-    while (done < fetched->count && page->bytes < bytes_max)
-        is_whole = entry_decode(page, decoder, &fetched->entries[done++], rules, 2 * bytes_max);
+    while (done < fetched->count && page->bytes < bytes_max) {
+        const struct broker_fetched_entry *entry = &fetched->entries[done++];
+        const size_t first = page->count;
+        bool is_local = false;
+        is_whole = entry_decode(page, decoder, entry, rules, 2 * bytes_max, &is_local);
+        const struct proto_ml_position source =
+            is_local ? (struct proto_ml_position){-1, -1} : broker_entry_source_of(entry->bytes);
+        for (size_t i = first; i < page->count; i++) page->items[i].source = source;
+    }
     if (is_whole && done < fetched->count)
         page->last = mqtt_position_behind(fetched->entries[done - 1].position);
     if (!is_whole || done < fetched->count) page->is_at_end = false;

@@ -19,6 +19,7 @@ enum mqtt_item_kind {
 
 struct mqtt_item {
     struct mqtt_position position;
+    struct proto_ml_position source;  // of its entry in the cluster that it came from; -1: none
     enum mqtt_item_kind kind;
     struct broker_version version;  // of a chunk, and of a message with RETAIN
     union {

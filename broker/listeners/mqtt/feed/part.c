@@ -102,6 +102,16 @@ void mqtt_feed_set_blocked(struct mqtt_feed *feed, bool is_blocked) {
     if (!is_blocked) mqtt_feeds_wake_stalled(feed->feeds);
 }
 
+void mqtt_feed_set_gate(struct mqtt_feed *feed, enum mqtt_gate gate, struct rt_bytes positions,
+                        uint32_t lists) {
+    feed->gate = gate;
+    feed->gate_lists = lists;
+    feed->gate_version++;
+    rt_buf_clear(&feed->gate_positions);
+    rt_buf_append(&feed->gate_positions, positions);
+    mqtt_feeds_wake_stalled(feed->feeds);
+}
+
 void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable) {
     feed->is_pausable = is_pausable;
 }

@@ -40,6 +40,10 @@ struct mqtt_feed {
     unsigned behind_count;  // of taps
     void *caches[MQTT_FEED_RECEIVERS];
     struct rt_flush *observers[MQTT_FEED_OBSERVERS];
+    enum mqtt_gate gate;
+    struct rt_buf gate_positions;
+    uint32_t gate_lists;
+    uint64_t gate_version;
 
     mqtt_dependents_fn *list_dependents;  // NULL: the shard lists none
     void *dependents_context;
@@ -123,6 +127,8 @@ struct mqtt_tap {
     uint64_t chunks_since_ns;             // when the oldest incomplete message became the oldest
     struct mqtt_position inherited;       // an earlier owner may have been offered all up to here
     bool lacks_inherited;
+    struct mqtt_position routed;  // in the other cluster's log, as of this version of the gate
+    uint64_t gate_version;
     struct mqtt_tap_goal goal;
     uint64_t round;            // the last one whose goal it has reached
     uint64_t behind_since_ns;  // 0: it was at the end
@@ -171,6 +177,7 @@ void mqtt_barriers_init(struct mqtt_feed *feed);
 void mqtt_barriers_fini(struct mqtt_feed *feed);
 void mqtt_barriers_begin_early(struct mqtt_feed *feed);
 void mqtt_topic_advance_rounds(struct mqtt_feed_topic *topic);
+void mqtt_tap_find_routed(struct mqtt_tap *tap);
 
 // topics.c
 // Returns NULL for an invalid name.

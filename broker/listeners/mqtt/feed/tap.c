@@ -33,19 +33,36 @@ static void skipped_count(const struct mqtt_tap *tap) {
     if (shard->index == 0) mqtt_count(shard->shards->server, MQTT_STATISTIC_SKIPPED, 1);
 }
 
-static void message_offer(struct mqtt_tap *tap, const struct mqtt_message *message,
-                          struct broker_version version) {
+// Whether the other cluster of a standby namespace has given the message to its sessions.
+static bool was_routed(struct mqtt_tap *tap, const struct mqtt_item *item) {
+    const struct mqtt_feed *feed = tap->feed;
+    if (!feed->gate_lists) return false;
+    if (item->source.ledger < 0) return feed->gate == MQTT_GATE_FOLLOWS;
+    if (tap->gate_version != feed->gate_version) mqtt_tap_find_routed(tap);
+    return !is_after(
+        (struct mqtt_position){item->source.ledger, item->source.entry, item->position.index},
+        tap->routed);
+}
+
+static bool gate_holds(struct mqtt_tap *tap, const struct mqtt_item *item) {
+    return tap->feed->gate >= MQTT_GATE_FOLLOWS && is_after(item->position, tap->position) &&
+           !was_routed(tap, item);
+}
+
+static void message_offer(struct mqtt_tap *tap, const struct mqtt_item *item,
+                          const struct mqtt_message *message) {
     struct mqtt_feed *feed = tap->feed;
     struct mqtt_offer offer = {.message = message,
                                .space = feed->space,
                                .source = tap->source,
                                .position = tap->position,
-                               .version = version,
+                               .version = item->version,
                                .work = &feed->work,
                                .is_catching_up = !is_after(tap->position, tap->inherited)};
     feed->work += message->payload.size / BYTES_PER_WORK;
     size_t first = message->retain ? MQTT_FEED_RETAINED : MQTT_FEED_SESSIONS;
-    for (size_t i = first; i < MQTT_FEED_RECEIVERS; i++) {
+    size_t end = was_routed(tap, item) ? MQTT_FEED_SESSIONS : MQTT_FEED_RECEIVERS;
+    for (size_t i = first; i < end; i++) {
         offer.cache = &feed->caches[i];
         if (feed->feeds->receivers[i]) feed->feeds->receivers[i](feed->shard, &offer);
     }
@@ -68,7 +85,7 @@ static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool 
     if (!is_new || (!whole && !err)) return;
     if (whole && mqtt_message_from_broker(&conversion, tap->feed->watch.rules,
                                           rt_buf_bytes(&tap->name), whole, &message))
-        message_offer(tap, &message, item->version);
+        message_offer(tap, item, &message);
     else
         skipped_count(tap);
     mqtt_conversion_fini(&conversion);
@@ -77,8 +94,7 @@ static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool 
 static void item_take(struct mqtt_tap *tap, const struct mqtt_item *item) {
     bool is_new = is_after(item->position, tap->position);
     if (is_new) tap->position = item->position;
-    if (item->kind == MQTT_ITEM_MESSAGE && is_new)
-        return message_offer(tap, &item->message, item->version);
+    if (item->kind == MQTT_ITEM_MESSAGE && is_new) return message_offer(tap, item, &item->message);
     if (item->kind == MQTT_ITEM_SKIPPED && is_new) return skipped_count(tap);
     if (item->kind == MQTT_ITEM_CHUNK && is_after(item->position, tap->reader.after))
         chunk_join(tap, item, is_new);
@@ -132,7 +148,7 @@ static void turn_await(struct mqtt_tap *tap) {
 // Returns whether the page is finished. Otherwise the tap goes on later.
 static bool items_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
     for (size_t taken = 0; tap->next_item < page->count; taken++) {
-        if (is_stalled(tap->feed)) {
+        if (is_stalled(tap->feed) || gate_holds(tap, &page->items[tap->next_item])) {
             stall(tap, taken > 0);
             return false;
         }

@@ -128,6 +128,7 @@ struct mqtt_passes {
     uint64_t kept_entry;                  // the first that a replay of that pass may need
     uint64_t copied_bytes;
     bool has_more_to_copy;
+    bool is_wanted;  // by a part
 
     // The running pass.
     struct mqtt_payload_load load;

@@ -52,12 +52,17 @@ static bool would_free_a_ledger(const struct mqtt_log *log) {
            broker_own_log_extent(log->machine, mqtt_payloads_first_entry(log)).ledgers;
 }
 
+void mqtt_shard_want_pass(struct mqtt_shard *shard) {
+    mqtt_log_of(shard)->passes.is_wanted = true;
+}
+
 static bool is_due(const struct mqtt_log *log) {
     const struct mqtt_passes *self = &log->passes;
     uint64_t since_ms = (rt_loop_now(log->shard.loop) - self->ended_ns) / RT_NS_PER_MS;
     uint64_t grown = log->batches.grown_bytes;
     if (since_ms < PAUSE_MS) return false;
-    if (grown >= growth_max(log, 1) || is_wasteful(log, self->kept_entry)) return true;
+    if (self->is_wanted || grown >= growth_max(log, 1) || is_wasteful(log, self->kept_entry))
+        return true;
     if (since_ms < REVIEW_MS) return false;
     if (would_free_a_ledger(log)) return true;
     return self->image_bytes >= unit_of(log) && (grown >= self->image_bytes / REVIEW_SHARE ||
@@ -85,6 +90,7 @@ static bool payload_images_write(struct mqtt_log *log, bool is_first_step) {
     struct mqtt_payloads *payloads = &log->payloads;
     struct mqtt_passes *self = &log->passes;
     if (is_first_step) {
+        self->is_wanted = false;
         self->first_entry = log->batches.next_entry;
         self->first_needed_entry = mqtt_payloads_first_entry(log);
         self->last_number = payloads->last_number;

@@ -132,6 +132,8 @@ bool mqtt_shard_step_is_full(const struct mqtt_shard *shard);
 // Has the log store something, also without a record. Once that is stored, this broker has owned
 // the shard at the time of this call.
 void mqtt_shard_touch(struct mqtt_shard *shard);
+// Asks for a pass within some seconds, after which no replay reads the records up to here.
+void mqtt_shard_want_pass(struct mqtt_shard *shard);
 // Several MiB wait for storage. Parts then take no new work, until their `stored` finds it false.
 bool mqtt_shard_is_pressed(const struct mqtt_shard *shard);
 

@@ -95,6 +95,17 @@ bool mqtt_publish_await_intents(struct mqtt_publisher *publisher, struct rt_byte
     return true;
 }
 
+bool mqtt_publisher_has_intent(struct mqtt_publisher *publisher, struct rt_bytes client,
+                               uint16_t packet_id) {
+    const struct mqtt_sender *sender =
+        publisher->senders ? sender_of(publisher, client, false) : NULL;
+    if (!sender) return false;
+    rt_list_each (node, &sender->intents) {
+        if (rt_container_of(node, struct mqtt_intent, link)->packet_id == packet_id) return true;
+    }
+    return false;
+}
+
 void mqtt_publish_abandon(struct mqtt_publish *publish) {
     if (publish->outgoing) publish->outgoing->publish = NULL;
     if (publish->link.next) rt_list_remove(&publish->link);

@@ -6,11 +6,6 @@
 #include "proto/mqtt/fields.h"
 #include "proto/mqtt/names.h"
 
-enum {
-    OPTIONS_MAX =
-        PROTO_MQTT_OPTION_QOS | PROTO_MQTT_OPTION_NO_LOCAL | PROTO_MQTT_OPTION_RETAIN_AS_PUBLISHED
-};
-
 struct record {
     struct rt_reader r;
     struct mqtt_sessions *sessions;
@@ -115,7 +110,7 @@ static struct mqtt_subscription *read_filter(struct record *record, struct rt_by
 static void apply_subscribe(struct record *record) {
     struct rt_bytes filter;
     struct mqtt_subscription *subscription = read_filter(record, &filter);
-    uint8_t options = (uint8_t)read_number(record, OPTIONS_MAX);
+    uint8_t options = (uint8_t)read_number(record, MQTT_SUBSCRIPTION_OPTIONS_MAX);
     uint32_t identifier = read_number(record, PROTO_MQTT_VARINT_MAX);
     if (!require(record, (options & PROTO_MQTT_OPTION_QOS) <= 2)) return;
     if (!subscription)
@@ -181,6 +176,12 @@ static void apply_begin(struct record *record) {
     for (uint32_t i = begun; i < inbox->begun; i++)
         require(record, !mqtt_inbox_at(inbox, i)->is_released);
     if (require(record, begun <= inbox->count)) mqtt_inbox_set_begun(inbox, begun);
+}
+
+static void apply_ids(struct record *record) {
+    struct rt_reader checked = record->r;
+    if (require(record, mqtt_inbox_ids_check(&record->session->inbox, &checked)))
+        mqtt_inbox_ids_replace(&record->session->inbox, &record->r);
 }
 
 static void apply_release(struct record *record) {
@@ -293,6 +294,7 @@ static const struct {
     [MQTT_SESSION_REMOVE_ID] = {apply_remove_id, true},
     [MQTT_SESSION_BROADCAST] = {apply_broadcast, false},
     [MQTT_SESSION_IMAGE] = {apply_image, false},
+    [MQTT_SESSION_IDS] = {apply_ids, true},
 };
 
 rt_err mqtt_sessions_apply(struct mqtt_sessions *sessions, uint8_t type, struct rt_bytes body) {

@@ -112,6 +112,35 @@ void mqtt_inbox_set_begun(struct mqtt_inbox *inbox, uint32_t begun) {
     }
 }
 
+bool mqtt_inbox_ids_check(const struct mqtt_inbox *inbox, struct rt_reader *r) {
+    uint64_t used[MQTT_INBOX_ID_MAX / 64 + 1] = {0};
+    const uint64_t last_id = rt_read_varint(r), begun = rt_read_varint(r);
+    if (last_id > MQTT_INBOX_ID_MAX || begun > inbox->count || begun > MQTT_INBOX_BEGUN_MAX)
+        return false;
+    for (uint32_t i = 0; i < begun; i++) {
+        const uint64_t id = rt_read_varint(r), is_released = rt_read_varint(r);
+        if (!id || id > MQTT_INBOX_ID_MAX || id_is_in(used, (uint16_t)id) ||
+            is_released > (mqtt_inbox_at(inbox, i)->qos == 2))
+            return false;
+        used[id / 64] |= UINT64_C(1) << id % 64;
+    }
+    return !rt_reader_failed(r);
+}
+
+void mqtt_inbox_ids_replace(struct mqtt_inbox *inbox, struct rt_reader *r) {
+    for (uint32_t i = 0; i < inbox->begun; i++) mqtt_inbox_at(inbox, i)->is_released = false;
+    mqtt_inbox_set_begun(inbox, 0);
+    inbox->free_ids = 0;
+    inbox->last_id = (uint16_t)rt_read_varint(r);
+    inbox->begun = (uint32_t)rt_read_varint(r);
+    for (uint32_t i = 0; i < inbox->begun; i++) {
+        struct mqtt_inbox_item *item = mqtt_inbox_at(inbox, i);
+        item->packet_id = (uint16_t)rt_read_varint(r);
+        item->is_released = rt_read_varint(r) != 0;
+        item->is_unsent = false;
+    }
+}
+
 bool mqtt_inbox_find(const struct mqtt_inbox *inbox, uint16_t packet_id, uint32_t *index) {
     for (*index = 0; *index < inbox->begun; ++*index) {
         if (mqtt_inbox_at(inbox, *index)->packet_id == packet_id) return true;

@@ -60,6 +60,9 @@ void mqtt_record_release(struct mqtt_sessions *sessions, struct mqtt_session *se
                          uint32_t index);
 void mqtt_record_remove(struct mqtt_sessions *sessions, struct mqtt_session *session,
                         uint32_t index);
+// Replaces the packet ids of the inbox. mqtt_inbox_ids_check has accepted `ids`.
+void mqtt_record_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
+                     struct rt_bytes ids);
 void mqtt_record_broadcast(struct mqtt_sessions *sessions, struct mqtt_broadcast broadcast);
 
 // MESSAGES OF QOS 2 FROM THE DEVICE

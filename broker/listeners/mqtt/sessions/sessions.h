@@ -16,6 +16,22 @@ struct mqtt_session_counts {
     uint64_t sessions, connected, subscriptions, items;
 };
 
+struct mqtt_session;
+
+enum mqtt_session_change {
+    MQTT_CHANGE_CREATION,
+    MQTT_CHANGE_STATE,    // of its connection, will or subscriptions
+    MQTT_CHANGE_ITEM,     // its inbox has a new one
+    MQTT_CHANGE_REMOVAL,  // the item with `index` is about to leave its inbox
+    MQTT_CHANGE_END       // it is about to be freed
+};
+
+// Hears of the records that records.h adds, but for those of scans and packet ids.
+struct mqtt_space_observer {
+    void (*changes)(struct mqtt_space_observer *observer, const struct mqtt_session *session,
+                    enum mqtt_session_change change, uint32_t index);
+};
+
 // A namespace. It stays until the shard closes.
 struct mqtt_space {
     struct rt_bytes name;
@@ -23,9 +39,11 @@ struct mqtt_space {
     struct mqtt_filters shared;  // with "$share/NAME/"; only looked up, never matched
     struct mqtt_session_counts counts;
     uint32_t filled_inboxes;
-    size_t memory_bytes;               // of its sessions, without the tries and inboxes
-    size_t inbox_bytes;                // the memory of the inboxes and their payloads
-    struct mqtt_served_space *served;  // not stored
+    size_t memory_bytes;                   // of its sessions, without the tries and inboxes
+    size_t inbox_bytes;                    // the memory of the inboxes and their payloads
+    struct mqtt_served_space *served;      // not stored, like the next
+    struct mqtt_space_observer *observer;  // NULL: none
+    struct mqtt_role *role;                // NULL: the namespace was never in standby mode
     UT_hash_handle hh;
 };
 

@@ -96,7 +96,7 @@ static void login_review(struct mqtt_attachment *conn) {
 }
 
 static void advance(struct mqtt_attachment *conn) {
-    if (!mqtt_space_has_rules(conn->served)) {
+    if (!mqtt_space_has_rules(conn->served) || conn->served->access == MQTT_ACCESS_WAITS) {
         mqtt_attachment_await_space(conn);
         return;
     }
@@ -151,11 +151,13 @@ struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mq
     rt_flush_init(&served->run, ready_flush, "mqtt.advance");
     mqtt_space_memory_open(served);
     mqtt_space_follow(served);
+    mqtt_role_watch(served);
     return served;
 }
 
 void mqtt_space_unserve(struct mqtt_served_space *served) {
     mqtt_rules_watch_end(&served->watch);
+    broker_region_watch_end(&served->regions);
     broker_tables_unwatch(&served->tables);
     rt_flush_forget(served->engine->shard->loop, &served->run);
     rt_account_wait_cancel(&served->turn);

@@ -3,6 +3,7 @@
 #define GEMINGA_BROKER_LISTENERS_MQTT_SHARD_INTERNAL_H
 
 #include "broker/config/config.h"
+#include "broker/gaps.h"
 #include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/core/server.h"
 #include "broker/listeners/mqtt/feed/feed.h"
@@ -11,6 +12,7 @@
 #include "broker/listeners/mqtt/rules/watch.h"
 #include "broker/listeners/mqtt/sessions/records.h"
 #include "broker/service/manage/table_edits.h"
+#include "broker/service/regions.h"
 #include "broker/service/tenants/connections.h"
 
 // The state of the part MQTT_PART_SESSIONS: the stored sessions, and everything that serves them.
@@ -36,6 +38,18 @@ struct mqtt_engine {
     struct mqtt_session_counts reported;  // to the gauges
     struct rt_buf text;                   // for a filter, within one function
     struct rt_log_limit log_limit;
+
+    struct rt_list roles;  // of standby namespaces
+    struct rt_buf copies;  // for their leaders
+    struct broker_gap_source gaps;
+};
+
+// What follows for devices from the role of this cluster. Unless it is open, no will is published
+// and no session expires.
+enum mqtt_access {
+    MQTT_ACCESS_OPEN,
+    MQTT_ACCESS_WAITS,   // the role is not known, or the sessions are being taken over
+    MQTT_ACCESS_REFUSED  // another cluster is active, or about to be
 };
 
 struct mqtt_served_space {
@@ -46,6 +60,9 @@ struct mqtt_served_space {
     struct mqtt_rules_watch watch;
     struct broker_tables_watch tables;
     bool allows_all;
+    struct broker_region_watch regions;
+    enum mqtt_access access;
+    bool has_stopped_timers;  // of sessions, because the access was not open
     struct rt_list attachments;
     // Attachments that wait for rules, for room in the publisher, for memory, or for the
     // end of a broadcast.
@@ -197,7 +214,7 @@ void mqtt_transients_clear(struct mqtt_attachment *conn);
 
 static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) {
     return conn->phase == MQTT_PHASE_OPEN && !conn->subacks && !conn->awaits_rules &&
-           conn->served->watch.rules;
+           conn->served->watch.rules && conn->served->access == MQTT_ACCESS_OPEN;
 }
 
 // delivering.c: the inbox
@@ -263,6 +280,14 @@ bool mqtt_session_disconnect(struct mqtt_engine *engine, struct mqtt_session *se
 // Until the rules of the namespace are known, a session with a will only expires, and its timer
 // does the rest.
 void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, uint8_t code);
+
+// roles.c: standby namespaces
+void mqtt_role_watch(struct mqtt_served_space *served);
+RT_CHECK
+rt_err mqtt_roles_apply(struct mqtt_engine *engine, struct rt_bytes body);
+void mqtt_roles_write_images(struct mqtt_engine *engine);
+void mqtt_roles_start(struct mqtt_engine *engine);
+void mqtt_roles_close(struct mqtt_engine *engine);
 
 // admission.c: CONNECT and claims
 void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id id,

@@ -1,0 +1,50 @@
+// The operations by which the sessions of a namespace are copied to its standby cluster. README.md
+// has the format. The inbox of a copy ends with the first items of the original's inbox, as many as
+// were sent. No I/O.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_SESSIONS_COPYING_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_SESSIONS_COPYING_H
+
+#include "broker/listeners/mqtt/sessions/records.h"
+
+// WRITING
+
+// Whether the session outlasts its connection, and belongs to no shared group.
+bool mqtt_session_is_copied(const struct mqtt_session *session);
+
+// All but the inbox and the packet ids. It creates the copy.
+void mqtt_copy_state(struct rt_writer *w, const struct mqtt_session *session, struct rt_buf *text);
+void mqtt_copy_end(struct rt_writer *w, const struct mqtt_session *session);
+// The messages of one sequence of operations are numbered from 0 on.
+void mqtt_copy_message(struct rt_writer *w, const struct mqtt_message *message);
+// Appends `count` items, from `first` on. `messages` has the number of each one's message.
+void mqtt_copy_items(struct rt_writer *w, const struct mqtt_session *session, uint32_t first,
+                     uint32_t count, const uint32_t *messages);
+// Removes all items but the last `count`.
+void mqtt_copy_keep(struct rt_writer *w, const struct mqtt_session *session, uint32_t count);
+// Removes the item behind which `distance` items stand.
+void mqtt_copy_remove(struct rt_writer *w, const struct mqtt_session *session, uint32_t distance);
+// The packet ids of the inbox, which the copy has whole, and `received` ids of the device.
+void mqtt_copy_ids(struct rt_writer *w, const struct mqtt_session *session,
+                   const uint16_t *received, size_t received_count);
+// Lets the packet ids of the copy begin behind `id`.
+void mqtt_copy_last_id(struct rt_writer *w, const struct mqtt_session *session, uint16_t id);
+
+// APPLYING
+
+struct mqtt_copy_target {
+    struct mqtt_sessions *sessions;
+    struct mqtt_space *space;  // none of its sessions has an attachment
+    uint32_t shard, shards;    // sessions of other shards are passed over
+    uint64_t source;           // becomes the front of each copy's connection
+    // The caller gets one hold.
+    struct mqtt_payload *(*add_payload)(struct mqtt_shard *shard,
+                                        const struct mqtt_message *message);
+    void (*created)(struct mqtt_session *session);
+    void (*ending)(struct mqtt_session *session);
+};
+// Adds the records that carry out the operations, which may be any bytes. RT_ECORRUPT: one is not
+// understood, and those before it have taken effect.
+RT_CHECK
+rt_err mqtt_copy_apply(const struct mqtt_copy_target *target, struct rt_bytes operations);
+
+#endif

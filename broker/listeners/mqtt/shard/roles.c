@@ -1,0 +1,297 @@
+// Follows the role of this cluster in a standby namespace: who may connect, and whether the shard
+// sends or copies the sessions (../standby/README.md). The stored duty changes only here.
+//
+//   NONE --> LEADS --a final round, or a forced promotion elsewhere--> FOLLOWS
+//     |        ^-------------the journal is read to its end---------------|
+//     \-------------------------------------------------------------------^
+#include "broker/listeners/mqtt/sessions/copying.h"
+#include "broker/listeners/mqtt/shard/internal.h"
+#include "broker/listeners/mqtt/standby/follower.h"
+#include "broker/listeners/mqtt/standby/leader.h"
+#include "broker/service/rpc/remote_wire.h"
+
+// At a planned switch devices have this time to acknowledge what they have got.
+enum { GRACE_MS = 500 };
+
+struct mqtt_role {
+    struct mqtt_engine *engine;
+    struct mqtt_space *space;
+    struct mqtt_standing standing;
+    struct mqtt_leader *leader;
+    struct mqtt_follower *follower;
+    struct mqtt_feed_wait passing;  // of the positions that it has copied as a follower
+    struct rt_flush step;
+    struct rt_timer grace;
+    bool is_handing_over;  // the grace time is over
+    struct rt_list link;
+};
+
+static void on_step(struct rt_flush *flush);
+static void on_grace_over(struct rt_timer *timer);
+
+// THE STORED STANDING
+
+static struct mqtt_role *role_of(struct mqtt_engine *engine, struct mqtt_space *space) {
+    if (space->role) return space->role;
+    struct mqtt_role *self = space->role = RT_NEW(struct mqtt_role);
+    self->engine = engine;
+    self->space = space;
+    rt_flush_init(&self->step, on_step, "mqtt.role");
+    rt_timer_init(&self->grace, engine->shard->loop, on_grace_over, "mqtt.role");
+    rt_list_push_back(&engine->roles, &self->link);
+    return self;
+}
+
+static void standing_write(const struct mqtt_role *self, struct rt_writer *w) {
+    broker_sized_write(w, self->space->name);
+    mqtt_standing_encode(&self->standing, w);
+    mqtt_record_end(self->engine->shard);
+}
+
+static bool has_standing(const struct mqtt_role *self) {
+    return self->standing.duty || self->standing.source_count;
+}
+
+// Release 0.3 refuses these records, so a pass removes them when standby mode has ended.
+static void standing_store(void *role) {
+    const struct mqtt_role *self = role;
+    standing_write(
+        self, mqtt_record_begin(self->engine->shard, MQTT_PART_SESSIONS, MQTT_STANDING_RECORD));
+    mqtt_standing_gate_set(&self->standing, self->space->served->feed);
+    if (!has_standing(self)) mqtt_shard_want_pass(self->engine->shard);
+}
+
+rt_err mqtt_roles_apply(struct mqtt_engine *engine, struct rt_bytes body) {
+    struct rt_reader r = rt_reader_over(body);
+    const struct rt_bytes name = broker_sized_read(&r);
+    if (!broker_namespace_is_valid(name)) return RT_ECORRUPT;
+    return mqtt_standing_decode(
+        &role_of(engine, mqtt_sessions_space(&engine->sessions, name))->standing, &r);
+}
+
+void mqtt_roles_write_images(struct mqtt_engine *engine) {
+    rt_list_each (node, &engine->roles) {
+        const struct mqtt_role *self = rt_container_of(node, struct mqtt_role, link);
+        if (has_standing(self))
+            standing_write(
+                self, mqtt_image_begin(engine->shard, MQTT_PART_SESSIONS, MQTT_STANDING_RECORD));
+    }
+}
+
+// DEVICES
+
+static void sessions_visit(const struct mqtt_served_space *served,
+                           void (*visit)(struct mqtt_engine *engine,
+                                         struct mqtt_session *session)) {
+    const struct mqtt_sessions *sessions = &served->engine->sessions;
+    for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
+        struct mqtt_session *session = sessions->slots[slot];
+        if (session && session->space == served->space) visit(served->engine, session);
+    }
+}
+
+static void device_dismiss(struct mqtt_engine *engine, struct mqtt_session *session) {
+    if (session->is_connected)
+        mqtt_session_disconnect(engine, session, PROTO_MQTT_USE_ANOTHER_SERVER);
+}
+
+static void timer_resume(struct mqtt_engine *engine, struct mqtt_session *session) {
+    if (!session->attachment && !session->is_orphan) mqtt_session_schedule(engine, session);
+}
+
+static void access_update(struct mqtt_served_space *served) {
+    const struct broker_region *region = &served->regions.region;
+    const struct mqtt_role *self = served->space->role;
+    enum mqtt_access access = MQTT_ACCESS_OPEN;
+    if (!region->is_known || region->role == BROKER_STANDBY_ASKS ||
+        (self && self->standing.duty == MQTT_DUTY_FOLLOWS))
+        access = MQTT_ACCESS_WAITS;
+    if (region->role == BROKER_STANDBY_DRAINS || region->role == BROKER_STANDBY_FOLLOWS)
+        access = MQTT_ACCESS_REFUSED;
+    if (served->access == access) return;
+    served->access = access;
+    rt_list_each (node, &served->attachments)
+        mqtt_attachment_wake(rt_container_of(node, struct mqtt_attachment, link));
+    if (access != MQTT_ACCESS_OPEN || !served->has_stopped_timers) return;
+    served->has_stopped_timers = false;
+    sessions_visit(served, timer_resume);
+}
+
+// LEADING
+
+static void leading_stop(struct mqtt_role *self) {
+    mqtt_leader_free(self->leader);
+    self->leader = NULL;
+    self->is_handing_over = false;
+    rt_timer_cancel(&self->grace);
+    mqtt_feed_wait_abandon(&self->passing);
+}
+
+static void on_passed(struct mqtt_feed_wait *wait) {
+    struct mqtt_role *self = rt_container_of(wait, struct mqtt_role, passing);
+    mqtt_standing_reset_sources(&self->standing, 0, 0);
+    standing_store(self);
+    rt_flush_later(self->engine->shard->loop, &self->step);
+}
+
+// The other cluster takes the first positions for the proof that its own messages were routed here.
+static void leader_start(struct mqtt_role *self) {
+    if (self->leader || self->passing.barrier) return;
+    if (self->standing.source_count)
+        return mqtt_feed_barrier(self->space->served->feed, NULL, 0, &self->passing, on_passed);
+    if (self->standing.duty != MQTT_DUTY_LEADS) return;
+    self->leader =
+        mqtt_leader_new(&(struct mqtt_leader_options){.sessions = &self->engine->sessions,
+                                                      .space = self->space,
+                                                      .copies = &self->engine->copies,
+                                                      .epoch = self->standing.epoch,
+                                                      .finished = &self->step});
+}
+
+static void on_grace_over(struct rt_timer *timer) {
+    struct mqtt_role *self = rt_container_of(timer, struct mqtt_role, grace);
+    const struct mqtt_served_space *served = self->space->served;
+    if (served->access != MQTT_ACCESS_REFUSED) return;
+    self->is_handing_over = true;
+    sessions_visit(served, device_dismiss);
+    mqtt_feed_set_gate(served->feed, MQTT_GATE_CLOSED, RT_BYTES(NULL, 0), 0);
+    mqtt_leader_finish(self->leader);
+}
+
+static void handover_advance(struct mqtt_role *self, uint64_t grace_ms) {
+    leader_start(self);
+    if (self->leader && !self->is_handing_over && (!grace_ms || !rt_timer_is_armed(&self->grace)))
+        rt_timer_after(&self->grace, grace_ms * RT_NS_PER_MS);
+}
+
+// FOLLOWING
+
+static void copy_created(struct mqtt_session *session) {
+    mqtt_session_init_timer(session->space->served->engine, session);
+}
+
+static void follower_start(struct mqtt_role *self) {
+    if (self->follower) return;
+    self->space->served->has_stopped_timers = true;
+    self->follower =
+        mqtt_follower_new(&(struct mqtt_follower_options){.sessions = &self->engine->sessions,
+                                                          .space = self->space,
+                                                          .standing = &self->standing,
+                                                          .moved = standing_store,
+                                                          .created = copy_created,
+                                                          .context = self,
+                                                          .finished = &self->step});
+}
+
+static void following_stop(struct mqtt_role *self) {
+    mqtt_follower_free(self->follower);
+    self->follower = NULL;
+}
+
+// THE ROLE
+
+static void follow(struct mqtt_role *self, const struct broker_region *region) {
+    struct mqtt_standing *standing = &self->standing;
+    const bool is_planned = !region->is_forced && region->epoch == standing->epoch + 1;
+    if (standing->duty == MQTT_DUTY_LEADS && is_planned &&
+        !(self->leader && mqtt_leader_has_finished(self->leader)))
+        return handover_advance(self, 0);
+    if (standing->duty != MQTT_DUTY_FOLLOWS) {
+        leading_stop(self);
+        sessions_visit(self->space->served, device_dismiss);
+        mqtt_standing_fini(standing);
+        *standing = (struct mqtt_standing){.duty = MQTT_DUTY_FOLLOWS, .epoch = region->epoch};
+        standing_store(self);
+    }
+    if (self->follower && mqtt_follower_is_finishing(self->follower)) following_stop(self);
+    follower_start(self);
+}
+
+// Also when standby mode is switched off: the copies then go on as sessions of this cluster.
+static void lead(struct mqtt_role *self, const struct broker_region *region) {
+    struct mqtt_standing *standing = &self->standing;
+    const enum mqtt_duty duty = region->role ? MQTT_DUTY_LEADS : MQTT_DUTY_NONE;
+    if (standing->duty == MQTT_DUTY_FOLLOWS) {
+        follower_start(self);
+        mqtt_follower_finish(self->follower, region->role && !region->is_forced);
+        if (!mqtt_follower_has_finished(self->follower)) return;
+        following_stop(self);
+    }
+    const bool is_called_off = self->is_handing_over && region->role != BROKER_STANDBY_DRAINS;
+    if (standing->duty != duty || standing->epoch != region->epoch || is_called_off) {
+        leading_stop(self);
+        standing->duty = duty;
+        standing->epoch = region->epoch;
+        standing_store(self);
+    }
+    if (region->role == BROKER_STANDBY_DRAINS) return handover_advance(self, GRACE_MS);
+    leader_start(self);
+}
+
+static void on_step(struct rt_flush *flush) {
+    struct mqtt_role *self = rt_container_of(flush, struct mqtt_role, step);
+    struct mqtt_served_space *served = self->space->served;
+    const struct broker_region *region = &served->regions.region;
+    if (!region->is_known || region->role == BROKER_STANDBY_ASKS) return;
+    (region->role == BROKER_STANDBY_FOLLOWS ? follow : lead)(self, region);
+    access_update(served);
+}
+
+static void on_regions(struct broker_region_watch *watch) {
+    struct mqtt_served_space *served = rt_container_of(watch, struct mqtt_served_space, regions);
+    if (watch->region.role || served->space->role)
+        rt_flush_later(served->engine->shard->loop, &role_of(served->engine, served->space)->step);
+    access_update(served);
+}
+
+void mqtt_role_watch(struct mqtt_served_space *served) {
+    const struct mqtt_role *self = served->space->role;
+    served->access = MQTT_ACCESS_WAITS;
+    served->regions.changed = on_regions;
+    broker_region_watch_start(&served->regions, served->engine->server->service,
+                              served->space->name);
+    if (self) mqtt_standing_gate_set(&self->standing, served->feed);
+}
+
+// GAPS
+
+static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
+    const struct mqtt_engine *engine = rt_container_of(source, struct mqtt_engine, gaps);
+    const struct mqtt_sessions *sessions = &engine->sessions;
+    const struct mqtt_space *space = sessions->spaces;
+    while (space && !(space->served && space->served->regions.region.replicates))
+        space = space->hh.next;
+    for (uint32_t slot = 0; space && slot < sessions->slot_count; slot++) {
+        const struct mqtt_session *session = sessions->slots[slot];
+        if (!session || !session->expiry_s) continue;
+        const struct broker_region *region = &session->space->served->regions.region;
+        const struct mqtt_role *self = session->space->role;
+        const bool is_sent = self && self->leader && mqtt_leader_has_sent_all(self->leader) &&
+                             mqtt_session_is_copied(session);
+        if (region->replicates && region->role != BROKER_STANDBY_FOLLOWS && !is_sent)
+            report->add(report, &(struct broker_gap){.kind = BROKER_GAP_MQTT_SESSION,
+                                                     .space = session->space->name,
+                                                     .count = 1});
+    }
+}
+
+// THE SHARD
+
+void mqtt_roles_start(struct mqtt_engine *engine) {
+    engine->gaps.tell = gaps_tell;
+    rt_list_push_back(broker_service_gap_sources(engine->server->service), &engine->gaps.link);
+}
+
+void mqtt_roles_close(struct mqtt_engine *engine) {
+    if (engine->gaps.tell) rt_list_remove(&engine->gaps.link);
+    rt_list_each_safe (node, &engine->roles) {
+        struct mqtt_role *self = rt_container_of(node, struct mqtt_role, link);
+        leading_stop(self);
+        following_stop(self);
+        rt_flush_forget(engine->shard->loop, &self->step);
+        mqtt_standing_fini(&self->standing);
+        self->space->role = NULL;
+        rt_free(self);
+    }
+    rt_buf_fini(&engine->copies);
+}

@@ -1,0 +1,206 @@
+#include "broker/listeners/mqtt/standby/follower.h"
+
+#include "broker/listeners/mqtt/sessions/copying.h"
+#include "broker/listeners/mqtt/standby/journal.h"
+
+enum {
+    // A request makes the other cluster send everything again, so the pauses double.
+    ASK_MS = 4000,
+    ASK_MAX_MS = 600000,
+    // A planned switch waits for the final rounds. Only a shard that was moving may send its later.
+    FINAL_PATIENCE_MS = 3000,
+    READ_PATIENCE_MS = 10000
+};
+
+struct mqtt_follower {
+    struct mqtt_follower_options options;
+    struct mqtt_shard *shard;
+    struct mqtt_journal_reader reader;
+    struct mqtt_journal_writer writer;
+    struct rt_timer ask;
+    uint64_t ask_ms;
+    uint64_t heard_ns;  // when a source last sent an entry, or the finish began
+    bool has_moved, is_finishing, awaits_final, has_finished;
+};
+
+static uint32_t period_of(const struct mqtt_follower *self, uint32_t shards) {
+    return mqtt_shards_period(shards, self->shard->count);
+}
+
+// ASKING FOR NEW SERIES
+
+static bool is_in_step(const struct mqtt_follower *self) {
+    const struct mqtt_standing *standing = self->options.standing;
+    for (uint32_t i = 0; i < standing->source_count; i++) {
+        if (!standing->sources[i].series) return false;
+    }
+    return standing->source_count > 0;
+}
+
+static void ask_later(struct mqtt_follower *self) {
+    if (is_in_step(self) || self->is_finishing) {
+        self->ask_ms = ASK_MS;
+        rt_timer_cancel(&self->ask);
+    } else if (!rt_timer_is_armed(&self->ask)) {
+        rt_timer_after(&self->ask, self->ask_ms * RT_NS_PER_MS);
+    }
+}
+
+static void on_ask_due(struct rt_timer *timer) {
+    struct mqtt_follower *self = rt_container_of(timer, struct mqtt_follower, ask);
+    const struct mqtt_journal_entry request = {
+        .flags = MQTT_JOURNAL_ASKS, .shard = self->shard->index, .shards = self->shard->count};
+    if (!mqtt_journal_is_writing(&self->writer))
+        mqtt_journal_write(&self->writer, self->shard, self->options.space->name, &request);
+    if (self->ask_ms < ASK_MAX_MS) self->ask_ms *= 2;
+    ask_later(self);
+}
+
+static void on_asked(struct mqtt_journal_writer *writer, const char *failure) {
+    (void)failure;  // the timer asks again
+    mqtt_journal_writer_close(writer);
+}
+
+// ENTRIES
+
+static void timer_stop(struct mqtt_session *session) {
+    rt_timer_cancel(&session->timer);
+}
+
+// Ends the sessions that the first round has not named.
+static void sessions_sweep(const struct mqtt_follower *self,
+                           const struct mqtt_journal_entry *entry) {
+    struct mqtt_sessions *sessions = self->options.sessions;
+    const struct mqtt_space *space = self->options.space;
+    for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
+        struct mqtt_session *session = sessions->slots[slot];
+        if (!session || session->space != space || session->connection.front == entry->series ||
+            mqtt_placement(space->name, mqtt_session_client(session)) % entry->shards !=
+                entry->shard)
+            continue;
+        timer_stop(session);
+        mqtt_record_discard(sessions, session);
+    }
+}
+
+static void entry_apply(struct mqtt_follower *self, struct mqtt_source_shard *source,
+                        const struct mqtt_journal_entry *entry) {
+    const struct mqtt_copy_target target = {.sessions = self->options.sessions,
+                                            .space = self->options.space,
+                                            .shard = self->shard->index,
+                                            .shards = self->shard->count,
+                                            .source = entry->series,
+                                            .add_payload = mqtt_payload_add,
+                                            .created = self->options.created,
+                                            .ending = timer_stop};
+    self->has_moved = true;
+    self->heard_ns = rt_loop_now(self->shard->loop);
+    source->is_final = false;
+    if (entry->sequence != source->sequence++ || mqtt_copy_apply(&target, entry->operations)) {
+        source->series = 0;
+        return;
+    }
+    if (entry->flags & MQTT_JOURNAL_ENDS_FIRST) sessions_sweep(self, entry);
+    if (!(entry->flags & MQTT_JOURNAL_ENDS_ROUND)) return;
+    source->has_positions = true;
+    source->is_final = entry->flags & MQTT_JOURNAL_IS_FINAL;
+    rt_buf_clear(&source->positions);
+    rt_buf_append(&source->positions, entry->positions);
+}
+
+// A writer sends an entry again if its receipt was lost.
+static void on_entry(struct mqtt_journal_reader *reader, const struct mqtt_journal_entry *entry) {
+    struct mqtt_follower *self = rt_container_of(reader, struct mqtt_follower, reader);
+    struct mqtt_standing *standing = self->options.standing;
+    const uint32_t period = period_of(self, entry->shards);
+    if (entry->flags == MQTT_JOURNAL_ASKS || !entry->series || entry->epoch < standing->epoch ||
+        entry->shard % period != self->shard->index % period)
+        return;
+    if (standing->shards != entry->shards || standing->source_count != entry->shards / period)
+        mqtt_standing_reset_sources(standing, entry->shards, entry->shards / period);
+    struct mqtt_source_shard *source = &standing->sources[entry->shard / period];
+    if (entry->series != source->series) {
+        source->series = entry->sequence ? 0 : entry->series;
+        source->sequence = 0;
+        if (entry->sequence) return;
+    }
+    if (entry->sequence >= source->sequence) entry_apply(self, source, entry);
+}
+
+static bool has_all_finals(const struct mqtt_standing *standing) {
+    for (uint32_t i = 0; i < standing->source_count; i++) {
+        if (!standing->sources[i].is_final) return false;
+    }
+    return standing->source_count > 0;
+}
+
+// Without the rest of the journal, messages come again and the latest subscriptions are missing.
+static void finish_check(struct mqtt_follower *self, bool is_at_end) {
+    const uint64_t silent_ms = (rt_loop_now(self->shard->loop) - self->heard_ns) / RT_NS_PER_MS;
+    const bool is_whole =
+        is_at_end && (!self->awaits_final || has_all_finals(self->options.standing));
+    const struct rt_bytes space = self->options.space->name;
+    if (!is_whole && silent_ms < (is_at_end ? FINAL_PATIENCE_MS : READ_PATIENCE_MS)) return;
+    if (!is_whole)
+        rt_log_warn("mqtt",
+                    "sessions were taken over without their last changes namespace=%.*s shard=%u",
+                    (int)space.size, (const char *)space.data, self->shard->index);
+    self->has_finished = true;
+    mqtt_journal_reader_close(&self->reader);
+    rt_flush_later(self->shard->loop, self->options.finished);
+}
+
+static void on_paused(struct mqtt_journal_reader *reader, bool is_at_end) {
+    struct mqtt_follower *self = rt_container_of(reader, struct mqtt_follower, reader);
+    if (self->has_moved) {
+        self->has_moved = false;
+        self->options.standing->after = reader->after;
+        self->options.moved(self->options.context);
+    }
+    ask_later(self);
+    if (self->is_finishing) finish_check(self, is_at_end);
+}
+
+// THE LIFE OF A FOLLOWER
+
+struct mqtt_follower *mqtt_follower_new(const struct mqtt_follower_options *options) {
+    struct mqtt_follower *self = RT_NEW(struct mqtt_follower);
+    const struct mqtt_standing *standing = options->standing;
+    *self = (struct mqtt_follower){
+        .options = *options,
+        .shard = options->sessions->shard,
+        .reader = {.read = on_entry,
+                   .paused = on_paused,
+                   .start = standing->source_count ? BROKER_FETCH_AFTER : BROKER_FETCH_EARLIEST,
+                   .after = standing->after},
+        .writer.written = on_asked,
+        .ask_ms = ASK_MS};
+    rt_timer_init(&self->ask, self->shard->loop, on_ask_due, "mqtt.follower");
+    mqtt_journal_reader_open(&self->reader, self->shard, options->space->name);
+    ask_later(self);
+    return self;
+}
+
+void mqtt_follower_finish(struct mqtt_follower *follower, bool awaits_final) {
+    if (follower->is_finishing) return;
+    follower->is_finishing = true;
+    follower->awaits_final = awaits_final;
+    follower->heard_ns = rt_loop_now(follower->shard->loop);
+    mqtt_journal_reader_hurry(&follower->reader);
+}
+
+bool mqtt_follower_is_finishing(const struct mqtt_follower *follower) {
+    return follower->is_finishing;
+}
+
+bool mqtt_follower_has_finished(const struct mqtt_follower *follower) {
+    return follower->has_finished;
+}
+
+void mqtt_follower_free(struct mqtt_follower *follower) {
+    if (!follower) return;
+    rt_timer_cancel(&follower->ask);
+    mqtt_journal_writer_close(&follower->writer);
+    mqtt_journal_reader_close(&follower->reader);
+    rt_free(follower);
+}

@@ -1,0 +1,29 @@
+// In the standby cluster: keeps a shard's sessions equal to those that the journal describes.
+//
+// Loop: the shard's. No callback runs within a call.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_STANDBY_FOLLOWER_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_STANDBY_FOLLOWER_H
+
+#include "broker/listeners/mqtt/standby/standing.h"
+
+struct mqtt_follower;
+
+struct mqtt_follower_options {
+    struct mqtt_sessions *sessions;
+    struct mqtt_space *space;
+    struct mqtt_standing *standing;
+    // The standing has changed. The caller stores it at once, with the records of the copies.
+    void (*moved)(void *context);
+    void (*created)(struct mqtt_session *session);  // initialises its timer
+    void *context;
+    struct rt_flush *finished;
+};
+struct mqtt_follower *mqtt_follower_new(const struct mqtt_follower_options *options);
+// This cluster has become the active one. Reads the journal to its end, with `awaits_final` also
+// waits some seconds for the final rounds, and then requests `finished`. Only the first call acts.
+void mqtt_follower_finish(struct mqtt_follower *follower, bool awaits_final);
+bool mqtt_follower_is_finishing(const struct mqtt_follower *follower);
+bool mqtt_follower_has_finished(const struct mqtt_follower *follower);
+void mqtt_follower_free(struct mqtt_follower *follower);  // NULL is permitted
+
+#endif

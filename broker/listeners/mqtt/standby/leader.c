@@ -1,0 +1,425 @@
+// A round notes the positions of the feed, sends what has changed in each session until it has
+// caught up, and ends with these positions. A message that a device acknowledges between two rounds
+// is never sent, and a session without a change costs nothing.
+#include "broker/listeners/mqtt/standby/leader.h"
+
+#include "broker/listeners/mqtt/feed/feed.h"
+#include "broker/listeners/mqtt/publishing/publishing.h"
+#include "broker/listeners/mqtt/sessions/copying.h"
+#include "broker/listeners/mqtt/standby/journal.h"
+#include "runtime/random.h"
+
+enum {
+    ROUND_MS = 500,
+    BROADCAST_CHECK_MS = 5,
+    RETRY_MS = 1000,
+    SERIES_MIN_MS = 3000,  // the other cluster's shards all ask at about the same time
+    ENTRY_BYTES = 256 << 10,
+    // Sessions take turns, so that one entry has a message once for many of them.
+    VISIT_ITEMS = 64,
+    STEP_VISITS = 4096,
+    ID_SECTORS = 8,
+    SECTOR_IDS = (MQTT_INBOX_ID_MAX + 1) / ID_SECTORS
+};
+
+// What the other cluster has of a session.
+struct copy {
+    uint32_t items;  // the first ones of the inbox
+    uint8_t sector;  // in which its packet ids begin
+    bool exists : 1, is_queued : 1;
+    bool has_old_state : 1;
+    bool has_old_items : 1;  // in front of the others
+};
+
+struct sent_message {
+    uint64_t payload;  // its number in the shard
+    uint32_t number;   // in the entry
+    UT_hash_handle hh;
+};
+
+enum phase { PHASE_PROVES, PHASE_RESTS, PHASE_AWAITS_BROADCAST, PHASE_VISITS, PHASE_FINISHED };
+
+struct mqtt_leader {
+    struct mqtt_leader_options options;
+    struct mqtt_shard *shard;
+    struct mqtt_space_observer observer;
+    struct mqtt_journal_writer writer;
+    struct mqtt_journal_reader reader;
+    struct mqtt_waiter proof;
+    struct mqtt_payload_load load;
+    struct rt_timer timer;
+    enum phase phase;
+    uint64_t series, sequence, series_ns;
+
+    struct rt_buf changed, due;  // slots as uint32_t: for the next round, and of this one
+    size_t visited;              // of `due`
+    uint64_t broadcast;          // the payload that was being routed when the round began
+    struct rt_buf positions;
+    uint8_t flags;  // of the entry that ends the round; 0: none is due
+    bool is_first_round, wants_final, is_final_round;
+
+    struct rt_buf operations, text;
+    struct sent_message *messages;  // of `operations`
+};
+
+static void step(struct mqtt_leader *self);
+
+// CHANGES OF SESSIONS
+
+static struct copy *copy_of(const struct mqtt_leader *self, uint32_t slot) {
+    struct rt_buf *copies = self->options.copies;
+    while (copies->size <= slot * sizeof(struct copy))
+        rt_buf_append(copies, RT_BYTES(&(struct copy){0}, sizeof(struct copy)));
+    return (struct copy *)(void *)copies->data + slot;
+}
+
+static void slot_push(struct rt_buf *slots, uint32_t slot) {
+    rt_buf_append(slots, RT_BYTES(&slot, sizeof(slot)));
+}
+
+static void session_queue(struct mqtt_leader *self, const struct mqtt_session *session) {
+    struct copy *copy = copy_of(self, session->slot);
+    if (copy->is_queued || (!copy->exists && !session->expiry_s)) return;
+    copy->is_queued = true;
+    slot_push(&self->changed, session->slot);
+}
+
+static void copy_drop(struct mqtt_leader *self, const struct mqtt_session *session) {
+    struct copy *copy = copy_of(self, session->slot);
+    struct rt_writer w = rt_writer_into(&self->operations);
+    if (copy->exists) mqtt_copy_end(&w, session);
+    *copy = (struct copy){0};
+}
+
+static void on_change(struct mqtt_space_observer *observer, const struct mqtt_session *session,
+                      enum mqtt_session_change change, uint32_t index) {
+    struct mqtt_leader *self = rt_container_of(observer, struct mqtt_leader, observer);
+    struct copy *copy = copy_of(self, session->slot);
+    struct rt_writer w = rt_writer_into(&self->operations);
+    if (change == MQTT_CHANGE_CREATION) *copy = (struct copy){0};
+    if (change == MQTT_CHANGE_END) return copy_drop(self, session);
+    if (change == MQTT_CHANGE_REMOVAL && index >= copy->items) return;
+    if (change == MQTT_CHANGE_REMOVAL) {
+        copy->items--;
+        copy->has_old_items |= !index;
+        if (index) return mqtt_copy_remove(&w, session, copy->items - index);
+    }
+    copy->has_old_state |= change == MQTT_CHANGE_STATE;
+    session_queue(self, session);
+}
+
+// VISITING A SESSION
+
+static void messages_forget(struct mqtt_leader *self) {
+    struct sent_message *message = self->messages;
+    HASH_CLEAR(hh, self->messages);
+    for (struct sent_message *next; message; message = next) {
+        next = message->hh.next;
+        rt_free(message);
+    }
+}
+
+// Returns false if the message has to be loaded.
+static bool message_number(struct mqtt_leader *self, struct mqtt_payload *payload,
+                           uint32_t *number) {
+    struct sent_message *sent = NULL;
+    struct mqtt_message message;
+    HASH_FIND(hh, self->messages, &payload->number, sizeof(payload->number), sent);
+    if (!sent) {
+        if (!mqtt_payload_peek(self->shard, payload, &message)) return false;
+        struct rt_writer w = rt_writer_into(&self->operations);
+        mqtt_copy_message(&w, &message);
+        sent = RT_NEW(struct sent_message);
+        sent->payload = payload->number;
+        sent->number = HASH_COUNT(self->messages);
+        HASH_ADD(hh, self->messages, payload, sizeof(sent->payload), sent);
+    }
+    *number = sent->number;
+    return true;
+}
+
+static void on_loaded(struct mqtt_payload_load *load) {
+    step(rt_container_of(load, struct mqtt_leader, load));
+}
+
+static void messages_load(struct mqtt_leader *self, const struct mqtt_inbox *inbox,
+                          uint32_t first) {
+    struct mqtt_payload *payloads[VISIT_ITEMS];
+    size_t count = 0;
+    for (size_t bytes = 0; count < VISIT_ITEMS && first < inbox->count && bytes < ENTRY_BYTES;) {
+        payloads[count] = mqtt_inbox_at(inbox, first++)->payload;
+        bytes += payloads[count++]->size;
+    }
+    mqtt_payloads_load(self->shard, &self->load, payloads, count, on_loaded);
+}
+
+// Returns false if it has begun to load their messages.
+static bool items_send(struct mqtt_leader *self, const struct mqtt_session *session,
+                       struct copy *copy) {
+    const struct mqtt_inbox *inbox = &session->inbox;
+    uint32_t numbers[VISIT_ITEMS], count = 0;
+    while (
+        count < VISIT_ITEMS && copy->items + count < inbox->count &&
+        (!count || self->operations.size < ENTRY_BYTES) &&
+        message_number(self, mqtt_inbox_at(inbox, copy->items + count)->payload, &numbers[count]))
+        count++;
+    struct rt_writer w = rt_writer_into(&self->operations);
+    if (count) mqtt_copy_items(&w, session, copy->items, count, numbers);
+    copy->items += count;
+    if (count || copy->items == inbox->count) return true;
+    messages_load(self, inbox, copy->items);
+    return false;
+}
+
+// A message of the device that is not stored yet will be refused here. Without its id, the other
+// cluster stores it when the device sends it again.
+static void ids_send(struct mqtt_leader *self, const struct mqtt_session *session) {
+    struct mqtt_publisher *publisher = mqtt_publisher_of(self->shard, session->space->name);
+    struct rt_buf ids = {0};
+    for (uint32_t i = 0; session->received && i < session->received->count; i++) {
+        const uint16_t id = session->received->ids[i];
+        if (!mqtt_publisher_has_intent(publisher, mqtt_session_client(session), id))
+            rt_buf_append(&ids, RT_BYTES(&id, sizeof(id)));
+    }
+    struct rt_writer w = rt_writer_into(&self->operations);
+    if (ids.size || session->inbox.begun)
+        mqtt_copy_ids(&w, session, (const void *)ids.data, ids.size / sizeof(uint16_t));
+    rt_buf_fini(&ids);
+}
+
+// After a forced promotion the device may still wait for the PUBREL of its latest ids, and would
+// take new messages with these for repetitions. So the ids of a copy begin half a circle away.
+static void sector_send(struct mqtt_leader *self, const struct mqtt_session *session,
+                        struct copy *copy) {
+    const uint8_t sector =
+        (uint8_t)((session->inbox.last_id / SECTOR_IDS + ID_SECTORS / 2) % ID_SECTORS);
+    struct rt_writer w = rt_writer_into(&self->operations);
+    if (!copy->exists || sector != copy->sector)
+        mqtt_copy_last_id(&w, session, sector * SECTOR_IDS);
+    copy->sector = sector;
+}
+
+// Items from an earlier series stay until the copy has all present ones, so that a promotion in
+// between loses none. Returns false if the visit has to be repeated after a load.
+static bool session_visit(struct mqtt_leader *self, const struct mqtt_session *session) {
+    struct copy *copy = copy_of(self, session->slot);
+    struct rt_writer w = rt_writer_into(&self->operations);
+    if ((copy->has_old_state || !copy->exists) && !mqtt_session_is_copied(session)) {
+        copy_drop(self, session);
+        return true;
+    }
+    if (copy->has_old_state || !copy->exists) mqtt_copy_state(&w, session, &self->text);
+    sector_send(self, session, copy);
+    copy->has_old_items |= !copy->exists;
+    copy->exists = true;
+    copy->has_old_state = false;
+    if (!items_send(self, session, copy)) return false;
+    if (copy->items < session->inbox.count) {
+        slot_push(&self->due, session->slot);
+        return true;
+    }
+    w = rt_writer_into(&self->operations);
+    if (copy->has_old_items) mqtt_copy_keep(&w, session, copy->items);
+    if (self->is_final_round) ids_send(self, session);
+    copy->has_old_items = copy->is_queued = false;
+    return true;
+}
+
+// ROUNDS
+
+static void sessions_queue(struct mqtt_leader *self, bool only_with_ids) {
+    const struct mqtt_sessions *sessions = self->options.sessions;
+    for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
+        const struct mqtt_session *session = sessions->slots[slot];
+        if (!session || session->space != self->options.space) continue;
+        if (!only_with_ids) *copy_of(self, slot) = (struct copy){0};
+        if (!only_with_ids || session->inbox.begun || session->received)
+            session_queue(self, session);
+    }
+}
+
+static uint64_t broadcast_now(const struct mqtt_leader *self) {
+    const struct mqtt_broadcast *broadcast = &self->options.sessions->broadcast;
+    return broadcast->payload && broadcast->space == self->options.space
+               ? broadcast->payload->number
+               : 0;
+}
+
+static void round_begin(struct mqtt_leader *self) {
+    struct rt_buf positions = {0};
+    mqtt_feed_all_positions_encode(mqtt_feed_of(self->shard, self->options.space->name),
+                                   &positions);
+    const bool has_moved =
+        !rt_bytes_equal(rt_buf_bytes(&positions), rt_buf_bytes(&self->positions));
+    rt_buf_fini(&self->positions);
+    self->positions = positions;
+    self->is_final_round = self->wants_final;
+    self->flags = (uint8_t)((self->is_first_round ? MQTT_JOURNAL_ENDS_FIRST : 0) |
+                            (self->is_final_round ? MQTT_JOURNAL_IS_FINAL : 0));
+    if (self->flags || has_moved) self->flags |= MQTT_JOURNAL_ENDS_ROUND;
+    self->broadcast = broadcast_now(self);
+    self->phase = PHASE_AWAITS_BROADCAST;
+}
+
+// The feed's position has the message of a broadcast before all inboxes have it.
+static void visits_begin(struct mqtt_leader *self) {
+    if (self->broadcast && self->broadcast == broadcast_now(self))
+        return rt_timer_after(&self->timer, BROADCAST_CHECK_MS * RT_NS_PER_MS);
+    if (self->is_final_round) sessions_queue(self, true);
+    rt_buf_fini(&self->due);
+    self->due = self->changed;
+    self->changed = (struct rt_buf){0};
+    self->visited = 0;
+    self->phase = PHASE_VISITS;
+}
+
+// Returns whether all sessions of the round have been visited.
+static bool visits_run(struct mqtt_leader *self) {
+    const struct mqtt_sessions *sessions = self->options.sessions;
+    for (unsigned i = 0; self->visited < self->due.size; i++, self->visited += sizeof(uint32_t)) {
+        uint32_t slot;
+        if (i == STEP_VISITS) rt_timer_after(&self->timer, 0);
+        if (i == STEP_VISITS || self->operations.size >= ENTRY_BYTES) return false;
+        memcpy(&slot, self->due.data + self->visited, sizeof(slot));
+        const struct mqtt_session *session = sessions->slots[slot];
+        if (session && session->space == self->options.space && copy_of(self, slot)->is_queued &&
+            !session_visit(self, session))
+            return false;
+    }
+    return true;
+}
+
+static void entry_write(struct mqtt_leader *self, uint8_t flags) {
+    const struct mqtt_journal_entry entry = {.flags = flags,
+                                             .epoch = self->options.epoch,
+                                             .shard = self->shard->index,
+                                             .shards = self->shard->count,
+                                             .series = self->series,
+                                             .sequence = self->sequence++,
+                                             .positions = flags ? rt_buf_bytes(&self->positions)
+                                                                : RT_BYTES(NULL, 0),
+                                             .operations = rt_buf_bytes(&self->operations)};
+    mqtt_journal_write(&self->writer, self->shard, self->options.space->name, &entry);
+    rt_buf_fini(&self->operations);
+    messages_forget(self);
+}
+
+static void round_end(struct mqtt_leader *self) {
+    if (self->flags || self->operations.size) entry_write(self, self->flags);
+    rt_buf_fini(&self->due);
+    self->is_first_round = false;
+    self->phase = self->is_final_round ? PHASE_FINISHED : PHASE_RESTS;
+    if (self->is_final_round) self->options.space->observer = NULL;
+    if (!self->is_final_round)
+        rt_timer_after(&self->timer, self->wants_final ? 0 : ROUND_MS * RT_NS_PER_MS);
+}
+
+static void step(struct mqtt_leader *self) {
+    if (self->phase == PHASE_AWAITS_BROADCAST) visits_begin(self);
+    if (self->phase != PHASE_VISITS || self->load.loading) return;
+    const bool is_done = visits_run(self);
+    if (mqtt_journal_is_writing(&self->writer)) return;
+    if (is_done) return round_end(self);
+    if (self->operations.size < ENTRY_BYTES) return;
+    entry_write(self, 0);
+}
+
+// A SERIES begins with a round of all sessions
+
+static void on_proven(struct mqtt_waiter *waiter) {
+    struct mqtt_leader *self = rt_container_of(waiter, struct mqtt_leader, proof);
+    self->series = rt_random_between(rt_loop_random(self->shard->loop), 1, INT64_MAX);
+    self->sequence = 0;
+    self->options.space->observer = &self->observer;
+    sessions_queue(self, false);
+    entry_write(self, 0);
+    round_begin(self);
+    step(self);
+}
+
+static void series_end(struct mqtt_leader *self) {
+    self->phase = PHASE_PROVES;
+    self->is_first_round = true;
+    self->options.space->observer = NULL;
+    mqtt_waiter_cancel(&self->proof);
+    mqtt_payload_load_cancel(&self->load);
+    rt_timer_cancel(&self->timer);
+    rt_buf_fini(&self->changed);
+    rt_buf_fini(&self->due);
+    rt_buf_fini(&self->operations);
+    messages_forget(self);
+    mqtt_journal_writer_close(&self->writer);
+}
+
+// A former owner of the shard cannot write to its log, and so begins no series.
+static void on_timer(struct rt_timer *timer) {
+    struct mqtt_leader *self = rt_container_of(timer, struct mqtt_leader, timer);
+    if (self->phase == PHASE_RESTS) round_begin(self);
+    if (self->phase != PHASE_PROVES) return step(self);
+    self->series_ns = rt_loop_now(self->shard->loop);
+    mqtt_shard_touch(self->shard);
+    mqtt_shard_wait(self->shard, &self->proof, on_proven);
+}
+
+static void on_written(struct mqtt_journal_writer *writer, const char *failure) {
+    struct mqtt_leader *self = rt_container_of(writer, struct mqtt_leader, writer);
+    const struct rt_bytes space = self->options.space->name;
+    if (failure) {
+        if (rt_log_allows(&self->shard->shards->service->log_limit, "mqtt"))
+            rt_log_warn("mqtt",
+                        "sessions were not sent to the standby namespace=%.*s shard=%u why=%s",
+                        (int)space.size, (const char *)space.data, self->shard->index, failure);
+        series_end(self);
+        return rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+    }
+    if (self->phase != PHASE_FINISHED) return step(self);
+    mqtt_journal_writer_close(writer);
+    rt_flush_later(self->shard->loop, self->options.finished);
+}
+
+static void on_entry(struct mqtt_journal_reader *reader, const struct mqtt_journal_entry *entry) {
+    struct mqtt_leader *self = rt_container_of(reader, struct mqtt_leader, reader);
+    const uint32_t period = mqtt_shards_period(entry->shards, self->shard->count);
+    if (entry->flags != MQTT_JOURNAL_ASKS || self->is_first_round ||
+        entry->shard % period != self->shard->index % period ||
+        rt_loop_now(self->shard->loop) < self->series_ns + SERIES_MIN_MS * RT_NS_PER_MS)
+        return;
+    series_end(self);
+    rt_timer_after(&self->timer, 0);
+}
+
+struct mqtt_leader *mqtt_leader_new(const struct mqtt_leader_options *options) {
+    struct mqtt_leader *self = RT_NEW(struct mqtt_leader);
+    *self = (struct mqtt_leader){.options = *options,
+                                 .shard = options->sessions->shard,
+                                 .observer.changes = on_change,
+                                 .writer.written = on_written,
+                                 .reader = {.read = on_entry, .start = BROKER_FETCH_LATEST},
+                                 .is_first_round = true};
+    rt_timer_init(&self->timer, self->shard->loop, on_timer, "mqtt.leader");
+    rt_timer_after(&self->timer, 0);
+    mqtt_journal_reader_open(&self->reader, self->shard, options->space->name);
+    return self;
+}
+
+void mqtt_leader_finish(struct mqtt_leader *leader) {
+    leader->wants_final = true;
+    if (leader->phase == PHASE_RESTS) rt_timer_after(&leader->timer, 0);
+}
+
+bool mqtt_leader_has_finished(const struct mqtt_leader *leader) {
+    return leader->phase == PHASE_FINISHED && !mqtt_journal_is_writing(&leader->writer);
+}
+
+bool mqtt_leader_has_sent_all(const struct mqtt_leader *leader) {
+    return !leader->is_first_round;
+}
+
+void mqtt_leader_free(struct mqtt_leader *leader) {
+    if (!leader) return;
+    series_end(leader);
+    mqtt_journal_reader_close(&leader->reader);
+    rt_buf_fini(&leader->positions);
+    rt_buf_fini(&leader->text);
+    rt_free(leader);
+}

@@ -1,0 +1,67 @@
+#include "broker/listeners/mqtt/standby/standing.h"
+
+#include "broker/listeners/mqtt/feed/access.h"
+#include "broker/service/holds/holds.h"
+
+enum { HAS_POSITIONS = 1, IS_FINAL = 2 };
+
+void mqtt_standing_reset_sources(struct mqtt_standing *standing, uint32_t shards, uint32_t count) {
+    for (uint32_t i = 0; i < standing->source_count; i++)
+        rt_buf_fini(&standing->sources[i].positions);
+    rt_free(standing->sources);
+    standing->shards = shards;
+    standing->source_count = count;
+    standing->sources = count ? rt_alloc_zero(count, sizeof(*standing->sources)) : NULL;
+}
+
+void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer *w) {
+    rt_write_u8(w, (uint8_t)standing->duty);
+    rt_write_varint(w, standing->epoch);
+    rt_write_signed_varint(w, standing->after.ledger);
+    rt_write_signed_varint(w, standing->after.entry);
+    rt_write_varint(w, standing->shards);
+    rt_write_varint(w, standing->source_count);
+    for (uint32_t i = 0; i < standing->source_count; i++) {
+        const struct mqtt_source_shard *source = &standing->sources[i];
+        rt_write_be64(w, source->series);
+        rt_write_varint(w, source->sequence);
+        rt_write_u8(w, (uint8_t)((source->has_positions ? HAS_POSITIONS : 0) |
+                                 (source->is_final ? IS_FINAL : 0)));
+        mqtt_text_write(w, rt_buf_bytes(&source->positions));
+    }
+}
+
+rt_err mqtt_standing_decode(struct mqtt_standing *standing, struct rt_reader *r) {
+    const uint8_t duty = rt_read_u8(r);
+    standing->epoch = rt_read_varint(r);
+    standing->after.ledger = rt_read_signed_varint(r);
+    standing->after.entry = rt_read_signed_varint(r);
+    const uint64_t shards = rt_read_varint(r), count = rt_read_varint(r);
+    if (duty > MQTT_DUTY_FOLLOWS || shards > BROKER_HOLDERS_MAX || count > shards)
+        return RT_ECORRUPT;
+    standing->duty = (enum mqtt_duty)duty;
+    mqtt_standing_reset_sources(standing, (uint32_t)shards, (uint32_t)count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct mqtt_source_shard *source = &standing->sources[i];
+        source->series = rt_read_be64(r);
+        source->sequence = rt_read_varint(r);
+        const uint8_t flags = rt_read_u8(r);
+        source->has_positions = flags & HAS_POSITIONS;
+        source->is_final = flags & IS_FINAL;
+        rt_buf_append(&source->positions, mqtt_text_read(r));
+    }
+    return rt_reader_done(r) ? RT_OK : RT_ECORRUPT;
+}
+
+void mqtt_standing_gate_set(const struct mqtt_standing *standing, struct mqtt_feed *feed) {
+    struct rt_buf positions = {0};
+    uint32_t lists = standing->source_count;
+    for (uint32_t i = 0; i < standing->source_count; i++) {
+        if (!standing->sources[i].has_positions) lists = 0;
+        rt_buf_append(&positions, rt_buf_bytes(&standing->sources[i].positions));
+    }
+    enum mqtt_gate gate = lists ? MQTT_GATE_SKIPS : MQTT_GATE_OPEN;
+    if (standing->duty == MQTT_DUTY_FOLLOWS) gate = MQTT_GATE_FOLLOWS;
+    mqtt_feed_set_gate(feed, gate, rt_buf_bytes(&positions), lists);
+    rt_buf_fini(&positions);
+}

@@ -1,0 +1,46 @@
+// What a shard stores about a standby namespace: whether it sends or copies the sessions, and how
+// far its copies are. README.md has the format.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_STANDBY_STANDING_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_STANDBY_STANDING_H
+
+#include "broker/listeners/mqtt/feed/feed.h"
+#include "broker/listeners/mqtt/sessions/sessions.h"
+#include "proto/pulsar/managed_ledger.h"
+
+enum { MQTT_STANDING_RECORD = 64 };  // its type among the records of sessions
+
+enum mqtt_duty { MQTT_DUTY_NONE, MQTT_DUTY_LEADS, MQTT_DUTY_FOLLOWS };  // stored
+
+// A shard of the active cluster that has some of this shard's sessions.
+struct mqtt_source_shard {
+    uint64_t series;    // 0: none has begun, or it has a gap
+    uint64_t sequence;  // of its next entry
+    bool has_positions, is_final;
+    struct rt_buf positions;  // of its feed
+};
+
+// Zeroed, it is that of a namespace without standby mode.
+struct mqtt_standing {
+    enum mqtt_duty duty;
+    uint64_t epoch;                  // in which it leads, or from which on it follows
+    struct proto_ml_position after;  // in the journal; only with sources
+    uint32_t shards;                 // of the other cluster; 0: not known
+    uint32_t source_count;
+    // A leader keeps those from its time as a follower until its feed has passed their positions.
+    struct mqtt_source_shard *sources;
+};
+
+// Pure, like the next three.
+void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer *w);
+// Replaces the standing by the rest of the reader's bytes.
+RT_CHECK
+rt_err mqtt_standing_decode(struct mqtt_standing *standing, struct rt_reader *r);
+void mqtt_standing_reset_sources(struct mqtt_standing *standing, uint32_t shards, uint32_t count);
+static inline void mqtt_standing_fini(struct mqtt_standing *standing) {
+    mqtt_standing_reset_sources(standing, 0, 0);
+}
+
+// Tells the feed which messages the copied inboxes have already.
+void mqtt_standing_gate_set(const struct mqtt_standing *standing, struct mqtt_feed *feed);
+
+#endif

@@ -1,0 +1,139 @@
+"""Sessions of a standby namespace, over planned switches and the loss of a region."""
+
+import signal
+import time
+import unittest
+
+from tests.interop.support.mqtt_servers import MqttStandalone
+from tests.interop.support.mqtt_wire import (DISCONNECT, PUBCOMP, PUBREC, PUBREL, Client, Refused, Will, ack_packet,
+                                             unique)
+from tests.interop.support.regions import introduce, replicate
+from tests.interop.support.servers import wait_until
+
+STANDBY = "namespaces/public/default/standby"
+STATS = "persistent/public/default/mqtt/partitioned-stats"
+USE_ANOTHER_SERVER = 0x9C
+
+
+def numbered(count, first=0):
+    return [b"%d" % number for number in range(first, first + count)]
+
+
+class Standby(unittest.TestCase):
+    """The regions have different numbers of shards. Each test leaves the other one active."""
+
+    @classmethod
+    def setUpClass(cls):
+        both = [cls.enterClassContext(MqttStandalone([f"geminga.mqttShards={shards}"], name))
+                for name, shards in (("east", 2), ("west", 3))]
+        introduce(both)
+        replicate(both)
+        both[0].ask("POST", f"{STANDBY}/enable?to=east")
+        cls.order = both
+
+    def setUp(self):
+        self.active, self.standby = self.order
+        self.topic = unique()
+
+    def resume(self, client_id, **options):
+        return self.enterContext(self.active.connect(client_id, **{"clean": False, "session_expiry": 3600} | options))
+
+    def subscribe(self, client_id, qos, **options):
+        device = self.resume(client_id, **options)
+        self.assertEqual(device.subscribe(self.topic, qos), qos)
+        return device
+
+    def publish(self, payloads, qos=2):
+        with self.active.connect() as publisher:
+            for payload in payloads:
+                self.assertEqual(publisher.publish(self.topic, payload, qos), 0)
+
+    def turn(self):
+        self.order.reverse()
+        self.active, self.standby = self.order
+
+    def switch(self):
+        self.active.ask("POST", f"{STANDBY}/switch?to={self.standby.name}")
+        self.turn()
+
+    def await_copies(self):
+        wait_until("the standby has the same sessions", lambda: all(
+            self.active.metric(name) == self.standby.metric(name)
+            for name in ("geminga_mqtt_sessions", "geminga_mqtt_inbox_messages")))
+
+    def waiting(self, client_id):
+        device = self.resume(client_id)
+        self.assertTrue(device.connack.session_present)
+        payloads = [message.payload for message in device.drain()]
+        device.disconnect()
+        return payloads
+
+    def test_a_planned_switch_loses_and_repeats_nothing(self):
+        sleeper, worker, sender, gone = (unique("c") for _ in range(4))
+        self.subscribe(sleeper, 1).disconnect()
+        self.subscribe(gone, 1).disconnect()
+        device = self.subscribe(worker, 2, receive_maximum=2)
+        self.publish([*numbered(99), bytes(300000)])
+        self.assertEqual(device.payloads(40), numbered(40))
+        released, open_message = device.receive(acknowledge=False), device.receive(acknowledge=False)
+        device.send(ack_packet(PUBREC, released.packet_id))
+        device.expect(PUBREL)
+        publisher = self.resume(sender)
+        publisher.expect(PUBREC, publisher.start_publish(self.topic, b"once", 2, packet_id=7))
+        self.await_copies()
+        with self.assertRaises(Refused) as refused:
+            Client(self.standby.mqtt_port, sleeper)
+        self.assertEqual(refused.exception.connack.code, USE_ANOTHER_SERVER)
+
+        self.switch()
+        self.assertEqual(device.expect(DISCONNECT).code, USE_ANOTHER_SERVER)
+        publisher = self.resume(sender)
+        publisher.expect(PUBREC, publisher.start_publish(self.topic, b"once", 2, packet_id=7, dup=True))
+        publisher.release(7)
+        device = self.resume(worker)
+        device.send(ack_packet(PUBCOMP, device.expect(PUBREL, released.packet_id).packet_id))
+        again = device.receive()
+        self.assertEqual((again.packet_id, again.payload, again.dup), (open_message.packet_id, b"41", True))
+        rest = [*numbered(57, 42), bytes(300000), b"once"]
+        self.assertEqual([message.payload for message in device.drain()], rest)
+        device.disconnect()
+        self.assertEqual(self.waiting(sleeper), numbered(42) + rest)
+        self.active.connect(gone).disconnect()
+        self.publish([b"back"])
+
+        self.switch()
+        self.assertEqual(self.waiting(sleeper), [b"back"])
+        self.assertEqual(self.waiting(worker), [b"back"])
+        self.assertFalse(self.resume(gone).connack.session_present)
+
+    def test_a_promotion_misses_nothing_and_the_lost_region_delivers_nothing_again(self):
+        sleeper, dying, watcher = (unique("c") for _ in range(3))
+        self.subscribe(sleeper, 2).disconnect()
+        self.publish(numbered(50))
+        self.await_copies()
+        self.standby.restart()
+        device = self.resume(watcher)
+        device.subscribe(self.topic + "/will", 1)
+        device.disconnect()
+        self.resume(dying, will=Will(self.topic + "/will", b"dead", 1, will_delay=1))
+        wait_until("the standby serves", lambda: self.standby.metric("geminga_mqtt_sessions"))
+        self.await_copies()
+        self.publish(numbered(50, 50))
+        wait_until("all has arrived", lambda: not any(
+            stats["replication"][self.standby.name]["replicationBacklog"]
+            for stats in self.active.ask("GET", STATS)["partitions"].values()))
+        self.active.end(signal.SIGKILL)
+        time.sleep(1.2)
+        self.standby.ask("POST", f"{STANDBY}/promote?force=true")
+        self.turn()
+        payloads = self.waiting(sleeper)
+        self.assertEqual(payloads[:50], numbered(50))
+        self.assertEqual(sorted(set(payloads[50:]), key=int), numbered(50, 50))
+        self.resume(dying).disconnect()
+        self.assertEqual(self.waiting(watcher), [], "the device has returned within the delay of its will")
+
+        self.standby.start()
+        self.publish([b"back"])
+        wait_until("the lost region follows", lambda: self.standby.ask("GET", STANDBY)["active"] == self.active.name)
+        self.switch()
+        self.assertEqual(self.waiting(sleeper), [b"back"])
