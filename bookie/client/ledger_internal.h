@@ -18,8 +18,9 @@ struct ledger_client {
     struct rt_timer space_due;
     bool space_again;  // the timer is due early because a bookie did not answer
     struct bookie_registry_listener listener;
-    bool is_paused, has_completed;  // cut.h; an add has completed since the pause began
-    struct rt_buf held;             // answers to adds that have arrived during the pause
+    bool is_paused, has_completed;   // cut.h; an add has completed since the pause began
+    struct rt_buf held;              // answers to adds that have arrived during the pause
+    struct ledger_archive *archive;  // archive.h; may be NULL
     unsigned holds;
     struct rt_task *closed;
 };
@@ -163,6 +164,20 @@ uint64_t ledger_place_spread(struct ledger_client *client,
 // True if the ensemble is in as many racks as the client's settings ask for.
 bool ledger_is_spread(struct ledger_client *client, const struct ledger_shape *shape,
                       const struct rt_bytes *members);
+
+// Chooses the ensemble of a ledger that has none: with the shape in `metadata`, or with as many of
+// the wished replicas as can be placed. Writes that shape to `metadata`.
+bool ledger_ensemble_choose(struct ledger_client *client, struct proto_ledger_metadata *metadata,
+                            struct ledger_wish wish, struct rt_bytes *bookies, struct rt_why *why);
+
+// ARCHIVED LEDGERS (archive.c)
+
+// Replaces the archive's note. NULL removes it.
+void ledger_archive_note_set(struct proto_ledger_metadata *metadata, const struct rt_bytes *note,
+                             struct rt_arena *arena);
+// Replaces all segments by one with bookies that do not exist.
+void ledger_archive_placeholders_put(struct proto_ledger_metadata *metadata,
+                                     struct rt_arena *arena);
 
 // The free disk space of bookies (ledger_space.c).
 void ledger_spaces_init(struct ledger_client *client);

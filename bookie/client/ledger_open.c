@@ -76,14 +76,13 @@ static struct ledger_shape shape_raise(const struct proto_ledger_metadata *least
                                  larger(least->ack_quorum, acks < replicas ? acks : replicas)};
 }
 
-// Chooses the bookies, and writes the shape that they permit to the metadata.
-static bool ensemble_choose(struct ledger_open *open, struct rt_bytes *bookies) {
-    struct proto_ledger_metadata *metadata = open->metadata;
-    unsigned replicas = larger(metadata->write_quorum, open->wish.write_quorum);
+bool ledger_ensemble_choose(struct ledger_client *client, struct proto_ledger_metadata *metadata,
+                            struct ledger_wish wish, struct rt_bytes *bookies, struct rt_why *why) {
+    unsigned replicas = larger(metadata->write_quorum, wish.write_quorum);
     assert(replicas <= LEDGER_ENSEMBLE_MAX);
     for (; replicas >= metadata->write_quorum; replicas--) {
-        const struct ledger_shape shape = shape_raise(metadata, replicas, open->wish.ack_quorum);
-        if (!ledger_place(open->client, metadata, &shape, NULL, 0, bookies, &open->why)) continue;
+        const struct ledger_shape shape = shape_raise(metadata, replicas, wish.ack_quorum);
+        if (!ledger_place(client, metadata, &shape, NULL, 0, bookies, why)) continue;
         metadata->ensemble_size = shape.ensemble_size;
         metadata->write_quorum = shape.write_quorum;
         metadata->ack_quorum = shape.ack_quorum;
@@ -101,7 +100,7 @@ static void creation_go_on(struct ledger_open *open) {
     if (!bookie_registry_is_ready(client->options.registry)) return;
     if (topology && !topology->is_ready(topology)) return;
     rt_list_remove(&open->link);
-    if (!ensemble_choose(open, bookies)) {
+    if (!ledger_ensemble_choose(client, metadata, open->wish, bookies, &open->why)) {
         open_finish(open, RT_EUNREACHABLE);
         return;
     }

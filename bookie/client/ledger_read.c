@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "bookie/client/archive.h"
 #include "bookie/client/ledger_internal.h"
 #include "runtime/log.h"
 
@@ -326,7 +327,17 @@ static void mean_size_note(struct ledger *ledger) {
     ledger_entry_size_note(ledger, mean < PROTO_BK_FRAME_LIMIT ? mean : PROTO_BK_FRAME_LIMIT);
 }
 
+// A failure says nothing about the entry. The metadata may name bookies by now.
+void ledger_archive_answer(struct ledger_read *range) {
+    range->begun = range->count;
+    if (!range->count) range->err = RT_EUNREACHABLE;
+    range_finish(range);
+}
+
 static void range_begin(struct ledger_read *range) {
+    struct ledger_archive *archive = range->ledger->client->archive;
+    const struct proto_ledger_metadata *metadata = range->ledger->metadata;
+    bool is_archived = ledger_is_archived(metadata);
     rt_free(range->entries);
     range->entries = NULL;
     range->count = range->begun = 0;
@@ -339,6 +350,7 @@ static void range_begin(struct ledger_read *range) {
     int64_t last = last_readable(range);
     if (range->first < 0 || !range->count_max) range->err = RT_EINVAL;
     if (!range->err && range->first > last) range->err = RT_ENOTFOUND;
+    if (!range->err && is_archived && !archive) range->err = RT_EUNREACHABLE;
     if (range->err) {
         rt_task_init(&range->finish, finish_run, "ledger read refused");
         rt_defer(range->ledger->client->loop, &range->finish);
@@ -354,7 +366,9 @@ static void range_begin(struct ledger_read *range) {
     range->entries = rt_alloc(range->count_max * sizeof(*range->entries));
     for (unsigned i = 0; i < range->count_max; i++)
         range->entries[i] = (struct ledger_entry){.entry = -1};
-    if (is_batch) {
+    if (is_archived) {
+        archive->read(archive, range, range->ledger->id, ledger_archive_note(metadata));
+    } else if (is_batch) {
         read_start(range, 0, true);
     } else {
         range_continue(range);

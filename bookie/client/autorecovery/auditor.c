@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "bookie/client/archive.h"
 #include "runtime/hash.h"
 #include "runtime/log.h"
 
@@ -254,7 +255,7 @@ static void ledger_read_done(struct ledger_store_op *op, rt_err err) {
     struct auditor *auditor = rt_container_of(op, struct auditor, store);
     if (!may_continue(auditor)) return audit_end(auditor, false);
     if (err && err != RT_ENOTFOUND) ledger_read_failed(auditor, err);
-    if (err) return ledger_next(auditor);
+    if (err || ledger_is_archived(op->metadata)) return ledger_next(auditor);
     auditor->metadata = op->metadata;
     auditor->place = auditor->segment = 0;
     auditor->is_marked = false;

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "bookie/client/archive.h"
 #include "bookie/client/ledger_internal.h"
 #include "runtime/log.h"
 
@@ -86,7 +87,7 @@ static void ledger_was_read(struct ledger_store_op *op, rt_err err) {
     bool is_spread = true, can_move = false;
     if (!may_continue(check)) return check_end(check, NOT_READY_MS);
     // The store itself retries after a lost connection, so an error may last. The auditor logs it.
-    if (err || metadata->state != PROTO_LEDGER_CLOSED ||
+    if (err || metadata->state != PROTO_LEDGER_CLOSED || ledger_is_archived(metadata) ||
         metadata->ensemble_size > LEDGER_ENSEMBLE_MAX)
         return ledger_next(check);
     const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "bookie/client/archive.h"
 #include "bookie/client/ledger_internal.h"
 #include "runtime/log.h"
 
@@ -266,6 +267,7 @@ static void metadata_was_read(struct ledger_store_op *op, rt_err err) {
     if (repair->is_stopped) return repair_end(repair, REPAIR_STOPPED);
     if (err == RT_ENOTFOUND) return repair_end(repair, REPAIR_WHOLE);  // deleted
     if (err) return repair_fail(repair, err, "its metadata cannot be read");
+    if (ledger_is_archived(metadata)) return repair_end(repair, REPAIR_WHOLE);  // a broker fills it
     if (metadata->ensemble_size > LEDGER_ENSEMBLE_MAX)
         return repair_fail(repair, RT_EUNSUPPORTED, "its ensemble is too large");
     const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,

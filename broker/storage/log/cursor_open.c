@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bookie/client/archive.h"
 #include "broker/storage/log/cursor_internal.h"
 #include "runtime/log.h"
 
@@ -128,7 +129,8 @@ static bool bookies_are_unregistered(const struct managed_context *context,
     const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,
                                        metadata->ack_quorum};
     uint64_t registered = 0;
-    if (!metadata->segment_count || !bookie_registry_is_ready(context->registry) ||
+    if (!metadata->segment_count || ledger_is_archived(metadata) ||
+        !bookie_registry_is_ready(context->registry) ||
         bookie_registry_count(context->registry) < shape.ensemble_size)
         return false;
     const struct proto_ledger_segment *last = &metadata->segments[metadata->segment_count - 1];

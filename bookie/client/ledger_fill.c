@@ -1,0 +1,209 @@
+// Copies an archived ledger to bookies: names them in the metadata, writes the entries in rounds,
+// and makes them the ensemble.
+#include "bookie/client/archive.h"
+#include "bookie/client/ledger_internal.h"
+
+enum { ROUND_ENTRIES = 4096, ROUND_BYTES = 1 << 20 };
+
+struct fill_add {
+    struct bookies_op op;
+    struct ledger_filling *filling;
+    const struct ledger_entry *entry;
+    unsigned slot;
+};
+
+struct ledger_filling {
+    struct ledger_fill *fill;  // NULL: it was abandoned
+    struct ledger_client *client;
+    struct ledger *ledger;
+    struct rt_arena arena;
+    struct ledger_store_op op;
+    bool is_at_store;
+    struct proto_ledger_metadata named;  // as written, with the new bookies in the last segment
+    struct ledger_shape shape;
+    const struct rt_bytes *bookies;
+    struct ledger_read read;
+    struct fill_add *adds;
+    unsigned unanswered;
+    rt_err err;  // of an add
+};
+
+static void filling_end(struct ledger_filling *self, rt_err err) {
+    struct ledger_fill *fill = self->fill;
+    struct ledger_client *client = self->client;
+    if (self->ledger) ledger_free(self->ledger);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+    if (fill) fill->done(fill, err);
+    ledger_client_drop(client);
+}
+
+// Ends the fill after an error, or if it was abandoned. RT_ENOTFOUND: the ledger was deleted.
+static bool has_ended(struct ledger_filling *self, rt_err err, const char *step) {
+    self->is_at_store = false;
+    if (self->fill && !err) return false;
+    if (self->fill) rt_why_set(&self->fill->why, err, "%s: %s", step, rt_err_text(err));
+    filling_end(self, err == RT_ENOTFOUND ? RT_OK : err);
+    return true;
+}
+
+static void metadata_write(struct ledger_filling *self, ledger_store_done_fn *done) {
+    self->is_at_store = true;
+    ledger_store_write(self->client->options.store, &self->op, self->ledger->id, &self->named,
+                       self->op.version, done);
+}
+
+// THE END
+
+static void on_placed(struct ledger_store_op *op, rt_err err) {
+    struct ledger_filling *self = rt_container_of(op, struct ledger_filling, op);
+    if (!has_ended(self, err, "writing its metadata")) filling_end(self, RT_OK);
+}
+
+static void ensemble_write(struct ledger_filling *self) {
+    ledger_metadata_put(&self->named, &self->arena, 0, self->bookies);
+    ledger_archive_note_set(&self->named, NULL, &self->arena);
+    metadata_write(self, on_placed);
+}
+
+// THE ENTRIES
+
+static void round_read(struct ledger_filling *self, int64_t first);
+static void add_send(struct fill_add *add);
+
+static void round_end(struct ledger_filling *self) {
+    const struct ledger_entry last = self->read.entries[self->read.count - 1];
+    ledger_read_fini(&self->read);
+    rt_free(self->adds);
+    if (has_ended(self, self->err, "writing to a bookie")) return;
+    self->fill->bytes = last.length;
+    if (last.entry == self->named.last_entry) return ensemble_write(self);
+    round_read(self, last.entry + 1);
+}
+
+static void add_end(struct ledger_filling *self, enum bookies_result result) {
+    if (result) self->err = ledger_err_of(result) == RT_ENOTFOUND ? RT_EIO : ledger_err_of(result);
+    if (!--self->unanswered) round_end(self);
+}
+
+static void on_room(struct bookies_op *op, enum bookies_result result,
+                    const struct bookies_answer *answer) {
+    struct fill_add *add = rt_container_of(op, struct fill_add, op);
+    (void)answer;
+    if (result || !add->filling->fill) return add_end(add->filling, result);
+    add_send(add);
+}
+
+static void on_added(struct bookies_op *op, enum bookies_result result,
+                     const struct bookies_answer *answer) {
+    struct fill_add *add = rt_container_of(op, struct fill_add, op);
+    struct ledger_filling *self = add->filling;
+    (void)answer;
+    if (result != BOOKIES_FULL || !self->fill) return add_end(self, result);
+    bookies_await_room(self->client->options.bookies, op, self->bookies[add->slot], on_room);
+}
+
+// As a recovery's add, since a bookie may have fenced the ledger after an earlier fill.
+static void add_send(struct fill_add *add) {
+    const struct ledger_filling *self = add->filling;
+    const struct ledger *ledger = self->ledger;
+    const struct rt_bytes payload = rt_slice_bytes(add->entry->payload);
+    const struct proto_entry entry = {.ledger = ledger->id,
+                                      .entry = add->entry->entry,
+                                      .lac = self->read.first - 1,
+                                      .length = add->entry->length};
+    uint8_t head[PROTO_ENTRY_HEAD + PROTO_ENTRY_DIGEST_MAX];
+    size_t head_size = proto_entry_head(&ledger->keys, &entry, &payload, 1, head);
+    const struct bookies_request request = {.kind = PROTO_BK_ADD,
+                                            .flags = PROTO_BK_RECOVERY,
+                                            .ledger = ledger->id,
+                                            .entry = entry.entry,
+                                            .key = ledger->keys.master,
+                                            .head = RT_BYTES(head, head_size),
+                                            .parts = &add->entry->payload,
+                                            .part_count = 1};
+    bookies_send(self->client->options.bookies, &add->op, self->bookies[add->slot], &request,
+                 on_added);
+}
+
+static void on_round_read(struct ledger_read *read, rt_err err) {
+    struct ledger_filling *self = rt_container_of(read, struct ledger_filling, read);
+    if (err || !self->fill) ledger_read_fini(read);
+    if (err && self->fill) self->fill->is_unread = err == RT_EUNREACHABLE;
+    // Only the metadata can say that the ledger is gone: the next fill asks them.
+    if (has_ended(self, err ? RT_EUNREACHABLE : RT_OK, "reading the backup")) return;
+    self->unanswered = read->count * self->shape.write_quorum;
+    struct fill_add *add = self->adds = rt_alloc_zero(self->unanswered, sizeof(*add));
+    for (unsigned i = 0; i < read->count; i++) {
+        const struct ledger_entry *entry = &read->entries[i];
+        for (uint64_t set = ledger_write_set(&self->shape, entry->entry); set; set &= set - 1) {
+            *add =
+                (struct fill_add){.filling = self, .entry = entry, .slot = ledger_slot_lowest(set)};
+            add_send(add++);
+        }
+    }
+}
+
+static void round_read(struct ledger_filling *self, int64_t first) {
+    self->read =
+        (struct ledger_read){.first = first, .count_max = ROUND_ENTRIES, .size_max = ROUND_BYTES};
+    ledger_read(self->ledger, &self->read, on_round_read);
+}
+
+// THE BEGINNING
+
+static void on_named(struct ledger_store_op *op, rt_err err) {
+    struct ledger_filling *self = rt_container_of(op, struct ledger_filling, op);
+    if (!has_ended(self, err, "writing its metadata")) round_read(self, 0);
+}
+
+static bool bookies_choose(struct ledger_filling *self) {
+    struct proto_ledger_metadata *named = &self->named;
+    struct ledger_fill *fill = self->fill;
+    struct rt_bytes chosen[LEDGER_ENSEMBLE_MAX];
+    if (ledger_shape_check(&fill->shape, &fill->why)) return false;
+    named->ensemble_size = fill->shape.ensemble_size;
+    named->write_quorum = fill->shape.write_quorum;
+    named->ack_quorum = fill->shape.ack_quorum;
+    if (!ledger_ensemble_choose(self->client, named, fill->wish(ledger_archive_note(named)), chosen,
+                                &fill->why))
+        return false;
+    self->shape =
+        (struct ledger_shape){named->ensemble_size, named->write_quorum, named->ack_quorum};
+    ledger_archive_placeholders_put(named, &self->arena);
+    ledger_metadata_put(named, &self->arena, named->last_entry + 1, chosen);
+    self->bookies = named->segments[named->segment_count - 1].bookies;
+    return true;
+}
+
+static void on_metadata(struct ledger_store_op *op, rt_err err) {
+    struct ledger_filling *self = rt_container_of(op, struct ledger_filling, op);
+    const struct ledger_client_options *options = &self->client->options;
+    if (has_ended(self, err, "reading its metadata")) return;
+    if (!ledger_is_archived(op->metadata)) return filling_end(self, RT_OK);
+    bool is_ready = bookie_registry_is_ready(options->registry) &&
+                    (!options->topology || options->topology->is_ready(options->topology));
+    if (has_ended(self, is_ready ? RT_OK : RT_EAGAIN, "listing the bookies")) return;
+    self->named = *op->metadata;
+    self->ledger = ledger_new(self->client, self->fill->ledger);
+    ledger_set_metadata(self->ledger, op->metadata, op->version);
+    proto_ledger_keys_make(&self->ledger->keys, self->named.digest, self->named.password);
+    if (!bookies_choose(self)) return filling_end(self, RT_EUNREACHABLE);
+    if (self->named.last_entry < 0) return ensemble_write(self);
+    metadata_write(self, on_named);
+}
+
+void ledger_fill_start(struct ledger_client *client, struct ledger_fill *fill) {
+    struct ledger_filling *self = fill->state = RT_NEW(struct ledger_filling);
+    *self = (struct ledger_filling){.fill = fill, .client = client, .is_at_store = true};
+    fill->bytes = 0;
+    fill->is_unread = false;
+    ledger_client_hold(client);
+    ledger_store_read(client->options.store, &self->op, fill->ledger, &self->arena, NULL,
+                      on_metadata);
+}
+
+void ledger_fill_abandon(struct ledger_fill *fill) {
+    fill->state->fill = NULL;
+    if (fill->state->is_at_store) ledger_store_cancel(&fill->state->op);
+}
