@@ -25,6 +25,12 @@ static rt_err directory_open(struct meta_import *import, struct rt_why *why) {
     return err ? rt_why_set(why, err, "cannot remove %s: %s", stop, rt_err_text(err)) : RT_OK;
 }
 
+rt_err meta_import_check_now(struct rt_machine *machine, const struct meta_import_options *options,
+                             struct rt_why *why) {
+    struct meta_import import = {.machine = machine, .options = *options};
+    return import_target_check_now(&import, why);
+}
+
 rt_err meta_import_open_now(struct rt_machine *machine, const struct meta_import_options *options,
                             struct meta_import **opened, struct rt_why *why) {
     struct meta_import *import = RT_NEW(struct meta_import);
@@ -110,6 +116,13 @@ static rt_err standalone_copy(struct meta_import *import, struct rt_why *why) {
     return meta_copy_standalone_now(&import->copy, import->source, why);
 }
 
+static rt_err copy_complete(struct meta_import *import, struct rt_why *why) {
+    if (import->options.tree) return import_given_tree_now(import, why);
+    if (meta_import_is_standalone_now(import->machine, import->options.sources[0].data_dir))
+        return standalone_copy(import, why);
+    return import_choose_now(import, why);
+}
+
 static rt_err state_check(const struct meta_import *import, struct rt_why *why) {
     const struct meta_copy_state *state = &import->copy.state;
     if (state->zxid < import->options.zxid_min)
@@ -138,10 +151,8 @@ rt_err meta_import_finish_now(struct meta_import *import, struct meta_import_res
     struct meta_copy *copy = &import->copy;
     struct raft_config config;
     bool is_rehearsal = import->options.rehearsal_dir != NULL;
-    bool is_standalone =
-        meta_import_is_standalone_now(import->machine, import->options.sources[0].data_dir);
     *result = (struct meta_import_result){0};
-    rt_err err = is_standalone ? standalone_copy(import, why) : import_choose_now(import, why);
+    rt_err err = copy_complete(import, why);
     if (!err) err = state_check(import, why);
     if (!err) err = meta_copy_check_now(copy, &result->highest_ledger, why);
     if (!err && !is_rehearsal) err = ends_check(import, why);

@@ -13,8 +13,21 @@
 
 #include "meta/server/move/zk_files.h"
 #include "meta/server/replica/replica.h"
+#include "proto/zookeeper/zookeeper_state.h"
 
 struct meta_import;
+
+// Nodes that come from elsewhere than ZooKeeper's files.
+struct meta_import_tree {
+    // Calls meta_import_add_now for each node.
+    rt_err (*list_now)(struct meta_import_tree *tree, struct meta_import *import,
+                       struct rt_why *why);
+};
+// Adds or replaces a node. Missing parents are made, with the node's ACL.
+RT_CHECK
+rt_err meta_import_add_now(struct meta_import *import, struct rt_bytes path, struct rt_bytes data,
+                           const struct proto_zk_stored_stat *stat,
+                           const struct proto_zk_acls *acls, struct rt_why *why);
 
 // All of it is borrowed until the import is closed.
 struct meta_import_options {
@@ -25,6 +38,7 @@ struct meta_import_options {
     // The directories of ZooKeeper's servers, or one with the RocksDB of a Pulsar standalone.
     const struct meta_zk_dirs *sources;
     size_t source_count;
+    struct meta_import_tree *tree;  // in place of sources; may be NULL
     unsigned servers;  // voters of ZooKeeper's ensemble; 0: as its files or `members` say
     int64_t zxid_min;  // the files must reach this zxid
     bool ignores_digest, ignores_missing_logs;
@@ -42,6 +56,10 @@ struct meta_import_result {
     struct meta_store_totals totals;
 };
 
+// Changes nothing. RT_EEXIST: as below.
+RT_CHECK
+rt_err meta_import_check_now(struct rt_machine *machine, const struct meta_import_options *options,
+                             struct rt_why *why);
 // RT_ELOCKED: another import is open. RT_EEXIST: the directory has data that a server has used.
 RT_CHECK
 rt_err meta_import_open_now(struct rt_machine *machine, const struct meta_import_options *options,

@@ -23,6 +23,10 @@ struct meta_import {
 RT_CHECK
 rt_err import_choose_now(struct meta_import *import, struct rt_why *why);
 
+// given_tree.c: makes the copy from options.tree.
+RT_CHECK
+rt_err import_given_tree_now(struct meta_import *import, struct rt_why *why);
+
 // import_target.c
 RT_CHECK
 rt_err import_target_check_now(struct meta_import *import, struct rt_why *why);
