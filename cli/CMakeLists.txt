@@ -13,6 +13,7 @@ gem_program(geminga ""
     admin/admin_mqtt.c admin/admin_mqtt_commands.c
     admin/admin_half_commands.c admin/admin_dead_letters.c admin/admin_queue_commands.c admin/admin_queue_settings.c
     backup/cmd_backup.c backup/cmd_backup_check.c
+    backup/cmd_restore_status.c backup/restore_dir.c
     backup/cmd_restore.c backup/cmd_restore_adopt.c backup/cmd_restore_topics.c backup/topics_plan.c
     bookie/bookie_cluster.c bookie/bookie_commands.c bookie/bookie_cookie.c bookie/bookie_decommission.c
     bookie/bookie_drain.c bookie/bookie_dump_journal.c bookie/bookie_ledgers.c bookie/bookie_metadata.c

@@ -28,15 +28,3 @@ void backup_fetch(const struct backup_place *place, struct backup_fetch *fetch) 
     fetch->load = (struct backup_load){.key = fetch->object->key, .done = on_loaded};
     backup_load(place, &fetch->load);
 }
-
-size_t backup_listing_find(const struct backup_listing *listing, uint64_t number) {
-    size_t low = 0, high = listing->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (listing->objects[middle].number < number)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < listing->count && listing->objects[low].number == number ? low : listing->count;
-}

@@ -21,7 +21,4 @@ struct backup_fetch {
 };
 void backup_fetch(const struct backup_place *place, struct backup_fetch *fetch);
 
-// Returns the index of the object with this number in a listing of one instance, or `count`.
-size_t backup_listing_find(const struct backup_listing *listing, uint64_t number);
-
 #endif

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "broker/backup/fetch.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/record_codec.h"
 #include "meta/client/records_mount.h"

@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 
-#include "broker/backup/fetch.h"
 #include "runtime/backoff.h"
 
 enum { PACK_BYTES = 16 << 20, SAVES_MAX = 2, READ_ENTRIES = 4096, READ_FAILURES_MAX = 6 };

@@ -9,6 +9,7 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/upkeep/upkeep.h"
+#include "broker/storage/backup/source.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/shared_store.h"
@@ -111,6 +112,11 @@ static void securities_free(struct broker_shard *shard) {
     }
 }
 
+static struct backup_login backup_login_of(const struct broker_shard *shard) {
+    const struct broker_config_backup *backup = &shard->config.backup;
+    return (struct backup_login){backup->url, backup->key_id, backup->key_secret};
+}
+
 static rt_err storage_open(struct broker_shard *shard, const struct broker_config *config,
                            struct rt_why *why) {
     const char *const servers[BROKER_STORES] = {config->metadata, config->locations.shared,
@@ -150,6 +156,7 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     rt_err err = storage_open(shard, config, why);
     if (err) return rt_why_prefix(why, err, "broker");
     config_copy(shard, config);
+    backup_source_set_login(shard->storage.access.ledgers, backup_login_of(shard));
     placement_configure(shard);
     shard->count = shard_count;
     shard->storage.tails.bytes_max /= shard_count;
@@ -173,9 +180,16 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
 
 // ORPHANS
 
-static bool orphans_lead(struct broker_orphans *orphans) {
-    const struct broker_shard *shard = rt_container_of(orphans, struct broker_shard, orphans);
+static bool shard_leads(const struct broker_shard *shard) {
     return !shard->topics.owners || broker_peers_lead(broker_owners_peers(shard->topics.owners));
+}
+
+static bool orphans_lead(struct broker_orphans *orphans) {
+    return shard_leads(rt_container_of(orphans, struct broker_shard, orphans));
+}
+
+static bool refill_leads(struct backup_refill *refill) {
+    return shard_leads(rt_container_of(refill, struct broker_shard, refill));
 }
 
 void broker_shard_collect(struct broker_shard *shard, unsigned index) {
@@ -187,6 +201,11 @@ void broker_shard_collect(struct broker_shard *shard, unsigned index) {
                                 .deletes_remote = config->sweeps_remote_ledgers,
                                 .leads = orphans_lead};
     broker_orphans_open(&shard->orphans);
+    shard->refill = (struct backup_refill){.context = &shard->storage.context,
+                                           .shape = shard->topics.options.recipe.shape,
+                                           .login = backup_login_of(shard),
+                                           .leads = refill_leads};
+    if (!index) backup_refill_open(&shard->refill);
 }
 
 // CLOSING
@@ -209,11 +228,17 @@ static void orphans_closed(struct rt_task *task) {
     broker_dynamic_close(&shard->dynamic, &shard->step);
 }
 
+static void refill_closed(struct rt_task *task) {
+    struct broker_shard *shard = rt_container_of(task, struct broker_shard, step);
+    rt_task_init(&shard->step, orphans_closed, "broker.shard_orphans_closed");
+    broker_orphans_close(&shard->orphans, shard->loop, &shard->step);
+}
+
 void broker_shard_leave(struct broker_shard *shard, struct rt_task *left) {
     if (!shard->is_open) return rt_defer(shard->loop, left);
     shard->closed = left;
-    rt_task_init(&shard->step, orphans_closed, "broker.shard_orphans_closed");
-    broker_orphans_close(&shard->orphans, shard->loop, &shard->step);
+    rt_task_init(&shard->step, refill_closed, "broker.shard_refill_closed");
+    backup_refill_close(&shard->refill, shard->loop, &shard->step);
 }
 
 static void storage_closed(struct rt_task *task) {

@@ -9,6 +9,7 @@
 #include "broker/catalog/policies/dynamic.h"
 #include "broker/parts/upkeep/orphans.h"
 #include "broker/service/service.h"
+#include "broker/storage/backup/refill.h"
 #include "broker/topic/topic.h"
 
 struct broker_shard {
@@ -20,7 +21,8 @@ struct broker_shard {
     struct broker_service service;  // its `loop` is NULL until the broker begins to serve
     struct broker_dynamic dynamic;
     struct broker_orphans orphans;
-    unsigned count;  // number of shards of the broker
+    struct backup_refill refill;  // of the first shard
+    unsigned count;               // number of shards of the broker
     bool is_open;
 
     struct rt_task *closed, step;  // private from here
@@ -39,7 +41,8 @@ RT_CHECK
 rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
                          const struct broker_config *config, unsigned index, unsigned shard_count,
                          struct rt_why *why);
-// Opens its collector of orphans, once the topics have their owners. Only the first shard sweeps.
+// Opens its collector of orphans, once the topics have their owners. Only the first shard sweeps,
+// and copies the ledgers of a restored cluster from its backup.
 void broker_shard_collect(struct broker_shard *shard, unsigned index);
 // Closing has two steps, also for a shard that was never opened: broker_shard_leave closes the
 // topics and tells their clients to look them up again; broker_shard_close closes everything else.

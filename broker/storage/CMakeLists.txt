@@ -1,4 +1,4 @@
 gem_folders(objects log offload backup)
 
 gem_library(gem_broker_storage SOURCES shared_store.c storage.c
-    DEPENDS gem_broker_backup_format gem_broker_offload gem_broker_managed gem_ledger gem_bookie_client gem_meta_client gem_runtime)
+    DEPENDS gem_broker_restore gem_broker_offload gem_broker_managed gem_ledger gem_bookie_client gem_meta_client gem_runtime)

@@ -1,5 +1,6 @@
 #include "broker/storage/storage.h"
 
+#include "broker/storage/backup/source.h"
 #include "broker/storage/offload/tiered.h"
 #include "meta/client/mirror.h"
 
@@ -20,6 +21,7 @@ rt_err broker_storage_open(struct broker_storage *storage, struct rt_loop *loop,
     *storage = (struct broker_storage){.tails.bytes_max = tails_bytes_max(loop)};
     rt_err err = ledger_access_open(&storage->access, loop, &access, why);
     if (err) return err;
+    backup_source_open(loop, storage->access.records, storage->access.ledgers);
     managed_close_queue_init(&storage->close_queue, CLOSING_AT_ONCE);
     storage->offload = offload_storage_open(loop);
     offload_storage_identify(storage->offload, storage->access.records, options->root);
@@ -40,12 +42,18 @@ static void access_closed(struct rt_task *task) {
     meta_mirror_close(storage->shared, storage->closed);
 }
 
-// Uploads that were canceled still read from bookies.
-static void offload_closed(struct rt_task *task) {
+static void source_closed(struct rt_task *task) {
     struct broker_storage *storage = rt_container_of(task, struct broker_storage, offload_closed);
     rt_task_init(&storage->access_closed, access_closed, "broker.access_closed");
     ledger_access_close(&storage->access,
                         storage->shared ? &storage->access_closed : storage->closed);
+}
+
+// Uploads that were canceled still read from bookies.
+static void offload_closed(struct rt_task *task) {
+    struct broker_storage *storage = rt_container_of(task, struct broker_storage, offload_closed);
+    rt_task_init(task, source_closed, "broker.backup_source_closed");
+    backup_source_close(storage->access.ledgers, task);
 }
 
 void broker_storage_close(struct broker_storage *storage, struct rt_task *closed) {

@@ -2,6 +2,7 @@
 #include "broker/parts/offsets/offsets.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
@@ -9,6 +10,7 @@
 #include "broker/parts/offsets/log_start.h"
 #include "broker/parts/offsets/record.h"
 #include "broker/parts/offsets/survey.h"
+#include "broker/storage/backup/restored.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
@@ -168,11 +170,21 @@ static void save_start(struct broker_offsets *self) {
     broker_offsets_save_start(self, self->save);
 }
 
+// Clients may know offsets that were given out after the backup that this cluster was restored
+// from. The end stays until the next entry, so that consumers of an idle topic reach it.
+static int64_t floor_of(const struct broker_topic *topic) {
+    struct rt_bytes floor = managed_ledger_property(topic->log, BACKUP_OFFSET_FLOOR);
+    char text[24] = "";
+    if (floor.size && floor.size < sizeof(text)) memcpy(text, floor.data, floor.size);
+    return strtoll(text, NULL, 10);
+}
+
 static void stamping_begin(struct broker_offsets *self) {
     struct broker_topic *topic = self->part.topic;
     self->is_known = true;
     self->holds_publishes = false;
-    self->next = self->segments.end.offset;
+    self->next = floor_of(topic);
+    if (self->next < self->segments.end.offset) self->next = self->segments.end.offset;
     step_soon(self);
     if (topic->state != BROKER_TOPIC_READY) return load_release(self);
     broker_topic_admit(topic);

@@ -145,6 +145,18 @@ void backup_list(const struct backup_place *place, struct backup_listing *listin
     object_list(place->store, &listing->list);
 }
 
+size_t backup_listing_find(const struct backup_listing *listing, uint64_t number) {
+    size_t low = 0, high = listing->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (listing->objects[middle].number < number)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < listing->count && listing->objects[low].number == number ? low : listing->count;
+}
+
 // WHOLE OBJECTS
 
 static void step_loaded(struct object_get *get, rt_err err) {

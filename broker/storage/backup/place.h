@@ -62,6 +62,8 @@ struct backup_listing {
     struct rt_buf found;
 };
 void backup_list(const struct backup_place *place, struct backup_listing *listing);
+// Returns the index of the object with this number in a listing of one instance, or `count`.
+size_t backup_listing_find(const struct backup_listing *listing, uint64_t number);
 
 // READS a whole object, in steps. RT_ETOOBIG: it has more than 4 GiB.
 struct backup_load {

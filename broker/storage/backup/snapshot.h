@@ -1,6 +1,6 @@
 // The metadata of a backup: the persistent nodes, parents first and without the subtree of the
-// ledgers' root, and the metadata of each ledger of the manifest. They have secrets, so they are
-// encrypted and authenticated with the operator's key. Pure, but for reading that key.
+// ledgers' root, and the metadata of each ledger that the bookies have. They have secrets, so they
+// are encrypted and authenticated with the operator's key. Pure, but for reading that key.
 //
 // SNAPSHOT  4 bytes   "GBKS"
 //           u8        version, 1

@@ -35,6 +35,7 @@ static const char *const superuser_routes[] = {
     "GET /admin/v2/region/status",
     "GET /admin/v2/region/share",
     "POST /admin/v2/restore/adopt",
+    "GET /admin/v2/restore/progress",
     "GET /admin/v2/restore/objects",
     "GET /admin/v2/restore/objects/:key",
     "PUT " T "/restoredLedgers",

@@ -1,0 +1,184 @@
+#include <inttypes.h>
+
+#include "broker/storage/backup/restore.h"
+#include "runtime/mem.h"
+#include "runtime/text/time_text.h"
+
+// THE END
+
+static void on_ended(struct rt_task *task) {
+    struct backup_restore *self = rt_container_of(task, struct backup_restore, ended);
+    self->done(self, self->err);
+}
+
+static void store_close(struct backup_restore *self) {
+    rt_task_init(&self->ended, on_ended, "restore.fetched");
+    if (self->place.store) return object_store_close(self->place.store, &self->ended);
+    rt_defer(self->loop, &self->ended);
+}
+
+static void on_released(struct object_delete *release, rt_err err) {
+    (void)err;  // the hold lapses by itself
+    store_close(rt_container_of(release, struct backup_restore, release));
+}
+
+// `why` is NULL if the restore's own has the reason.
+static void fetch_end(struct backup_restore *self, rt_err err, const struct rt_why *why) {
+    self->err = err;
+    if (why) self->why = *why;
+    if (!err || !self->hold.key || self->unheld.text[0]) return store_close(self);
+    self->release =
+        (struct object_delete){.keys = &self->hold.key, .key_count = 1, .done = on_released};
+    object_delete(self->place.store, &self->release);
+}
+
+static void objects_list(struct backup_restore *self, enum backup_kind kind, const char *instance,
+                         void (*done)(struct backup_listing *listing, rt_err err)) {
+    self->listing = (struct backup_listing){
+        .kind = kind, .instance = instance, .arena = &self->arena, .done = done};
+    backup_list(&self->place, &self->listing);
+}
+
+// THE PACKS
+
+static void on_packs(struct backup_listing *packs, rt_err err) {
+    struct backup_restore *self = rt_container_of(packs, struct backup_restore, listing);
+    uint64_t missing = 0;
+    if (err) return fetch_end(self, err, &packs->list.why);
+    for (size_t i = 0; i < self->manifest.ledger_count; i++) {
+        const struct backup_ledger *ledger = &self->manifest.ledgers[i];
+        bool is_whole = true;
+        for (size_t k = 0; k < ledger->piece_count; k++) {
+            const struct backup_piece *piece = &ledger->pieces[k];
+            size_t at = backup_listing_find(packs, piece->pack);
+            if (at < packs->count && packs->objects[at].size >= piece->offset + piece->size)
+                continue;
+            is_whole = false;
+            missing = piece->pack;
+        }
+        self->incomplete_ledgers += !is_whole;
+    }
+    if (self->incomplete_ledgers && !self->accepts_missing)
+        err = rt_why_set(&self->why, RT_ENOTFOUND,
+                         "%s is missing or cut short, and %zu ledgers of the backup lack entries; "
+                         "put it back, choose an earlier backup with --at, or give --allow-missing",
+                         backup_object_key(&self->place, BACKUP_PACKS, self->chosen.instance,
+                                           missing, &self->arena),
+                         self->incomplete_ledgers);
+    fetch_end(self, err, NULL);
+}
+
+// MANIFEST AND SNAPSHOT
+
+static rt_err snapshot_check(struct backup_restore *self) {
+    struct backup_snapshot_reader reader;
+    struct backup_record record;
+    rt_err err = backup_snapshot_open(&reader, rt_buf_bytes(&self->load.bytes), &self->key,
+                                      self->manifest.instance, self->manifest.id, &self->why);
+    while (!err) err = backup_snapshot_next(&reader, &record, &self->why);
+    backup_snapshot_reader_fini(&reader);
+    return err == RT_ENOTFOUND ? RT_OK : rt_why_prefix(&self->why, err, "%s", self->load.key);
+}
+
+static void on_snapshot(struct backup_load *load, rt_err err) {
+    struct backup_restore *self = rt_container_of(load, struct backup_restore, load);
+    if (err) return fetch_end(self, err, &load->get.why);
+    if ((err = snapshot_check(self))) return fetch_end(self, err, NULL);
+    objects_list(self, BACKUP_PACKS, self->chosen.instance, on_packs);
+}
+
+static void on_manifest(struct backup_load *load, rt_err err) {
+    struct backup_restore *self = rt_container_of(load, struct backup_restore, load);
+    if (err) return fetch_end(self, err, &load->get.why);
+    err = backup_manifest_take(load, &self->chosen, &self->arena, &self->manifest, &self->why);
+    if (err) return fetch_end(self, err, NULL);
+    self->restored.cut_ms = self->manifest.cut_ms;
+    load->key = backup_object_key(&self->place, BACKUP_SNAPSHOTS, self->chosen.instance,
+                                  self->chosen.number, &self->arena);
+    load->done = on_snapshot;
+    backup_load(&self->place, load);
+}
+
+// A place that can only be read is no reason to refuse a restore.
+static void on_held(struct backup_save *hold, rt_err err) {
+    struct backup_restore *self = rt_container_of(hold, struct backup_restore, hold);
+    if (err) rt_why_set(&self->unheld, err, "%s (%s)", hold->why.text, rt_err_name(err));
+    self->load = (struct backup_load){.key = self->chosen.key, .done = on_manifest};
+    backup_load(&self->place, &self->load);
+}
+
+// CHOOSING THE BACKUP
+
+static rt_err instances_refuse(struct backup_restore *self, const struct backup_listing *all) {
+    struct rt_buf text = {0};
+    char time[RT_TIME_TEXT_SIZE];
+    for (size_t i = 0; i < all->count; i++) {
+        const struct backup_object *object = &all->objects[i];
+        if (i + 1 == all->count || strcmp(object->instance, object[1].instance) != 0)
+            rt_buf_print(&text, "%s%s (until %s)", text.size ? ", " : "", object->instance,
+                         rt_time_print(object->number, time));
+    }
+    rt_why_set(&self->why, RT_EINVAL,
+               "there are backups of several clusters; choose one with --instance: %.*s",
+               (int)text.size, (const char *)text.data);
+    rt_buf_fini(&text);
+    return RT_EINVAL;
+}
+
+static rt_err backup_choose(struct backup_restore *self, const struct backup_listing *all) {
+    char time[RT_TIME_TEXT_SIZE];
+    size_t count = all->count;
+    if (!count)
+        return rt_why_set(&self->why, RT_ENOTFOUND, "there is no backup%s at %s",
+                          self->instance ? " of that instance" : "", self->from);
+    if (strcmp(all->objects[0].instance, all->objects[count - 1].instance) != 0)
+        return instances_refuse(self, all);
+    while (count && self->at_ms && all->objects[count - 1].number > self->at_ms) count--;
+    if (!count)
+        return rt_why_set(&self->why, RT_ENOTFOUND, "no backup is that old; the oldest is of %s",
+                          rt_time_print(all->objects[0].number, time));
+    self->chosen = all->objects[count - 1];
+    return RT_OK;
+}
+
+static const char *instance_make(struct backup_restore *self) {
+    uint32_t words[4];
+    rt_machine_entropy(rt_loop_machine(self->loop), words, sizeof(words));
+    return rt_arena_print(
+        &self->arena,
+        "%08" PRIx32 "-%04" PRIx32 "-%04" PRIx32 "-%04" PRIx32 "-%04" PRIx32 "%08" PRIx32, words[0],
+        words[1] >> 16, words[1] & 0xffff, words[2] >> 16, words[2] & 0xffff, words[3]);
+}
+
+static void on_manifests(struct backup_listing *all, rt_err err) {
+    struct backup_restore *self = rt_container_of(all, struct backup_restore, listing);
+    if (err) return fetch_end(self, err, &all->list.why);
+    if ((err = backup_choose(self, all))) return fetch_end(self, err, NULL);
+    self->restored = (struct backup_restored){
+        .from = self->from,
+        .instance = self->chosen.instance,
+        .new_instance = instance_make(self),
+        .problem = "",
+        .backup = self->chosen.number,
+        .restored_ms = rt_machine_wall_ns(rt_loop_machine(self->loop)) / RT_NS_PER_MS};
+    self->hold = (struct backup_save){
+        .key = backup_hold_key(&self->place, &self->restored, &self->arena), .done = on_held};
+    backup_save(&self->place, &self->hold);
+}
+
+void backup_restore_fetch(struct backup_restore *self, struct rt_loop *loop) {
+    self->loop = loop;
+    self->restored.from = self->from;
+    rt_err err =
+        backup_restored_place(&self->restored, self->login, &self->arena, &self->place, &self->why);
+    if (!err && self->instance && !backup_instance_is_valid(self->instance))
+        err = rt_why_set(&self->why, RT_EINVAL, "an instance id has letters, digits and hyphens");
+    if (!err) err = object_store_open(loop, &self->place.settings, &self->place.store, &self->why);
+    if (err) return fetch_end(self, err, NULL);
+    objects_list(self, BACKUP_MANIFESTS, self->instance, on_manifests);
+}
+
+void backup_restore_fini(struct backup_restore *self) {
+    rt_buf_fini(&self->load.bytes);
+    rt_arena_fini(&self->arena);
+}

@@ -1,0 +1,301 @@
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "bookie/client/archive.h"
+#include "broker/storage/backup/restore.h"
+#include "broker/storage/log/record_codec.h"
+#include "broker/storage/offload/custody.h"
+#include "meta/client/records_mount.h"
+
+// The lost cluster is assumed to have used no more ledger ids, and no more offsets of a topic or
+// transaction ids of a coordinator, than this in a second, on average since the cut.
+// The margin is for clocks that differ, and for offsets that a topic's record did not have yet.
+enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
+
+#define TOPICS_ROOT "/managed-ledgers"
+#define OFFSETS_PROPERTY "geminga.offsets"  // "LEDGER:ENTRY,END_OFFSET,…"
+#define TRANSACTION_LOGS TOPICS_ROOT "/pulsar/system/persistent/__transaction_log_"
+#define TRANSACTIONS_PROPERTY "max_local_txn_id"
+
+// What describes the former cluster, not its data.
+static const char *const left_out[] = {"/zookeeper", "/admin/backup", "/admin/ledger-instance",
+                                       "/admin/offload-deletions", BACKUP_RESTORED_PATH};
+
+struct tree {
+    struct backup_restore *restore;
+    const struct backup_manifest *manifest;
+    struct backup_tree_sink *sink;
+    struct rt_why *why;
+    struct rt_arena arena;  // for one node
+    struct rt_buf data;
+    int64_t seconds;           // since the cut, with the margin
+    struct proto_zk_acls acl;  // of new nodes: that of the topics' root
+    struct rt_bytes custody;
+    bool *is_settled;  // for each ledger of the manifest: it needs no node any more
+};
+
+static rt_err node_add(struct tree *self, struct rt_bytes path, struct rt_bytes data,
+                       const struct proto_zk_stored_stat *stat, const struct proto_zk_acls *acl) {
+    const char *chroot = self->manifest->chroot;
+    if (chroot[0])
+        path = rt_bytes_of(rt_arena_print(&self->arena, "%s%.*s", chroot,
+                                          path.size > 1 ? (int)path.size : 0, path.data));
+    return self->sink->add(self->sink, path, data, stat, acl, self->why);
+}
+
+static rt_err node_make(struct tree *self, const char *parent, const char *rest,
+                        struct rt_bytes data, int32_t creates) {
+    const int64_t zxid = (int64_t)self->manifest->zxid;
+    const int64_t now_ms = (int64_t)self->restore->restored.restored_ms;
+    const struct proto_zk_stored_stat stat = {.czxid = zxid,
+                                              .mzxid = zxid,
+                                              .pzxid = zxid,
+                                              .ctime_ms = now_ms,
+                                              .mtime_ms = now_ms,
+                                              .creates = creates};
+    return node_add(self, rt_bytes_of(rt_arena_print(&self->arena, "%s%s", parent, rest)), data,
+                    &stat, &self->acl);
+}
+
+static bool is_below(struct rt_bytes path, const char *root) {
+    return meta_path_is_within(path, rt_bytes_of(root));
+}
+
+// TOPICS
+
+// ROOT/TENANT/NAMESPACE/persistent/TOPIC, or with a cluster behind the tenant.
+static bool is_topic(struct rt_bytes path) {
+    unsigned depth = 0, domain = 0;
+    for (size_t i = 0; i < path.size; i++) {
+        if (path.data[i] != '/') continue;
+        if (++depth >= 4 && !domain && is_below(rt_bytes_skip(path, i), "/persistent"))
+            domain = depth;
+    }
+    return is_below(path, TOPICS_ROOT) && (domain == 4 || domain == 5) && depth == domain + 1;
+}
+
+static void offloads_drop(struct tree *self, struct proto_ml_info *info) {
+    struct proto_ml_ledger *ledgers =
+        rt_arena_zero(&self->arena, info->ledger_count + 1, sizeof(*ledgers));
+    for (size_t i = 0; i < info->ledger_count; i++) {
+        struct proto_ml_ledger *ledger = &ledgers[i];
+        *ledger = info->ledgers[i];
+        const struct backup_ledger *saved = backup_manifest_find(self->manifest, ledger->ledger);
+        if (!ledger->has_offload || !saved) continue;
+        if (self->restore->keeps_offloaded && ledger->offload.complete) {
+            self->is_settled[saved - self->manifest->ledgers] |= ledger->offload.bookkeeper_deleted;
+            continue;
+        }
+        ledger->has_offload = false;
+        ledger->offload = (struct proto_ml_offload){0};
+    }
+    info->ledgers = ledgers;
+}
+
+// Returns the number in the property, behind its first comma if it has one. 0: there is none.
+static int64_t number_of(struct tree *self, const struct proto_ml_info *info, const char *key) {
+    for (size_t i = 0; i < info->property_count; i++) {
+        if (!rt_bytes_equal(info->properties[i].key, rt_bytes_of(key))) continue;
+        const char *text = rt_arena_text(&self->arena, info->properties[i].value);
+        const char *comma = strchr(text, ',');
+        long long number = strtoll(comma ? comma + 1 : text, NULL, 10);
+        return number > 0 && number < INT64_MAX / 2 ? number : 0;
+    }
+    return 0;
+}
+
+// Sets the property to a number beyond those that the lost cluster has used since `reached`.
+static void number_raise(struct tree *self, struct proto_ml_info *info, const char *key,
+                         int64_t reached) {
+    struct proto_ml_property *kept =
+        rt_arena_zero(&self->arena, info->property_count + 1, sizeof(*kept));
+    int64_t old = number_of(self, info, key);
+    int64_t next = (old > reached ? old : reached) + self->seconds * NUMBERS_PER_S;
+    size_t count = 0;
+    for (size_t i = 0; i < info->property_count; i++) {
+        if (!rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)))
+            kept[count++] = info->properties[i];
+    }
+    kept[count++] = (struct proto_ml_property){
+        rt_bytes_of(key), rt_bytes_of(rt_arena_print(&self->arena, "%" PRId64, next))};
+    info->properties = kept;
+    info->property_count = count;
+}
+
+// A record that cannot be decoded stays as it is, and its topic says so when it is loaded.
+static struct rt_bytes topic_change(struct tree *self, struct rt_bytes path,
+                                    struct rt_bytes stored) {
+    struct rt_bytes plain;
+    struct proto_ml_info info;
+    enum proto_ml_compression found;
+    if (broker_record_decompress(stored, &self->arena, &plain, &found) ||
+        proto_pb_decode(&proto_ml_info_message, plain, &self->arena, &info))
+        return stored;
+    offloads_drop(self, &info);
+    // A topic without offsets may have got them after the cut.
+    if (rt_bytes_starts_with(path, RT_BYTES_LITERAL(TRANSACTION_LOGS)))
+        number_raise(self, &info, TRANSACTIONS_PROPERTY, 0);
+    else
+        number_raise(self, &info, BACKUP_OFFSET_FLOOR, number_of(self, &info, OFFSETS_PROPERTY));
+    struct rt_writer w = rt_writer_into(&self->data);
+    proto_pb_encode(&proto_ml_info_message, &info, &w);
+    broker_record_compress(&self->data, &(struct broker_record_codec){0}, found);
+    return rt_buf_bytes(&self->data);
+}
+
+// THE NODES OF THE SNAPSHOT
+
+static void acl_keep(struct tree *self, const struct proto_zk_acls *acl) {
+    struct rt_arena *arena = &self->restore->arena;
+    struct proto_zk_acl *items = rt_arena_zero(arena, acl->count + 1, sizeof(*items));
+    for (size_t i = 0; i < acl->count; i++) {
+        const struct proto_zk_id *id = &acl->items[i].id;
+        items[i] = (struct proto_zk_acl){
+            acl->items[i].perms, {rt_arena_copy(arena, id->scheme), rt_arena_copy(arena, id->id)}};
+    }
+    self->acl = (struct proto_zk_acls){.items = items, .count = acl->count};
+}
+
+static rt_err node_take(struct tree *self, const struct backup_record *record) {
+    const struct proto_zk_stat *seen = &record->stat;
+    if (record->kind != BACKUP_RECORD_NODE || is_below(record->path, self->manifest->ledgers_root))
+        return RT_OK;
+    for (size_t i = 0; i < sizeof(left_out) / sizeof(left_out[0]); i++) {
+        if (is_below(record->path, left_out[i])) return RT_OK;
+    }
+    if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH)))
+        self->custody = rt_arena_copy(&self->restore->arena, record->data);
+    if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(TOPICS_ROOT))) acl_keep(self, &record->acl);
+    const struct proto_zk_stored_stat stat = {
+        .czxid = seen->czxid,
+        .mzxid = seen->mzxid,
+        .pzxid = seen->pzxid,
+        .ctime_ms = seen->ctime_ms,
+        .mtime_ms = seen->mtime_ms,
+        .version = seen->version,
+        .aversion = seen->aversion,
+        .creates = (int32_t)(((uint32_t)seen->cversion + (uint32_t)seen->children) / 2)};
+    struct rt_bytes data =
+        is_topic(record->path) ? topic_change(self, record->path, record->data) : record->data;
+    return node_add(self, record->path, data, &stat, &record->acl);
+}
+
+static rt_err ledger_make(struct tree *self, const struct backup_ledger *ledger,
+                          struct proto_ledger_metadata metadata) {
+    struct backup_restored *restored = &self->restore->restored;
+    struct ledger_wish wish = {metadata.write_quorum, metadata.ack_quorum};
+    char path[PROTO_LEDGER_PATH_SIZE];
+    if (ledger_is_archived(&metadata)) wish = backup_note_wish(ledger_archive_note(&metadata));
+    backup_note_write(wish, ledger, &self->data);
+    ledger_archive_describe(&metadata, backup_ledger_entries(ledger), ledger->length,
+                            rt_arena_copy(&self->arena, rt_buf_bytes(&self->data)), &self->arena);
+    rt_buf_clear(&self->data);
+    proto_ledger_metadata_encode(&metadata, &self->data);
+    proto_ledger_path(ledger->id, path);
+    self->is_settled[ledger - self->manifest->ledgers] = true;
+    restored->ledgers++;
+    restored->bytes += (uint64_t)ledger->length;
+    return node_make(self, self->manifest->ledgers_root, path, rt_buf_bytes(&self->data), 0);
+}
+
+static rt_err ledger_take(struct tree *self, const struct backup_record *record) {
+    struct proto_ledger_metadata metadata;
+    if (record->kind != BACKUP_RECORD_LEDGER) return RT_OK;
+    const struct backup_ledger *ledger = backup_manifest_find(self->manifest, record->ledger);
+    if (!ledger || self->is_settled[ledger - self->manifest->ledgers]) return RT_OK;
+    rt_err err = proto_ledger_metadata_decode(record->data, &self->arena, &metadata, self->why);
+    if (err) return rt_why_prefix(self->why, err, "ledger %" PRId64, ledger->id);
+    return ledger_make(self, ledger, metadata);
+}
+
+static rt_err records_take(struct tree *self,
+                           rt_err (*take)(struct tree *self, const struct backup_record *record)) {
+    struct backup_snapshot_reader reader;
+    struct backup_record record;
+    rt_err taken = RT_OK;
+    rt_err err =
+        backup_snapshot_open(&reader, rt_buf_bytes(&self->restore->load.bytes), &self->restore->key,
+                             self->manifest->instance, self->manifest->id, self->why);
+    while (!err && !taken && !(err = backup_snapshot_next(&reader, &record, self->why))) {
+        taken = take(self, &record);
+        rt_arena_clear(&self->arena);
+        rt_buf_clear(&self->data);
+    }
+    backup_snapshot_reader_fini(&reader);
+    return taken ? taken : err == RT_ENOTFOUND ? RT_OK : err;
+}
+
+// NEW NODES
+
+// A ledger that was only in tiered storage has no metadata in the snapshot.
+static rt_err offloaded_ledgers_make(struct tree *self) {
+    const struct proto_ledger_metadata metadata = {.has_ctime = true,
+                                                   .ctime_ms = (int64_t)self->manifest->cut_ms};
+    rt_err err = RT_OK;
+    for (size_t i = 0; !err && i < self->manifest->ledger_count; i++) {
+        if (!self->is_settled[i]) err = ledger_make(self, &self->manifest->ledgers[i], metadata);
+        rt_arena_clear(&self->arena);
+        rt_buf_clear(&self->data);
+    }
+    return err;
+}
+
+// Ids come from counters of 31 bits (bookie/client/store_ids.c).
+static rt_err counter_make(struct tree *self) {
+    const struct backup_manifest *manifest = self->manifest;
+    const struct rt_bytes none = {0};
+    uint64_t next = manifest->next_ledger;
+    if (manifest->ledger_count &&
+        next <= (uint64_t)manifest->ledgers[manifest->ledger_count - 1].id)
+        next = (uint64_t)manifest->ledgers[manifest->ledger_count - 1].id + 1;
+    self->restore->restored.ledgers_below = next;
+    next += (uint64_t)self->seconds * LEDGERS_PER_S;
+    uint64_t high = next >> 32, low = next & UINT32_MAX;
+    if (low >= INT32_MAX) {
+        high++;
+        low = (low - INT32_MAX) % INT32_MAX;
+    }
+    const char *counter =
+        high ? rt_arena_print(&self->arena, "/idgen-long/HOB-%010" PRIu64, high) : "/idgen";
+    return node_make(self, manifest->ledgers_root, counter, none, (int32_t)low);
+}
+
+static rt_err cluster_make(struct tree *self) {
+    struct backup_restored *restored = &self->restore->restored;
+    const char *root = self->manifest->ledgers_root;
+    proto_layout_encode(&self->data);
+    rt_err err = node_make(self, root, "/LAYOUT", rt_buf_bytes(&self->data), 0);
+    if (!err) err = node_make(self, root, "/available/readonly", RT_BYTES(NULL, 0), 0);
+    if (!err) err = node_make(self, root, "/INSTANCEID", rt_bytes_of(restored->new_instance), 0);
+    if (!err) err = counter_make(self);
+    struct rt_bytes custody = offload_custody_of_restored(
+        self->custody, rt_bytes_of(restored->instance), restored->restored_ms, &self->arena);
+    if (!err) err = node_make(self, OFFLOAD_CUSTODY_PATH, "", custody, 0);
+    // Also without ledgers a broker has to delete the hold.
+    restored->ledgers_left = restored->ledgers ? restored->ledgers : 1;
+    rt_buf_clear(&self->data);
+    backup_restored_encode(restored, &self->data);
+    return err ? err : node_make(self, BACKUP_RESTORED_PATH, "", rt_buf_bytes(&self->data), 0);
+}
+
+rt_err backup_restore_tree(struct backup_restore *restore, struct backup_tree_sink *sink,
+                           struct rt_why *why) {
+    struct backup_restored *restored = &restore->restored;
+    uint64_t age_ms =
+        restored->restored_ms > restored->cut_ms ? restored->restored_ms - restored->cut_ms : 0;
+    struct tree self = {.restore = restore,
+                        .manifest = &restore->manifest,
+                        .sink = sink,
+                        .why = why,
+                        .seconds = (int64_t)(age_ms / 1000) + MARGIN_S};
+    self.is_settled =
+        rt_arena_zero(&restore->arena, restore->manifest.ledger_count + 1, sizeof(bool));
+    restored->ledgers = restored->bytes = 0;
+    rt_err err = records_take(&self, node_take);
+    if (!err) err = records_take(&self, ledger_take);
+    if (!err) err = offloaded_ledgers_make(&self);
+    if (!err) err = cluster_make(&self);
+    rt_buf_fini(&self.data);
+    rt_arena_fini(&self.arena);
+    return err;
+}

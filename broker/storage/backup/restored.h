@@ -1,0 +1,54 @@
+// What a restore leaves in the metadata. Pure.
+//
+// The record BACKUP_RESTORED_PATH is a JSON object with the members of struct backup_restored. It
+// says where the backup is, and how far the brokers have copied it.
+//
+// The note of each archived ledger (bookie/client/archive.h): u8 version 1, u8 write quorum and u8
+// ack quorum that the ledger had, then its pieces (piece.h).
+#ifndef GEMINGA_BROKER_STORAGE_BACKUP_RESTORED_H
+#define GEMINGA_BROKER_STORAGE_BACKUP_RESTORED_H
+
+#include "bookie/client/ledger.h"
+#include "broker/storage/backup/place.h"
+
+#define BACKUP_RESTORED_PATH "/admin/restore"
+// A property of restored topics: no new message gets an offset below this decimal number.
+#define BACKUP_OFFSET_FLOOR "geminga.offsetFloor"
+
+struct backup_restored {
+    const char *from;          // the URL of the place
+    const char *instance;      // of the cluster that was backed up
+    const char *new_instance;  // of the restored one
+    const char *problem;       // why the last ledger that failed was not copied; "": none
+    uint64_t backup, cut_ms, restored_ms;
+    uint64_t ledgers_below;  // all archived ledgers have lower ids
+    uint64_t ledgers, bytes;
+    uint64_t ledgers_left;  // at most; 0: the cluster needs the backup no more
+    uint64_t bytes_copied;  // at least
+};
+void backup_restored_encode(const struct backup_restored *restored, struct rt_buf *out);
+// The result lives in the arena. RT_ECORRUPT.
+RT_CHECK
+rt_err backup_restored_decode(struct rt_bytes bytes, struct rt_arena *arena,
+                              struct backup_restored *restored, struct rt_why *why);
+const char *backup_hold_key(const struct backup_place *place,
+                            const struct backup_restored *restored, struct rt_arena *arena);
+
+// Credentials for one place, such as that of a broker's own backups. Texts are borrowed; NULL or
+// empty: not set.
+struct backup_login {
+    const char *url, *key_id, *key_secret;
+};
+// Parses the place of the backup. It gets the credentials if they are for its URL.
+RT_CHECK
+rt_err backup_restored_place(const struct backup_restored *restored, struct backup_login login,
+                             struct rt_arena *arena, struct backup_place *place,
+                             struct rt_why *why);
+
+void backup_note_write(struct ledger_wish wish, const struct backup_ledger *ledger,
+                       struct rt_buf *out);
+struct ledger_wish backup_note_wish(struct rt_bytes note);  // none if it is invalid
+// Finds the piece with this entry. False: there is none, or the note is invalid.
+bool backup_note_find(struct rt_bytes note, int64_t entry, struct backup_piece *piece);
+
+#endif

@@ -1,0 +1,21 @@
+// The archive of a restored cluster's ledger client (bookie/client/archive.h): it reads pieces from
+// the backup that BACKUP_RESTORED_PATH names, and keeps the latest ones. Nothing is read or opened
+// before an archived ledger is. A piece that is missing or damaged is logged, and its entries are
+// unavailable: they never count as lost.
+//
+// Loop: the one given.
+#ifndef GEMINGA_BROKER_STORAGE_BACKUP_SOURCE_H
+#define GEMINGA_BROKER_STORAGE_BACKUP_SOURCE_H
+
+#include "broker/storage/backup/restored.h"
+#include "meta/client/records.h"
+
+void backup_source_open(struct rt_loop *loop, struct meta_records *records,
+                        struct ledger_client *client);
+void backup_source_set_login(struct ledger_client *client, struct backup_login login);
+// Reads that are under way fail. Call it before the records and the client are closed.
+void backup_source_close(struct ledger_client *client, struct rt_task *closed);
+// Why the last read has failed; "": none has.
+const char *backup_source_problem(const struct ledger_client *client);
+
+#endif
