@@ -512,6 +512,20 @@ auth:
   superUsers: {broker: broker-admin, proxy: proxy-admin, client: admin}
   useProxyRoles: true
 
+# Makes a new release from a backup. Remove it when `geminga restore status` says that all ledgers are copied.
+restoreFrom:
+  # s3://BUCKET/PREFIX, gs://, azure:// or oss://
+  url: ""
+  # The Secret whose entry `key` is the key of the backups
+  keySecret: ""
+  # A Secret with the store's credentials as variables, such as AWS_ACCESS_KEY_ID, for metadata servers and brokers
+  secret: ""
+  # The newest backup up to this time, such as 2026-12-18T17:00:00Z
+  at: ""
+  # The instance id of the cluster, if the place has backups of several
+  instance: ""
+  keepOffloaded: false
+
 # The Job that creates the metadata of the ledgers. The Job for tokens has the same resources, nodeSelector and tolerations.
 pulsar_metadata:
   resources: {}

@@ -148,9 +148,11 @@ spec:
             {{- end }}
             {{- end }}
             {{- include "geminga.env" $call | nindent 12 }}
-          {{- with dig "secret" "" ($tier.storageOffload | default dict) }}
+          {{- with list (and (include "geminga.restores" .) .Values.restoreFrom.secret) (dig "secret" "" ($tier.storageOffload | default dict)) | compact | uniq }}
           envFrom:
+            {{- range . }}
             - secretRef: {name: {{ . }}}
+            {{- end }}
           {{- end }}
           ports:
             {{- include "geminga.brokerPorts" . | replace " port:" " containerPort:" | nindent 12 }}

@@ -14,6 +14,8 @@ client-tls: {{ .Values.zookeeper.ports.clientTls }}
 {{- $volumes := merge (dict "volumes" (list $data)) $call }}
 {{- $own := dict "dataDir" "/data/meta" "clientPort" $tier.ports.client "tickTime" 2000 "initLimit" 30 "admin.serverPort" $tier.ports.http "4lw.commands.whitelist" "*" "quorumListenOnAllIPs" true "geminga.adminTokenFile" "/keeper/token" }}
 {{- $_ := mergeOverwrite $own (include "geminga.zookeeperTls" . | fromYaml) }}
+{{- $restores := include "geminga.restores" . }}
+{{- if $restores }}{{ $_ := set $own "db.autocreate" "false" }}{{ end }}
 {{- $clientPorts := include "geminga.metadataClientPorts" . | fromYaml }}
 {{- $address := printf "%s-headless.%s:%d:%d;%d" $name (include "geminga.domain" .) (int $tier.ports.follower) (int $tier.ports.leaderElection) (int $tier.ports.client) }}
 {{- range $i := until (int $tier.replicaCount) }}
@@ -111,9 +113,16 @@ spec:
               id=$((${HOSTNAME##*-} + 1))
               cp /config/zoo.cfg /tmp/zoo.cfg
               grep -q "^server\.$id=" /tmp/zoo.cfg || echo "server.$id=$HOSTNAME.{{ $address }}" >>/tmp/zoo.cfg
+              {{- if $restores }}
+              {{- include "geminga.restoreCommand" . | nindent 14 }}
+              {{- end }}
               {{- include "geminga.serve" `geminga meta --config /tmp/zoo.cfg --geminga.myid "$id"` | nindent 14 }}
           env:
             {{- include "geminga.env" $call | nindent 12 }}
+          {{- if and $restores .Values.restoreFrom.secret }}
+          envFrom:
+            - secretRef: {name: {{ .Values.restoreFrom.secret }}}
+          {{- end }}
           ports:
             {{- range $port, $number := $clientPorts }}
             - {name: {{ $port }}, containerPort: {{ $number }}}
@@ -131,7 +140,13 @@ spec:
             {{- include "geminga.mounts" $call | nindent 12 }}
             {{- include "geminga.dataMounts" $volumes | nindent 12 }}
             - {name: keeper, mountPath: /keeper, readOnly: true}
+            {{- if $restores }}
+            - {name: restore, mountPath: /restore, readOnly: true}
+            {{- end }}
       volumes:
+        {{- if $restores }}
+        - {name: restore, secret: {secretName: {{ .Values.restoreFrom.keySecret }}, defaultMode: 0440}}
+        {{- end }}
         # The token of the keeper. It may be created later, without a restart.
         - {name: keeper, secret: {secretName: {{ include "geminga.fullname" . }}-keeper, optional: true, defaultMode: 0440}}
         {{- include "geminga.volumes" $call | nindent 8 }}
