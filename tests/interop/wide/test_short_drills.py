@@ -22,5 +22,8 @@ class ShortDrillsTest(unittest.TestCase):
     def test_offload_and_compaction_lose_nothing_over_kills(self):
         self.drill("offload_kills 2")
 
+    def test_a_backup_in_minio_is_restored_to_a_cluster_for_four_protocols(self):
+        self.drill("restore_drill --seconds 2 --cluster --minio")
+
     def test_transactions_keep_the_sum_of_accounts_over_kills(self):
         self.drill("transfers --transfers 2000 --accounts 100 --running 10 --rest 1")

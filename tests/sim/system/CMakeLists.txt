@@ -5,6 +5,7 @@ gem_sim_test(system
         listener.c machines.c metadata.c nng_clients.c nng_one_way.c nng_wire.c oracle.c plan.c proxies.c
         queue_changes.c queue_rules.c queue_setup.c queue_trace.c replica_faults.c rest.c run.c servers.c
         shrink.c store.c test_last_values.c test_system.c tools.c ../ledger/nodes.c
+        backups.c ../../../cli/backup/restore_dir.c
         kafka/acts.c kafka/consumers.c kafka/offsets.c kafka/process.c kafka/producers.c
         kafka/sharers.c ../kafka/link.c ../kafka/requests.c
         mqtt/acts.c mqtt/bugs.c mqtt/delivery_rules.c mqtt/ending.c mqtt/fleet.c mqtt/history.c mqtt/pulsar_clients.c
@@ -17,7 +18,7 @@ gem_sim_test(system
     DEPENDS gem_broker_service_planted gem_broker_topic_planted
         gem_broker_node gem_broker_amqp gem_broker_mqtt gem_broker_fetch gem_broker_rpc gem_broker_proxy
         gem_broker_config gem_client gem_autorecovery gem_bookie_repairer gem_ledger
-        gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
+        gem_bookie_node gem_meta_move gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 1500)
 if(TARGET sim_system)
     foreach(name image_of_session record_add_id record_remove_id record_deliver record_clear_will record_connect record_scan

@@ -18,6 +18,7 @@ enum { OUTAGE_NOTICED_S = 25, ACK_TRAVEL_MS = 200, RECOVERY_S = 10 };
 
 // A backup is of no use after a change of the topics or the servers.
 static bool has_backup[REGIONS];
+static bool is_in_bucket[REGIONS];  // or else a copy of the disks
 
 // A durable subscription, among the first `count` kinds.
 static struct audience_place subscription_choose(const struct step *step, unsigned count) {
@@ -353,7 +354,31 @@ static void region_halt(unsigned region, enum disk_job job) {
     region_disks(region, job);
 }
 
+// Clients and faults go on. What was confirmed before the backup began has to be in it.
+void back_up_running(const struct step *step) {
+    if (uses(OTHER_STORES)) return;
+    limits_lift(step->region);
+    oracle_back_up(step->region);
+    machines_back_up(step->region);
+    has_backup[step->region] = backup_take(step->region);
+    is_in_bucket[step->region] = true;
+}
+
+static void restore_from_bucket(const struct step *step) {
+    region_halt(step->region, DISKS_ERASE);
+    run.has_lost_server = true;
+    oracle_restore(step->region);
+    machines_restore(step->region);
+    store_disown();
+    backup_restore(step->region, step->number);
+    oracle_fault(step->region, 0, now_ns() + SECONDS(RECOVERY_S));
+    region_start(step->region);
+    rest_insist(step->region, "POST", NULL, "/admin/v2/restore/adopt?force=true");
+}
+
 static void back_up(const struct step *step) {
+    if (step->number % 2 && !uses(OTHER_STORES)) return back_up_running(step);
+    is_in_bucket[step->region] = false;
     limits_lift(step->region);
     region_halt(step->region, DISKS_BACK_UP);
     oracle_back_up(step->region);
@@ -363,15 +388,15 @@ static void back_up(const struct step *step) {
     region_start(step->region);
 }
 
-static void restore(const struct step *step) {
+void restore(const struct step *step) {
     if (!has_backup[step->region] || !region_may_lose_data(step->region)) return back_up(step);
+    if (is_in_bucket[step->region]) return restore_from_bucket(step);
     region_halt(step->region, DISKS_RESTORE);
     oracle_restore(step->region);
     machines_restore(step->region);
     store_restore(step->region);
     region_start(step->region);
-    if (uses(OFFLOAD))
-        rest_insist(step->region, "POST", NULL, "/admin/v2/restore/adopt?force=true");
+    rest_insist(step->region, "POST", NULL, "/admin/v2/restore/adopt?force=true");
 }
 
 static void reinstall(const struct step *step) {

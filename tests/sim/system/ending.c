@@ -223,6 +223,7 @@ void ending_run(void) {
     last_values_settle();
     regions_leave_alone();
     deliveries_await(false);
+    backup_await_copies();
     deliveries_await(true);
     for (unsigned r = 0; r < run.regions; r++) features_check(r);
     if (has_trait(STANDBY)) standby_end();

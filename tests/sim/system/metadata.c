@@ -14,7 +14,7 @@ static struct member {
     struct meta_zoo_config config;
     struct rt_http_owner owner;
     struct rt_sim_event restart;
-    bool has_failed;
+    bool has_failed, must_join;
 } members[REGIONS][MEMBERS_MAX];
 
 unsigned region_member_count(void) {
@@ -64,6 +64,7 @@ static void config_fill(struct member *self) {
     config->values.data_dir = rt_strdup("data");
     config->values.client_port = 2181;
     config->values.tick_ms = 500;
+    config->values.autocreate = !self->must_join;
     if (!has_trait(PRODUCTION)) return;
     config->values.snap_count = SNAPSHOT_ENTRIES;
     for (; config->member_count < MEMBERS_MAX; config->member_count++) {
@@ -73,6 +74,19 @@ static void config_fill(struct member *self) {
         snprintf(member->address, sizeof(member->address), "%s:2888:3888:participant;%s:2181", host,
                  host);
     }
+}
+
+const struct meta_zoo_config *region_member_config(unsigned region, unsigned number) {
+    config_fill(&members[region][number]);
+    return &members[region][number].config;
+}
+
+void region_members_join_first(unsigned region) {
+    for (unsigned i = 0; i < MEMBERS_MAX; i++) members[region][i].must_join = true;
+}
+
+void region_members_may_found(unsigned region) {
+    for (unsigned i = 0; i < MEMBERS_MAX; i++) members[region][i].must_join = false;
 }
 
 static void member_boot(struct rt_sim_program *program, struct rt_machine *machine) {

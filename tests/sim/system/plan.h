@@ -238,6 +238,7 @@ struct verdict {
     bool is_hasty;  // the run has waited less than the rules allow, so this is only a suspicion
     unsigned recovery_ms[RECOVERIES];  // the longest wait that was in vain
     unsigned deliveries, damages;
+    unsigned restores;  // from a bucket
     bool has_thinned;
     unsigned direct_entries;  // that the bookies have written directly since their last start
     unsigned reached[REACHED_KINDS], kafka_reached[KAFKA_REACHED_KINDS];

@@ -12,7 +12,7 @@
 #include "tests/sim/system/mqtt/acts.h"
 #include "tests/sim/system/roles.h"
 
-enum { FLAGS_MAX = 80 };
+enum { FLAGS_MAX = 96 };
 
 struct broker {
     struct rt_sim_program program;
@@ -108,7 +108,7 @@ static int trait_flags_add(const char **flags) {
     return count;
 }
 
-static void config_load(struct broker *self) {
+static void config_load(struct broker *self, struct rt_machine *machine) {
     static const char *const usual[] = {"--metadataStoreSessionTimeoutMillis=6000",
                                         "--keepAliveIntervalSeconds=5",
                                         "--managedLedgerMaxEntriesPerLedger=8",
@@ -147,6 +147,7 @@ static void config_load(struct broker *self) {
         flags[count++] = store[i];
     for (unsigned i = 0; kafka_is_on() && i < COUNT_OF(kafka); i++) flags[count++] = kafka[i];
     count += trait_flags_add(flags + count);
+    count += backup_flags_add(self->region, machine, flags + count);
     count += amqp_flags_add(self->region, flags + count);
     count += mqtt_flags_add(self->region, flags + count);
     for (unsigned f = 0; f < FEATURES; f++) {
@@ -169,7 +170,7 @@ static void broker_boot(struct rt_sim_program *program, struct rt_machine *machi
     struct broker_admin *admin = NULL;
     struct rt_why why = {{0}};
     self->loop = rt_machine_loop(machine, 0);
-    config_load(self);
+    config_load(self, machine);
     const struct broker_admin_options admin_options = {
         .listen = "tcp://0.0.0.0:8080", .host = host, .version = "simulated"};
     rt_err err = broker_admin_open(self->loop, &admin_options, &admin, &why);
@@ -337,6 +338,7 @@ void region_start(unsigned region) {
 }
 
 void region_found(unsigned region) {
+    region_members_may_found(region);
     members_start(region);
     tool_found(region);
     storage_start(region);

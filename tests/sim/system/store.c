@@ -7,7 +7,7 @@
 #include "runtime/digest/md5.h"
 #include "tests/sim/system/system.h"
 
-enum { OBJECTS_MAX = 2048, NAME_SIZE = 200 };
+enum { OBJECTS_MAX = 2048, NAME_SIZE = 200, BACKUP_DELAY_MS = 100 };
 
 struct object {
     char name[NAME_SIZE];  // host, bucket and key
@@ -32,6 +32,11 @@ struct request {
     char name[NAME_SIZE];
     const char *query;
 };
+
+// The faults of stores leave the bucket of backups alone.
+static bool is_of_backups(const char *name) {
+    return strstr(name, BACKUP_STORE) == name;
+}
 
 static void refuse(struct request *request, int status, const char *code) {
     request->reply->status = status;
@@ -107,20 +112,40 @@ static void upload_continue(struct request *request) {
     }
 }
 
+static void prefix_decode(const char *query, char prefix[NAME_SIZE]) {
+    const char *at = strstr(query, "prefix=");
+    for (at = at ? at + strlen("prefix=") : ""; *at && *at != '&'; at++) {
+        bool is_slash = strncmp(at, "%2F", 3) == 0;
+        *prefix++ = is_slash ? '/' : *at;
+        at += is_slash ? 2 : 0;
+    }
+    *prefix = '\0';
+}
+
+static int name_compare(const void *a, const void *b) {
+    return strcmp(store.objects[*(const unsigned *)a].name,
+                  store.objects[*(const unsigned *)b].name);
+}
+
 static void bucket_list(struct request *request, bool lists_uploads) {
+    static unsigned order[OBJECTS_MAX];
     struct rt_buf *out = &request->reply->body;
-    const char *prefix = strstr(request->query, "prefix="), *element = "Contents";
+    const char *element = "Contents";
     size_t bucket_size = strlen(request->name);
-    prefix = prefix ? prefix + strlen("prefix=") : "";
+    char prefix[NAME_SIZE];
+    prefix_decode(request->query, prefix);
+    for (unsigned i = 0; i < store.count; i++) order[i] = i;
+    qsort(order, store.count, sizeof(order[0]), name_compare);
     if (lists_uploads && uses(NARROW_STORE_RIGHTS)) return refuse(request, 403, "AccessDenied");
     if (lists_uploads) element = "Upload";
     rt_buf_print(out, "<Result><IsTruncated>false</IsTruncated>");
-    for (unsigned i = 0; i < store.count; i++) {
+    for (unsigned k = 0; k < store.count; k++) {
+        unsigned i = order[k];
         const struct object *object = &store.objects[i];
         const char *key = object->name + bucket_size;
         if (!(lists_uploads ? object->is_upload : object->is_there) ||
             strncmp(object->name, request->name, bucket_size) != 0 ||
-            strncmp(key, prefix, strcspn(prefix, "&")) != 0)
+            strncmp(key, prefix, strlen(prefix)) != 0)
             continue;
         rt_buf_print(out, "<%s><Key>%s</Key><Size>%zu</Size>", element, key, object->data.size);
         rt_buf_print(out, "<LastModified>2001-01-01T00:00:00.000Z</LastModified>");
@@ -133,7 +158,8 @@ static void bucket_list(struct request *request, bool lists_uploads) {
 static void object_read(struct request *request) {
     const struct object *object = object_find(request->name);
     struct rt_sim_reply *reply = request->reply;
-    if (!object || store.state == STORE_HIDES_OBJECTS) return refuse(request, 404, "NoSuchKey");
+    bool is_hidden = store.state == STORE_HIDES_OBJECTS && !is_of_backups(request->name);
+    if (!object || is_hidden) return refuse(request, 404, "NoSuchKey");
     size_t size = object->data.size, first = 0, end = size;
     for (size_t i = 0; i < request->fetch->header_count; i++) {
         const char *header = request->fetch->headers[i];
@@ -182,7 +208,11 @@ static void store_answer(struct rt_sim_web *web, const struct rt_fetch *fetch,
     (void)web;
     snprintf(request.name, sizeof(request.name), "%.*s", (int)size, fetch->url);
     request.query = fetch->url + size;
-    if (store.state == STORE_REFUSES || !strstr(request.name, "://store")) {
+    if (is_of_backups(request.name)) {
+        reply->status = 200;
+        reply->delay_ns = MILLISECONDS(BACKUP_DELAY_MS);
+        request_serve(&request);
+    } else if (store.state == STORE_REFUSES || !strstr(request.name, "://store")) {
         reply->err = RT_EREFUSED;
     } else if (store.state == STORE_HANGS) {
         reply->err = RT_ETIMEDOUT;
@@ -227,9 +257,25 @@ void store_disown(void) {
     for (unsigned i = 0; i < store.count; i++) store.objects[i].is_disowned = true;
 }
 
+const char *store_last_below(const char *prefix, const char *folder) {
+    char start[NAME_SIZE];
+    size_t size = (size_t)snprintf(start, sizeof(start), BACKUP_STORE "/" BACKUP_BUCKET "/%s/%s/",
+                                   prefix, folder);
+    for (unsigned i = store.count; i--;) {
+        if (strncmp(store.objects[i].name, start, size) == 0) return store.objects[i].name + size;
+    }
+    return "";
+}
+
+void store_erase_backups(void) {
+    for (struct object *at = store.objects; at < store.objects + store.count; at++)
+        at->is_there &= !is_of_backups(at->name);
+}
+
 const char *store_find_leftover(void) {
     for (const struct object *at = store.objects; at < store.objects + store.count; at++) {
-        if (at->is_there && !at->is_disowned && !is_claim(at->name)) return at->name;
+        if (at->is_there && !at->is_disowned && !is_claim(at->name) && !is_of_backups(at->name))
+            return at->name;
     }
     return NULL;
 }

@@ -108,6 +108,8 @@ extern const struct act act_rows[], fault_rows[], replica_fault_rows[];
 extern const unsigned act_row_count, fault_row_count, replica_fault_row_count;
 void limits_lift(unsigned region);  // time to live and quotas
 void backup_forget(unsigned region);
+void back_up_running(const struct step *step);
+void restore(const struct step *step);  // or makes a backup, if there is none
 // Clients of the region may be disconnected, but the broker has the time to store what it knows.
 void clients_disturb(unsigned region);
 const struct act *fault_draw_local(struct rt_random *random, uint64_t features);
@@ -156,6 +158,10 @@ void region_members_create(unsigned region);
 unsigned region_member_count(void);
 struct rt_sim_node *region_member(unsigned region, unsigned number);
 struct rt_sim_program *region_member_program(unsigned region, unsigned number);
+// Valid until the member crashes.
+const struct meta_zoo_config *region_member_config(unsigned region, unsigned number);
+void region_members_join_first(unsigned region);  // they found no cluster until the next founding
+void region_members_may_found(unsigned region);
 const char *region_metadata_address(unsigned region);
 
 // proxies.c
@@ -168,6 +174,17 @@ const char *region_service_url(unsigned region);  // of its proxy, or else regio
 void disk_job_run(struct rt_machine *machine, enum disk_job job);
 // Copies each of the server's directories, such as "j", from FROM + "j" to TO + "j".
 void disk_directories_copy(struct rt_machine *machine, const char *from, const char *to);
+
+// backups.c
+
+#define BACKUP_STORE "http://store9:9000"
+#define BACKUP_BUCKET "backups"
+int backup_flags_add(unsigned region, struct rt_machine *machine, const char **flags);
+bool backup_take(unsigned region);  // while it runs; only a fault lets it fail
+// Restores its last backup to its erased disks. `number` decides whether a first attempt fails.
+void backup_restore(unsigned region, unsigned number);
+// Waits until no region needs a backup, and deletes all.
+void backup_await_copies(void);
 
 // damage.c
 
@@ -216,6 +233,9 @@ bool store_has_worked_since(uint64_t time_ns);
 void store_back_up(unsigned region);
 void store_restore(unsigned region);
 void store_disown(void);
+// Returns what follows PREFIX/FOLDER/ in the name of the object that was written there last.
+const char *store_last_below(const char *prefix, const char *folder);
+void store_erase_backups(void);
 const char *store_find_leftover(void);  // a key, or NULL
 
 // ending.c

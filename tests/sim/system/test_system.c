@@ -15,7 +15,7 @@
 #include "tests/sim/system/queues.h"
 
 enum { SEEDS = 160, QUEUE_SEEDS = 70, KAFKA_SEEDS = 70, DAMAGE_SEEDS = 40, COVERING_SEEDS = 1000 };
-enum { DELETION_SEEDS = 4, THINNING_SEEDS = 12 };
+enum { DELETION_SEEDS = 4, THINNING_SEEDS = 12, RESTORE_SEEDS = 12 };
 
 static bool is_set_to(const char *name, const char *value) {
     const char *text = getenv(name);
@@ -364,6 +364,40 @@ Test(sim_system, thinning_behind_delayed_messages_loses_nothing, .timeout = 1000
     fprintf(stderr, "%u seeds have thinned without replication, %u with it\n", thinned[0],
             thinned[1]);
     cr_expect(!seeds_must_cover(seeds.count) || (thinned[0] && thinned[1]));
+    cr_assert_eq(failures, 0, "%u seeds have broken a rule", failures);
+}
+
+// Two backups lie among the drawn steps, so the second is an increment. A further backup and
+// restore follow while the first restore is still being copied.
+static void restore_plan_draw(struct plan *plan, uint64_t seed) {
+    static const struct act backup = {"back up the running region", back_up_running, .weight = 1};
+    static const struct act loss = {"lose all disks, and restore", restore, .weight = 1};
+    static const unsigned places[] = {6, 13, 17, 20, 23};
+    plan_draw_features(plan, seed, (seed % 2 ? WITH(QUEUES) : 0) | (seed % 3 ? 0 : WITH(KAFKA)));
+    plan_remove_feature(plan, OTHER_STORES);
+    plan_draw_steps(plan, NULL, 0);
+    for (unsigned i = 0; i < COUNT_OF(places) && places[i] < plan->step_count; i++) {
+        struct step *step = &plan->steps[places[i]];
+        step->act = i == 2 || i == 4 ? &loss : &backup;
+        step->region = EAST;
+        step->number |= 1;
+    }
+}
+
+Test(sim_system, a_restored_region_has_all_that_was_confirmed_before_its_backup, .timeout = 100000,
+     .description = TEST_SEEDED) {
+    struct test_seeds seeds = test_seeds_begin(RESTORE_SEEDS, NULL, 0);
+    unsigned restores = 0, failures = 0;
+    for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
+        struct plan plan;
+        restore_plan_draw(&plan, seed);
+        struct verdict verdict = plan_judge(&plan, 0, true);
+        restores += verdict.restores;
+        failures += verdict.rule[0] != 0;
+        if (verdict.rule[0] && !plan_report_failure(&plan, &verdict)) break;
+    }
+    fprintf(stderr, "%u restores from a bucket\n", restores);
+    cr_expect(!seeds_must_cover(seeds.count) || restores);
     cr_assert_eq(failures, 0, "%u seeds have broken a rule", failures);
 }
 
