@@ -13,6 +13,6 @@ struct backup_member;
 struct backup_member *backup_member_open(struct ledger_access *access, const char *broker,
                                          unsigned index, unsigned count);
 // Called after the loop's last add, and before the access is closed. Defers `closed`.
-void backup_member_close(struct backup_member *member, struct rt_task *closed);
+void backup_member_close(struct backup_member *self, struct rt_task *closed);
 
 #endif

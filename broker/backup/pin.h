@@ -33,15 +33,15 @@ struct backup_pin {
 };
 
 // `session` has the options of a session that is open. `progress` has the member "broker".
-void backup_pin_open(struct backup_pin *pin, const struct meta_client_options *session,
+void backup_pin_open(struct backup_pin *self, const struct meta_client_options *session,
                      const json_t *progress);
 // Finds out whether the pin has lasted from its opening until now.
-void backup_pin_confirm(struct backup_pin *pin);
+void backup_pin_confirm(struct backup_pin *self);
 // Stores the progress, unless the last one is still being stored.
-void backup_pin_report(struct backup_pin *pin, const json_t *progress);
-void backup_pin_release_objects(struct backup_pin *pin);  // with the next report
-void backup_pin_cancel(struct backup_pin *pin);           // the opening or a confirmation ends soon
+void backup_pin_report(struct backup_pin *self, const json_t *progress);
+void backup_pin_release_objects(struct backup_pin *self);  // with the next report
+void backup_pin_cancel(struct backup_pin *self);  // the opening or a confirmation ends soon
 // Called while no `done` is due.
-void backup_pin_close(struct backup_pin *pin, struct rt_task *closed);
+void backup_pin_close(struct backup_pin *self, struct rt_task *closed);
 
 #endif

@@ -43,7 +43,7 @@ struct backup_prune {
     void (*deleted)(struct backup_prune *prune);
 };
 
-void backup_prune_start(struct backup_prune *prune);
-void backup_prune_go_on(struct backup_prune *prune, rt_err err);  // an error ends the pruning
+void backup_prune_start(struct backup_prune *self);
+void backup_prune_go_on(struct backup_prune *self, rt_err err);  // an error ends the pruning
 
 #endif

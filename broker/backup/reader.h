@@ -31,10 +31,10 @@ struct backup_reader {
 };
 
 // Opens the first copy. Sets the end of a job that lacks one.
-void backup_reader_open(struct backup_reader *reader, struct backup_job *job);
+void backup_reader_open(struct backup_reader *self, struct backup_job *job);
 // After a failure: begins to open the other copy, or returns false if there is none.
-bool backup_reader_fall_back(struct backup_reader *reader);
-void backup_reader_cancel(struct backup_reader *reader);  // the opening or the read ends soon
-void backup_reader_close(struct backup_reader *reader);   // nothing is in flight
+bool backup_reader_fall_back(struct backup_reader *self);
+void backup_reader_cancel(struct backup_reader *self);  // the opening or the read ends soon
+void backup_reader_close(struct backup_reader *self);   // nothing is in flight
 
 #endif

@@ -41,7 +41,8 @@ struct backup_run {
     struct ledger_store_op counter;
     struct backup_upload upload;
     struct backup_manifest manifest;
-    struct rt_buf encoded;
+    struct rt_buf encoded;  // a worker writes it
+    size_t manifest_size;
     struct backup_save save;
     struct object_delete withdrawal;
     bool has_base, is_committing, is_stored;
@@ -59,6 +60,7 @@ static uint64_t wall_ms(const struct backup_run *self) {
 
 json_t *backup_run_describe(const struct backup_run *self) {
     const struct backup_manifest *manifest = &self->manifest;
+    uint64_t uploaded = manifest->uploaded_bytes + manifest->snapshot_size + self->manifest_size;
     json_t *value =
         json_pack("{s:I, s:o, s:o, s:I, s:s, s:I, s:I}", "run", (json_int_t)self->number, "broker",
                   broker_json_text(rt_bytes_of(self->host->broker)), "to",
@@ -72,9 +74,7 @@ json_t *backup_run_describe(const struct backup_run *self) {
             json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "id", (json_int_t)manifest->id, "cutMs",
                       (json_int_t)manifest->cut_ms, "pauseMs", (json_int_t)self->cut.pause_ms,
                       "ledgers", (json_int_t)manifest->ledger_count, "uploadedBytes",
-                      (json_int_t)(manifest->uploaded_bytes + manifest->snapshot_size +
-                                   self->encoded.size),
-                      "deletedBackups", (json_int_t)self->deleted_backups));
+                      (json_int_t)uploaded, "deletedBackups", (json_int_t)self->deleted_backups));
     if (self->err && !self->is_stored)
         json_object_set_new(value, "error", broker_json_text(rt_bytes_of(self->why.text)));
     else if (self->warning.text[0])
@@ -238,6 +238,7 @@ static void on_manifest_saved(struct backup_save *done, rt_err err) {
 static void on_pinned_for_manifest(struct backup_run *self, rt_err err) {
     if (has_failed(self, err, &self->pin.why)) return;
     self->is_committing = true;
+    self->manifest_size = self->encoded.size;
     save(self, BACKUP_MANIFESTS, rt_buf_bytes(&self->encoded), on_manifest_saved);
 }
 
@@ -449,6 +450,7 @@ static rt_err place_open(struct backup_run *self, struct rt_why *why) {
     const struct backup_run_options *options = &self->options;
     rt_err err = backup_place_parse(options->url, &self->arena, &self->place, why);
     if (err) return err;
+    self->place.settings.part_bytes = (size_t)2 * BACKUP_PACK_BYTES;  // one request for a pack
     self->place.settings.key_id = options->key_id;
     self->place.settings.key_secret = options->key_secret;
     err = object_store_open(self->loop, &self->place.settings, &self->place.store, why);

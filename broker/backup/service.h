@@ -31,10 +31,10 @@ rt_err backup_config_read_now(struct rt_machine *machine, const struct broker_co
                               struct backup_key *key, struct rt_why *why);
 
 struct backup_service *backup_service_open(const struct backup_service_options *options);
-// Cancels the running backup, and refuses new ones. `service` may be NULL.
-void backup_service_stop(struct backup_service *service);
+// Cancels the running backup, and refuses new ones. `self` may be NULL.
+void backup_service_stop(struct backup_service *self);
 // After the stop. Frees the service and defers `closed`.
-void backup_service_close(struct backup_service *service, struct rt_task *closed);
+void backup_service_close(struct backup_service *self, struct rt_task *closed);
 
 struct backup_request {
     // Set by the caller, and borrowed for the call.
@@ -49,7 +49,7 @@ struct backup_request {
 // Begins a backup. Its progress is in the pin, and its result in the status record. After an error
 // `begun` is not called: those above, RT_EINVAL, and RT_EUNSUPPORTED for this cluster.
 RT_CHECK
-rt_err backup_service_begin(struct backup_service *service, struct backup_request *request);
+rt_err backup_service_begin(struct backup_service *self, struct backup_request *request);
 
 struct backup_state {
     uint64_t last_ms;     // wall clock of the last backup's cut; 0: there is none
@@ -57,6 +57,6 @@ struct backup_state {
     uint64_t interval_s;  // 0: no schedule
     uint64_t failures;    // in a row
 };
-struct backup_state backup_service_state(const struct backup_service *service);
+struct backup_state backup_service_state(const struct backup_service *self);
 
 #endif

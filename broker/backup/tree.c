@@ -51,10 +51,19 @@ const struct backup_node *backup_tree_find(const struct backup_tree *tree, const
     return node && node->exists ? node : NULL;
 }
 
+// Below the ledgers' root only the ledgers are. The records of bookies may have other rights.
+static bool is_needed(const struct backup_tree *tree, struct rt_bytes path) {
+    const struct rt_bytes root = rt_bytes_of(tree->ledgers_root);
+    if (path.size <= root.size || !meta_path_is_within(path, root))
+        return !meta_path_is_within(path, RT_BYTES_LITERAL("/zookeeper"));
+    uint8_t first = path.data[root.size + 1];
+    return first == 'L' || (first >= '0' && first <= '9');
+}
+
 static void want(struct backup_tree *tree, struct rt_bytes path, bool needs_list) {
     bool is_own = meta_path_is_within(path, RT_BYTES_LITERAL(BACKUP_RECORDS));
     struct backup_node *node;
-    if (meta_path_is_within(path, RT_BYTES_LITERAL("/zookeeper"))) return;
+    if (!is_needed(tree, path)) return;
     HASH_FIND(hh, tree->nodes, path.data, path.size, node);
     if (!node) {
         node = rt_alloc_zero(1, sizeof(*node) + path.size + 1);
@@ -264,6 +273,13 @@ void backup_tree_close(struct backup_tree *tree, struct rt_task *closed) {
 
 void backup_tree_fini(struct backup_tree *tree) {
     assert(!tree->client);
-    while (tree->nodes) node_free(tree, tree->nodes);
+    struct backup_node *node = tree->nodes;
+    HASH_CLEAR(hh, tree->nodes);
+    while (node) {
+        struct backup_node *next = node->hh.next;
+        rt_buf_fini(&node->data);
+        rt_free(node);
+        node = next;
+    }
     rt_arena_fini(&tree->acl_arena);
 }

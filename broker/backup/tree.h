@@ -1,4 +1,4 @@
-// A copy in memory of all metadata, read by a client while others go on writing.
+// A copy in memory of the metadata, read by a client while others go on writing.
 //
 // One recursive watch announces changes, and each announced node is read again. An event arrives
 // before any reply that reflects its change. So when no read is wanted or in flight, the copy is

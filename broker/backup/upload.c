@@ -4,7 +4,7 @@
 
 #include "runtime/backoff.h"
 
-enum { PACK_BYTES = 16 << 20, SAVES_MAX = 2, READ_ENTRIES = 4096, READ_FAILURES_MAX = 6 };
+enum { SAVES_MAX = 2, READ_ENTRIES = 4096, READ_FAILURES_MAX = 6 };
 
 static void pump(struct backup_upload *self);
 
@@ -277,7 +277,7 @@ static void timer_fire(struct rt_timer *timer) {
 
 void backup_upload_start(struct backup_upload *self) {
     uint64_t least = self->plan->new_bytes >> (BACKUP_PACK_NUMBER_BITS - 1);
-    self->pack_bytes = least > PACK_BYTES ? (size_t)least : PACK_BYTES;
+    self->pack_bytes = least > BACKUP_PACK_BYTES ? (size_t)least : BACKUP_PACK_BYTES;
     for (unsigned i = 0; i < BACKUP_LANES; i++) {
         self->lanes[i].upload = self;
         self->lanes[i].reader = (struct backup_reader){

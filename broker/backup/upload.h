@@ -7,7 +7,8 @@
 
 #include "broker/backup/reader.h"
 
-enum { BACKUP_LANES = 8 };
+// A pack ends with the pieces that reach this size. It is larger in a backup of many terabytes.
+enum { BACKUP_LANES = 8, BACKUP_PACK_BYTES = 8 << 20 };
 
 // Works on one ledger after the other.
 struct backup_lane {
@@ -49,8 +50,8 @@ struct backup_upload {
     rt_err err;
 };
 
-void backup_upload_start(struct backup_upload *upload);
+void backup_upload_start(struct backup_upload *self);
 // Before done. The caller also ends the requests of the place's store.
-void backup_upload_cancel(struct backup_upload *upload);
+void backup_upload_cancel(struct backup_upload *self);
 
 #endif

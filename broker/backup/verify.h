@@ -29,6 +29,6 @@ struct backup_verify {
     struct object_get get;
     struct rt_arena arena;
 };
-void backup_verify_start(struct backup_verify *verify);
+void backup_verify_start(struct backup_verify *self);
 
 #endif

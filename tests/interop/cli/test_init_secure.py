@@ -281,6 +281,10 @@ class Cluster(Case):
                 for topic in "abc":
                     self.assert_broker_writes_by_itself(client, topic)
             self.assertEqual(self.findings() & {"openPorts", "brokersRefuse", "bookieDown"}, set())
+            (self.folder / "backups").mkdir()
+            key = ("--key-file", home / "broker.secret")
+            self.run_command("backup", "--to", self.folder / "backups", *key)
+            self.assertIn("is whole", self.run_command("backup", "verify", "--from", self.folder / "backups", *key))
             (cluster.folder / HOSTS[2] / "broker.secret").write_text("other" * 8)
             cluster.restart(HOSTS[2], "broker")
             # The question about MQTT's shards waits in vain for the refusing brokers.

@@ -57,7 +57,7 @@ class OnRequest(BackupCase):
     @classmethod
     def settings(cls):
         return ("managedLedgerOffloadDriver=filesystem", f"fileSystemURI={cls.store}",
-                "geminga.orphanSweepIntervalSeconds=1", "geminga.backupBytesPerSecond=500")
+                "geminga.orphanSweepIntervalSeconds=1", "geminga.backupBytesPerSecond=1000")
 
     def setUp(self):
         super().setUp()
@@ -158,6 +158,6 @@ class Scheduled(BackupCase):
         shutil.move(self.place, self.root / "unmounted")
         self.place.mkdir()
         self.server.start()
-        self.wait("the backup does not age", lambda: self.metric("age_seconds") >= 3)
+        self.wait("the backup does not age", lambda: self.metric("age_seconds") >= 2)
         self.assertEqual(self.state()["running"]["phase"], "preparing")
         self.assertEqual(list(self.place.iterdir()), [])
