@@ -117,10 +117,7 @@ static void probe_read(struct probe *probe) {
     managed_ledger_read(probe->topic->log, &probe->read, on_read);
 }
 
-static bool owes_compacted(const struct broker_subscription *cursor) {
-    size_t count = 0;
-    const struct proto_ml_number *numbers =
-        managed_cursor_position_properties(cursor->cursor, &count);
+bool region_owes_compacted(const struct proto_ml_number *numbers, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (rt_bytes_equal(numbers[i].name, RT_BYTES_LITERAL(REPLICATION_COMPACTED_LEDGER)))
             return true;
@@ -135,8 +132,11 @@ static void backlog_count(struct region_visit *self, const struct broker_subscri
     uint64_t next = broker_acks_next_open(broker_subscription_acks(cursor),
                                           broker_ledger_list_first(spans) + 1);
     uint64_t last = broker_ledger_list_last(spans);
-    const struct region_loss loss = {.is_unknown =
-                                         owes_compacted(cursor) || (next <= last && self->is_late)};
+    size_t count = 0;
+    const struct proto_ml_number *numbers =
+        managed_cursor_position_properties(cursor->cursor, &count);
+    const struct region_loss loss = {.is_unknown = region_owes_compacted(numbers, count) ||
+                                                   (next <= last && self->is_late)};
     if (next > last || self->is_late)
         return region_tally_loss(self->tally, broker_name_namespace(&topic->name), loss);
     struct probe *probe = rt_alloc_zero(1, sizeof(*probe) + strlen(cluster) + 1);

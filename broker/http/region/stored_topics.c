@@ -43,7 +43,9 @@ static void gap_add(struct region_stored *self, enum broker_gap_kind kind,
 static struct region_loss loss_of(const struct region_stored *self,
                                   const struct proto_ml_cursor *cursor) {
     uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(self->context->loop)) / RT_NS_PER_MS;
-    struct region_loss loss = {.is_unknown = self->last_entries < 0};
+    struct region_loss loss = {
+        .is_unknown = self->last_entries < 0 ||
+                      region_owes_compacted(cursor->properties, cursor->property_count)};
     for (size_t i = self->info.ledger_count; i-- > 0;) {
         const struct proto_ml_ledger *item = &self->info.ledgers[i];
         int64_t left = i + 1 == self->info.ledger_count ? self->last_entries : item->entries;

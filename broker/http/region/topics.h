@@ -22,6 +22,9 @@ static inline bool region_counts_subscription(struct rt_bytes name) {
            !rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_COMPACTION_CURSOR));
 }
 
+// Whether the numbers of a replicator's cursor say that compacted messages are still to be sent.
+bool region_owes_compacted(const struct proto_ml_number *numbers, size_t count);
+
 // Returns the other clusters in the record of a namespace, as an array.
 json_t *region_other_clusters(struct rt_bytes record, const char *local);
 

@@ -231,6 +231,7 @@ class RestoredTopics(StoreCase):
         self.assertIn("0 restored, 4 restored before", geminga(new, *command, "log", "plain ü"))
         new.restart()
         self.assertEqual(self.records(new, 0), [(0, "a"), (1, "b"), (5, "f"), (2 ** 40 + 6, "g")])
+        wait_until("the open transaction is aborted", lambda: len(self.records(new, 2)) > 1)
         self.assertEqual([value for _, value in self.records(new, 2)], ["commit"] * 4)
         self.assertEqual(texts_of(new, "plain ü", 2), ["p", "q"])
         self.assertEqual(new.ask("GET", f"{TOPICS}/plain%20%C3%BC/stats")["subscriptions"]["restored"]["msgBacklog"], 2)
