@@ -1,6 +1,7 @@
 #include "broker/parts/replication/markers.h"
 
 enum { LEDGER_DATE = 1000 };  // field of ClusterMessageId
+enum { ASKED = 1001 };        // field of a snapshot
 enum { IS_REPORTED = 1000 };  // field of an update; it has no bytes
 
 static void bytes_write(struct rt_writer *w, uint32_t number, struct rt_bytes bytes) {
@@ -61,6 +62,7 @@ void replication_marker_encode(const struct replication_marker *marker, struct r
     if (marker->type == REPLICATION_REQUEST) bytes_write(&p, 2, marker->source);
     if (marker->type == REPLICATION_SNAPSHOT) position_write(&p, 2, marker->local);
     positions_write(&p, marker->type == REPLICATION_SNAPSHOT ? 3 : 2, marker);
+    if (marker->has_asked) position_write(&p, ASKED, marker->asked);
     if (marker->is_reported) bytes_write(&p, IS_REPORTED, RT_BYTES_LITERAL(""));
     replication_marker_wrap(marker->type, rt_buf_bytes(&payload), to, now_ms, entry);
     rt_buf_fini(&payload);
@@ -102,10 +104,13 @@ rt_err replication_marker_decode(uint32_t type, struct rt_bytes payload,
         if (item.wire != PROTO_PB_LENGTH) return RT_EPROTO;
         if (item.number == 1) marker->id = item.bytes;
         if (item.number == IS_REPORTED) marker->is_reported = true;
+        if (item.number == ASKED) marker->has_asked = true;
         if (item.number == 2 && type == REPLICATION_REQUEST)
             marker->source = item.bytes;
         else if (item.number == 2 && type == REPLICATION_SNAPSHOT)
             err = position_read(item.bytes, &marker->local);
+        else if (item.number == ASKED)
+            err = position_read(item.bytes, &marker->asked);
         else if (item.number == list)
             err = positions_add(marker, item.bytes);
     }

@@ -31,6 +31,10 @@ struct replication_marker {
     // field is our own. Other brokers pass it by, and do not hand it on.
     uint64_t ledger_ms[REPLICATION_POSITIONS_MAX];
     size_t count;
+    // SNAPSHOT, our own field: the last entry here when it was asked for. The positions cover the
+    // entries up to it, and may not cover those between it and `local`.
+    struct proto_ml_position asked;
+    bool has_asked;
     bool is_reported;  // UPDATE, our own field: a REPORT has the position, too
 };
 

@@ -12,8 +12,11 @@
 
 enum { SNAPSHOTS_MAX = 30, TIMEOUT_S = 30, ID_SIZE = 33 };
 
+enum { ROUND_ENTRIES = 500 };  // a guess for snapshots that do not say when they were asked for
+
 struct snapshot {
     uint64_t local;  // ordinal of the last answer in the log
+    uint64_t asked;  // of the last entry before the request
     struct proto_ml_position local_position;
     struct replication_position positions[REPLICATION_POSITIONS_MAX];
     uint64_t ledger_ms[REPLICATION_POSITIONS_MAX];
@@ -154,6 +157,7 @@ static void snapshot_begin(struct replicated_subscriptions *self, const struct r
         asking->positions[asking->count++].cluster = rt_arena_copy(&asking->names, clusters[i]);
     snprintf(self->id, sizeof(self->id), "%016" PRIx64 "%016" PRIx64, rt_random_u64(random),
              rt_random_u64(random));
+    asking->asked = broker_ledger_list_last(managed_ledger_spans(self->topic->log));
     self->is_second_round = false;
     self->asked_ns = rt_loop_now(self->topic->loop);
     self->covers = self->published;
@@ -205,6 +209,10 @@ static void on_found(struct snapshot_search *search, const struct replication_ma
     struct snapshot *snapshot = RT_NEW(struct snapshot);
     *snapshot =
         (struct snapshot){.local = local, .local_position = marker->local, .count = marker->count};
+    snapshot->asked = local > ROUND_ENTRIES ? local - ROUND_ENTRIES : 0;
+    if (marker->has_asked)
+        snapshot->asked =
+            broker_ordinal_upto(managed_ledger_spans(self->topic->log), marker->asked);
     for (size_t i = 0; i < marker->count; i++) {
         snapshot->positions[i].cluster =
             rt_arena_copy(&snapshot->names, marker->positions[i].cluster);
@@ -218,7 +226,9 @@ static void snapshot_complete(struct replicated_subscriptions *self) {
     struct snapshot *snapshot = self->asking;
     struct replication_marker marker = {.type = REPLICATION_SNAPSHOT,
                                         .id = rt_bytes_of(self->id),
-                                        .local = snapshot->local_position};
+                                        .local = snapshot->local_position,
+                                        .has_asked = true};
+    marker.asked = broker_position_of(managed_ledger_spans(self->topic->log), snapshot->asked);
     positions_copy(&marker, snapshot);
     self->asking = NULL;
     self->was_completed = true;
@@ -367,10 +377,12 @@ static const struct snapshot *snapshot_of(const struct replicated_subscriptions 
 }
 
 uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions *self,
-                                           uint64_t done, struct replication_marker *marker) {
+                                           uint64_t done, struct replication_marker *marker,
+                                           uint64_t *covered) {
     const struct snapshot *snapshot = snapshot_of(self, done);
     marker->count = 0;
     if (snapshot) positions_copy(marker, snapshot);
+    *covered = snapshot ? snapshot->asked : 0;
     return snapshot ? snapshot->local : 0;
 }
 

@@ -60,8 +60,10 @@ void replicated_subscriptions_free(struct replicated_subscriptions *self);
 
 void replicated_subscriptions_report(struct replicated_subscriptions *self, struct rt_bytes report);
 // Returns the local ordinal of the last known snapshot up to `done`, or 0, and its positions.
+// They acknowledge the copies of the entries up to `*covered`, which is a little less.
 uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions *self,
-                                           uint64_t done, struct replication_marker *marker);
+                                           uint64_t done, struct replication_marker *marker,
+                                           uint64_t *covered);
 // Searches the log for one (snapshot_search.h). No search may be under way.
 void replicated_subscriptions_search(struct replicated_subscriptions *self, uint64_t after,
                                      uint64_t last);

@@ -1,5 +1,5 @@
-// A commit travels as a byte for the act, be64 shown offset, be64 offset, be32 partition, and the
-// topic's name.
+// A commit travels as a byte for the act, one that is 1 on standby, be64 shown offset, be64 offset,
+// be32 partition, and the topic's name.
 #include "broker/service/mirrors/commits.h"
 
 #include "broker/mirror_names.h"
@@ -16,6 +16,7 @@ bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_com
     struct rt_reader reader = rt_reader_over(bytes);
     uint8_t act = rt_read_u8(&reader);
     commit->act = (enum broker_mirror_act)act;
+    commit->is_on_standby = rt_read_u8(&reader);
     commit->shown = (int64_t)rt_read_be64(&reader);
     commit->offset = (int64_t)rt_read_be64(&reader);
     commit->partition = rt_read_be32(&reader);
@@ -58,8 +59,9 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
     if (!mirror || refusal || answer.size != 1) return committing_end(self, false);
     uint8_t verdict = answer.data[0];
     struct replication_group group = replication_group_load(mirror);
-    if (verdict == BROKER_MIRROR_UNCHANGED && self->commit.act == BROKER_MIRROR_COMMITS) {
-        group.arrived = -1;
+    if (self->commit.act == BROKER_MIRROR_COMMITS && group.arrived == self->commit.offset) {
+        if (verdict == BROKER_MIRROR_CHANGED) group.flags |= REPLICATION_GROUP_HAS_COMMITTED;
+        if (verdict == BROKER_MIRROR_UNCHANGED) group.arrived = -1;
         replication_group_store(mirror, &group);
     }
     if (verdict == BROKER_MIRROR_ABSENT && (group.flags & REPLICATION_GROUP_IS_DELETED) &&
@@ -75,6 +77,7 @@ static void coordinator_ask(struct committing *self, const struct broker_subscri
     rt_buf_append(&key, broker_name_namespace(topic));
     rt_buf_print(&key, " %s", mirror->name + sizeof(BROKER_MIRROR_PREFIX) - 1);
     rt_write_u8(&writer, (uint8_t)self->commit.act);
+    rt_write_u8(&writer, mirror->topic->settings.standby == BROKER_STANDBY_FOLLOWS);
     rt_write_be64(&writer, (uint64_t)broker_mirror_state(mirror).offset);
     rt_write_be64(&writer, (uint64_t)self->commit.offset);
     rt_write_be32(&writer, topic->partition < 0 ? 0 : (uint32_t)topic->partition);

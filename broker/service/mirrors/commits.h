@@ -27,7 +27,8 @@ enum broker_mirror_verdict {
 
 struct broker_mirror_commit {
     enum broker_mirror_act act;
-    int64_t shown;  // the offset that the mirror shows; -1: none
+    bool is_on_standby;  // the topic's namespace is
+    int64_t shown;       // the offset that the mirror shows; -1: none
     int64_t offset;
     uint32_t partition;
     struct rt_bytes topic;  // Kafka's name, in the namespace of the group

@@ -72,7 +72,7 @@ static bool is_of_client(int64_t offset, struct replication_group *group) {
         group->flags |= REPLICATION_GROUP_HAS_WAITED;
         return false;
     }
-    group->flags &= ~(waiting | REPLICATION_GROUP_HAS_WAITED);
+    group->flags &= ~(waiting | REPLICATION_GROUP_HAS_WAITED | REPLICATION_GROUP_HAS_COMMITTED);
     group->arrived = -1;
     return !is_answer;
 }
@@ -82,7 +82,8 @@ static void travelling_place(struct move *move, struct broker_subscription *mirr
     const struct broker_offset_answer *answer = &move->query.answer;
     struct replication_group group = replication_group_load(mirror);
     const int64_t offset = move->state.offset;
-    bool goes_back = offset < broker_mirror_state(mirror).offset || offset < group.arrived;
+    bool goes_back = offset < broker_mirror_state(mirror).offset ||
+                     (offset < group.arrived && (group.flags & REPLICATION_GROUP_HAS_COMMITTED));
     bool is_own = is_of_client(offset, &group);
     replication_group_store(mirror, &group);
     replication_group_flag(mirror, REPLICATION_GROUP_IS_BEYOND_LOG, offset > answer->bounds.end);

@@ -62,9 +62,9 @@ class KafkaSite(Site):
                 (producer.abort_transaction if index % 2 else producer.commit_transaction)(PATIENCE_S)
         self.wait_sent(f"{name}-partition-0")
 
-    def member(self, name):
+    def member(self, name, **config):
         consumer = Consumer(self.kafka | {"group.id": name, "enable.auto.commit": False, "fetch.wait.max.ms": 20,
-                                          "auto.offset.reset": "earliest"})
+                                          "auto.offset.reset": "earliest"} | config)
         consumer.subscribe([name])
         return consumer
 

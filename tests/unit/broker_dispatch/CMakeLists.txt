@@ -8,7 +8,8 @@ if(TARGET unit_broker_dispatch)
             managed_ledger_set_property meta_record_read managed_cursor_open broker_topic_end
             broker_sequence_ids_of replication_remote_join replication_remote_leave replication_peer_hold replication_peer_drop replication_memory_take replication_memory_set
             broker_producer_publish client_producer_open client_producer_send_entry client_producer_close
-            client_producer_partitions client_open client_close client_credentials_of meta_record_follow meta_records_unwatch
+            client_producer_partitions client_producer_replication_level
+            client_open client_close client_credentials_of meta_record_follow meta_records_unwatch
             meta_records_are_reachable managed_ledger_discard managed_caches_expire)
         target_link_options(unit_broker_dispatch PRIVATE -Wl,--wrap=${name})
     endforeach()

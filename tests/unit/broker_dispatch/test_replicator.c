@@ -39,6 +39,7 @@ client_result __wrap_client_producer_send_entry(struct client_producer *producer
                                                 struct client_send *send, client_sent_fn *done);
 void __wrap_client_producer_close(struct client_producer *producer, struct rt_task *closed);
 uint32_t __wrap_client_producer_partitions(const struct client_producer *producer);
+uint32_t __wrap_client_producer_replication_level(const struct client_producer *producer);
 
 void __wrap_replication_remote_join(struct replication_remotes *remotes, const char *cluster,
                                     struct replication_remote_user *user) {
@@ -112,6 +113,11 @@ void __wrap_client_producer_close(struct client_producer *producer, struct rt_ta
     answer(CLIENT_CLOSED);
     remote.closed = closed;
     if (!remote.is_away) rt_defer(remote.stage->topic.loop, closed);
+}
+
+uint32_t __wrap_client_producer_replication_level(const struct client_producer *producer) {
+    (void)producer;
+    return 0;
 }
 
 uint32_t __wrap_client_producer_partitions(const struct client_producer *producer) {

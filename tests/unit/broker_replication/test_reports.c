@@ -4,13 +4,13 @@
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/report.h"
 
-static const uint8_t golden[] = {1,                                            // version
-                                 1,    1,  's', 1,  9,   1,                    // subscription
-                                 0x82, 1,  'w', 1,  0,   1,                    // position
-                                 0x83, 1,  'e', 14, 100, 6, 2,                 // acknowledged
-                                 4,    10, 8,   0,  0,   0, 0, 0, 0, 0, 6, 3,  // partial
-                                 5,    12, 2,   1,  77,                        // retry
-                                 6,    7,  55,  8,  42,  9, 43};
+static const uint8_t golden[] = {1,                                              // version
+                                 1,    1,  's', 1,  9,   1,  33,                 // subscription
+                                 0x82, 1,  'w', 1,  0,   1,                      // position
+                                 0x83, 1,  'e', 14, 100, 6,  2,                  // acknowledged
+                                 4,    10, 8,   0,  0,   0,  0,  0, 0, 0, 6, 3,  // partial
+                                 5,    12, 2,   1,  77,                          // retry
+                                 6,    7,  55,  44, 8,   42, 9,  43};
 
 static const uint8_t words[] = {0, 0, 0, 0, 0, 0, 0, 6};
 
@@ -18,13 +18,13 @@ static size_t items_make(struct report_item *items) {
     const struct rt_bytes east = RT_BYTES_LITERAL("e");
     const struct report_item all[] = {
         {REPORT_SUBSCRIPTION, .bytes = RT_BYTES_LITERAL("s"),
-         .subscription = {REPORT_OF_MIRROR, 9, 1}},
+         .subscription = {REPORT_OF_MIRROR, 9, 1, 33}},
         {REPORT_POSITION, .origin = {RT_BYTES_LITERAL("w"), {-1, -1}, 0}},
         {REPORT_ACKED, {east, {7, 3}, 100}, .count = 2},
         {REPORT_PARTIAL, {east, {7, 5}, 100}, RT_BYTES(words, sizeof(words)), .count = 3},
         {REPORT_RETRY, {east, {7, 6}, 100}, .retry = {2, 1, 77}},
         {.kind = REPORT_COMPLETE},
-        {REPORT_DELETED, .time_ms = 55},
+        {REPORT_DELETED, .deletion = {55, 44}},
         {REPORT_REQUEST, .id = 42},
         {REPORT_CONFIRMATION, .id = 43}};
     memcpy(items, all, sizeof(all));
@@ -44,7 +44,7 @@ static size_t report_check(struct rt_bytes report, rt_err *err) {
         cr_assert(!entry_origin_compare_ledgers(&item.origin, &same->origin));
         cr_assert_eq(item.origin.position.entry, same->origin.position.entry);
         cr_assert(rt_bytes_equal(item.bytes, same->bytes));
-        for (unsigned i = 0; i < 3; i++) cr_assert_eq(item.numbers[i], same->numbers[i]);
+        for (unsigned i = 0; i < 4; i++) cr_assert_eq(item.numbers[i], same->numbers[i]);
     }
     return count;
 }

@@ -86,6 +86,8 @@ static void call_run(struct broker_machine_call *machine_call, struct broker_mac
     rt_list_push_back(&round->call.group->calls, &round->call.link);
     if (is_former)
         return kafka_group_call_fail(&round->call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    if (round->api->operation == BROKER_OP_READ)
+        round->call.group->called_ms = kafka_server_now_ms(round->call.group->server);
     round->api->run(&round->call);
 }
 

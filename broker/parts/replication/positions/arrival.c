@@ -8,6 +8,8 @@
 #include "broker/topic/mirror.h"
 #include "runtime/log.h"
 
+enum { SKEW_MAX_MS = 300000 };
+
 bool arrival_may_create(const struct arrival *self, const struct broker_topic *topic) {
     const struct rt_bytes name = self->head.bytes;
     uint64_t class = self->head.subscription.class;
@@ -58,7 +60,7 @@ static void group_restart(struct broker_subscription *subscription, struct repli
                           int64_t pending) {
     group->arrived = -1;
     group->flags &= ~(REPLICATION_GROUP_IS_DELETED | REPLICATION_GROUP_HAS_WAITED |
-                      REPLICATION_GROUP_IS_BEHIND_LOG);
+                      REPLICATION_GROUP_IS_BEHIND_LOG | REPLICATION_GROUP_HAS_COMMITTED);
     group->flags |= REPLICATION_GROUP_IS_COPY | (subscription->is_mirror ? pending : 0);
     replication_group_store(subscription, group);
     broker_subscription_reset(
@@ -67,10 +69,14 @@ static void group_restart(struct broker_subscription *subscription, struct repli
     replication_cursor_flush(subscription->cursor);
 }
 
-// A deletion may have waited in a cluster that was away, while the group went on here.
+// A deletion may have waited in a cluster that was away, while the group went on here. So the
+// last move here has to be one that the sender knew of, or be older whatever the clocks say.
 static void group_delete(const struct arrival *self, struct broker_subscription *subscription,
                          struct replication_group *group) {
-    if ((uint64_t)group->moved_ms > self->deleted_ms || subscription->consumer_count) return;
+    uint64_t moved_ms = (uint64_t)group->moved_ms;
+    bool is_known = !moved_ms || moved_ms == self->heard_ms;
+    if ((!is_known && moved_ms + SKEW_MAX_MS > self->deleted_ms) || subscription->consumer_count)
+        return;
     if (!subscription->is_mirror) return broker_topic_unsubscribe(subscription, NULL);
     group->epoch = 0;
     group_restart(subscription, group, REPLICATION_GROUP_IS_DELETED);
@@ -102,6 +108,10 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
         group_restart(subscription, &group, REPLICATION_GROUP_GOES_BACK);
     }
     if (epoch != group.epoch) return false;
+    if (head->subscription.moved_ms) {
+        group.heard_ms = (int64_t)head->subscription.moved_ms;
+        replication_group_store(subscription, &group);
+    }
     replication_mirror_put_back(subscription);
     return true;
 }

@@ -9,6 +9,7 @@
 #define FLAGS "geminga.group.flags"
 #define EPOCH "geminga.group.epoch"
 #define MOVED "geminga.group.moved"
+#define HEARD "geminga.group.heard"
 #define ARRIVED "geminga.group.arrived"
 #define TRUSTED "geminga.group.trusted"
 #define IS_WATCHED "geminga.group.isWatched"  // TRUSTED counts
@@ -34,7 +35,8 @@ bool replication_is_group(const struct broker_subscription *subscription) {
 struct replication_group replication_group_load(const struct broker_subscription *subscription) {
     const struct managed_cursor *cursor = subscription->cursor;
     return (struct replication_group){number_of(cursor, FLAGS, 0), number_of(cursor, EPOCH, 0),
-                                      number_of(cursor, MOVED, 0), number_of(cursor, ARRIVED, -1)};
+                                      number_of(cursor, MOVED, 0), number_of(cursor, HEARD, 0),
+                                      number_of(cursor, ARRIVED, -1)};
 }
 
 void replication_group_store(struct broker_subscription *subscription,
@@ -43,6 +45,7 @@ void replication_group_store(struct broker_subscription *subscription,
     number_set(cursor, FLAGS, group->flags, 0);
     number_set(cursor, EPOCH, group->epoch, 0);
     number_set(cursor, MOVED, group->moved_ms, 0);
+    number_set(cursor, HEARD, group->heard_ms, 0);
     number_set(cursor, ARRIVED, group->arrived, -1);
 }
 

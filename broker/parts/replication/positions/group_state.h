@@ -26,14 +26,16 @@ enum replication_group_flag {
     REPLICATION_GROUP_ADVANCES = 1 << 6,
     REPLICATION_GROUP_GOES_BACK = 1 << 7,
     REPLICATION_GROUP_IS_DELETED = 1 << 8,
-    REPLICATION_GROUP_HAS_WAITED = 1 << 9,  // a commit was ignored because of the last two
+    REPLICATION_GROUP_HAS_WAITED = 1 << 9,      // a commit was ignored because of the last two
+    REPLICATION_GROUP_HAS_COMMITTED = 1 << 10,  // the coordinator has stored `arrived`
 };
 
 struct replication_group {
     int64_t flags;
     int64_t epoch;     // rises with each reset; acknowledgements of a lower one are ignored
     int64_t moved_ms;  // when a client of this cluster last moved it
-    int64_t arrived;   // the offset that was last committed for another cluster; -1: none
+    int64_t heard_ms;  // `moved_ms` of the cluster that has reported last, by its clock
+    int64_t arrived;   // the offset that is committed for another cluster, until its move; or -1
 };
 
 bool replication_is_group(const struct broker_subscription *subscription);

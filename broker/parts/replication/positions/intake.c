@@ -136,7 +136,10 @@ static void item_take(struct intake *self, const struct report_item *item) {
                 self->positions->snapshots, origin->position, origin->ledger_ms);
         return;
     case REPORT_COMPLETE: section->arrival.is_complete = true; return;
-    case REPORT_DELETED: section->arrival.deleted_ms = item->time_ms; return;
+    case REPORT_DELETED:
+        section->arrival.deleted_ms = item->deletion.time_ms;
+        section->arrival.heard_ms = item->deletion.heard_ms;
+        return;
     default: return item_keep(self, item);
     }
 }

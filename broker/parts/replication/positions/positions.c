@@ -73,7 +73,8 @@ void replication_group_moved(struct broker_subscription *subscription, bool goes
     if (!replication_is_group(subscription) || !ready_of(subscription)) return;
     struct replication_group group = replication_group_load(subscription);
     int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
-    group.moved_ms = now_ms - now_ms % MS_PER_S;  // or each call would change the cursor
+    // A share group is moved by each acknowledgement, which must not change this number each time.
+    group.moved_ms = subscription->is_mirror ? now_ms : now_ms - now_ms % MS_PER_S;
     group.flags &= ~REPLICATION_GROUP_IS_COPY;
     if (goes_back) group.epoch = now_ms > group.epoch ? now_ms : group.epoch + 1;
     replication_group_store(subscription, &group);
@@ -97,9 +98,10 @@ void replication_group_deleted(struct broker_subscription *subscription) {
     struct positions *self = replication_is_group(subscription) ? ready_of(subscription) : NULL;
     if (!self) return;
     reporter_begin(self, subscription);
-    report_add(&self->report,
-               &(struct report_item){REPORT_DELETED,
-                                     .time_ms = broker_stats_now_ms(subscription->topic->topics)});
+    struct report_item item = {.kind = REPORT_DELETED};
+    item.deletion.time_ms = broker_stats_now_ms(subscription->topic->topics);
+    item.deletion.heard_ms = (uint64_t)replication_group_load(subscription).heard_ms;
+    report_add(&self->report, &item);
     reporter_send(self);
 }
 

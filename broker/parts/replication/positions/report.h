@@ -38,16 +38,18 @@ struct report_item {
     // SUBSCRIPTION: its name. PARTIAL: be64 words with a bit for each message that is left.
     struct rt_bytes bytes;
     union {
-        uint64_t numbers[3];
+        uint64_t numbers[4];
         struct {
-            uint64_t class, epoch, is_common;
+            uint64_t class, epoch, is_common, moved_ms;
         } subscription;
         struct {
             uint64_t failures, cause, due_ms;
         } retry;
-        uint64_t count;    // ACKED: entries. PARTIAL: messages of the entry
-        uint64_t time_ms;  // DELETED
-        uint64_t id;       // REQUEST, CONFIRMATION
+        struct {
+            uint64_t time_ms, heard_ms;
+        } deletion;
+        uint64_t count;  // ACKED: entries. PARTIAL: messages of the entry
+        uint64_t id;     // REQUEST, CONFIRMATION
     };
 };
 

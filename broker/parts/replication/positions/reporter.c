@@ -3,7 +3,6 @@
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
-#include "broker/storage/log/cursor_numbers.h"
 
 enum {
     NAMED_MAX = 10000,  // a subscription that has passed more entries looks for a snapshot
@@ -53,6 +52,7 @@ void reporter_begin(struct positions *self, const struct broker_subscription *su
     if (replication_is_group(subscription)) {
         const struct replication_group group = replication_group_load(subscription);
         item.subscription.epoch = (uint64_t)group.epoch;
+        item.subscription.moved_ms = (uint64_t)group.moved_ms;
         item.subscription.is_common = (group.flags & REPLICATION_GROUP_IS_COMMON) != 0;
     }
     report_add(&self->report, &item);
@@ -98,9 +98,15 @@ static bool snapshot_tell(struct telling *self) {
     struct replicated_subscriptions *snapshots = self->positions->snapshots;
     struct replication_marker marker;
     uint64_t consumed = consumed_of(traveller->subscription);
-    uint64_t local = replicated_subscriptions_snapshot(snapshots, consumed, &marker);
-    bool jumps = traveller->repeats || consumed > traveller->told.done + NAMED_MAX;
-    if (jumps) (void)broker_acks_add_upto(&traveller->told, local);
+    uint64_t covered,
+        local = replicated_subscriptions_snapshot(snapshots, consumed, &marker, &covered);
+    // A cluster that lacks messages is believed only by names (lacks.h), so few new entries get
+    // them.
+    uint64_t known = traveller->repeats ? traveller->repeated : traveller->told.done;
+    bool is_far = consumed > known && consumed - known > NAMED_MAX;
+    bool jumps = traveller->repeats || is_far;
+    if (!is_far && covered > known) covered = known;
+    if (jumps) (void)broker_acks_add_upto(&traveller->told, covered);
     for (size_t i = 0; local > traveller->snapshot && i < marker.count; i++) {
         const struct replication_position *at = &marker.positions[i];
         tell(self, &(struct report_item){REPORT_POSITION, .origin = {at->cluster, at->position,
@@ -183,7 +189,6 @@ static bool partials_tell(struct telling *self) {
 }
 
 static bool news_tell(struct telling *self) {
-    static const int64_t yes = 1;
     struct traveller *traveller = self->traveller;
     struct broker_subscription *subscription = traveller->subscription;
     if (replication_mirror_is_displaced(subscription)) return true;
@@ -203,7 +208,9 @@ static bool news_tell(struct telling *self) {
     if (traveller->is_begun || !subscription->is_mirror) traveller->told_ns = now_ns;
     traveller->has_news = traveller->repeats = traveller->has_searched = false;
     traveller->is_begun = false;
-    managed_cursor_set_number(subscription->cursor, POSITIONS_TOLD, &yes);
+    replication_cursor_position_set(
+        subscription->cursor, POSITIONS_TOLD,
+        broker_position_of(managed_ledger_spans(subscription->topic->log), traveller->told.done));
     return true;
 }
 

@@ -7,7 +7,7 @@
 #include "broker/parts/replication/positions/origins.h"
 #include "broker/parts/replication/positions/positions.h"
 
-#define POSITIONS_TOLD "geminga.positionIsTold"  // a report has once covered the whole log
+#define POSITIONS_TOLD "geminga.told"  // a position: reports have covered the log up to here
 
 // Of a subscription whose position travels, or for which one has arrived.
 struct traveller {
@@ -17,11 +17,12 @@ struct traveller {
     // Sending.
     struct broker_acks told;                      // the other clusters know these acknowledgements
     struct broker_ordinal_set retries, partials;  // entries whose state is to be told
-    uint64_t snapshot;                            // local ordinal of the last one that was told
-    uint64_t searched;                            // the log was searched for snapshots up to here
-    uint64_t passed;                              // a message follows this ordinal
-    uint64_t acked_ms;                            // times.acked, when it was last looked at
-    uint64_t done;                                // its mark-delete position, likewise
+    uint64_t repeated;  // with `repeats`: entries up to here were told before
+    uint64_t snapshot;  // local ordinal of the last one that was told
+    uint64_t searched;  // the log was searched for snapshots up to here
+    uint64_t passed;    // a message follows this ordinal
+    uint64_t acked_ms;  // times.acked, when it was last looked at
+    uint64_t done;      // its mark-delete position, likewise
     uint64_t told_ns, read_turn;
     bool is_active;     // it is consumed in this cluster
     bool has_news;      // it may have something to tell

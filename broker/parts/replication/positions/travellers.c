@@ -4,7 +4,6 @@
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
-#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/mirror.h"
 
 enum {
@@ -46,10 +45,13 @@ static void partials_note(struct traveller *self) {
 
 static void traveller_start(struct traveller *self) {
     const struct broker_subscription *subscription = self->subscription;
-    int64_t is_told = 0;
-    (void)managed_cursor_number(subscription->cursor, POSITIONS_TOLD, &is_told);
-    broker_acks_init(&self->told, is_told ? broker_subscription_acks(subscription)->done : 0);
+    const struct proto_ml_position told =
+        replication_cursor_position(subscription->cursor, POSITIONS_TOLD);
+    uint64_t upto = told.ledger < 0
+                        ? 0
+                        : broker_ordinal_upto(managed_ledger_spans(subscription->topic->log), told);
     self->done = broker_subscription_acks(subscription)->done;
+    broker_acks_init(&self->told, upto < self->done ? upto : self->done);
     if (!replication_mirror_is_displaced(subscription))
         replication_mirror_trust(self->subscription);
     self->is_active = subscription->is_mirror &&
@@ -61,6 +63,7 @@ void traveller_repeat(struct traveller *self) {
     uint64_t told = self->told.done;
     if (!self->repeats)
         broker_acks_reset(&self->told, told > REPEATED_MAX ? told - REPEATED_MAX : 0);
+    if (!self->repeats) self->repeated = told;
     self->repeats = true;
     self->snapshot = 0;
     self->has_news |= self->is_active;
@@ -81,6 +84,7 @@ void traveller_moved(struct traveller *self) {
     self->snapshot = self->searched = self->passed = self->sifted = 0;
     self->has_searched = false;
     self->repeats |= is_group;
+    self->repeated = UINT64_MAX;
     self->has_news = self->is_active = false;
 }
 
