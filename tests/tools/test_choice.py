@@ -11,6 +11,7 @@ from unittest import mock
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
 
 import changes  # noqa: E402
+from changed_objects import ROOT, targets_of  # noqa: E402
 from choose_suites import Candidate, Distance, choose, distance_of_compiled, distance_of_python, seed_of  # noqa: E402
 
 HOUR_S = 3600
@@ -66,6 +67,14 @@ class Distances(unittest.TestCase):
                                ("meta/server/tree.c", Distance.TIER), ("runtime/loop.c", Distance.TIER),
                                ("tests/unit/runner.c", Distance.TIER), ("broker/names.c", Distance.UNTOUCHED)):
             self.assertEqual(distance_of_compiled(sources, {path}), distance, path)
+
+
+class Objects(unittest.TestCase):
+    def test_clang_compiles_what_has_changed_and_everything_in_doubt(self):
+        commands = [{"file": str(ROOT / f"meta/{name}.c"), "command": f"cc -o {name}.o -c {name}.c"} for name in "abc"]
+        self.assertEqual(targets_of({"meta/a.c", "meta/b.h", "meta/c.md"}, commands), ["a.o", "b.o"])
+        self.assertEqual(targets_of({"cmake/Warnings.cmake"}, commands), ["all"])
+        self.assertEqual(targets_of(None, commands), ["all"])
 
 
 class History(unittest.TestCase):
