@@ -96,8 +96,8 @@ bool broker_definitions_are_drained(const struct broker_service *service, const 
 struct broker_definitions_intake {
     const char *space, *cluster;  // borrowed until `done`, like the records
     const json_t *records;        // NULL: the other cluster only compares
-    // Called once, perhaps before the start has returned. Takes `answer`. RT_EINVAL: the records
-    // are malformed. RT_EAGAIN: the sender has to repeat the request.
+    // Called once, perhaps before the start has returned. Takes `answer`. RT_EINVAL: `records`
+    // is no list, or too long. RT_EAGAIN: the sender has to repeat the request.
     void (*done)(struct broker_definitions_intake *intake, rt_err err, json_t *answer);
 };
 void broker_definitions_take(struct broker_service *service,

@@ -49,24 +49,26 @@ static void record_take(struct taking *self, struct broker_definition *record,
     definitions_write_record(write, record);
 }
 
-static bool are_valid(const json_t *records) {
-    bool is_valid = json_is_array(records) && json_array_size(records) <= DEFINITIONS_BATCH_MAX;
-    json_t *names = json_object();
-    for (size_t i = 0; is_valid && i < json_array_size(records); i++) {
-        char name[BROKER_DEFINITION_NAME_SIZE];
-        struct broker_definition record;
-        is_valid = !broker_definition_read(json_array_get(records, i), false, &record);
-        if (!is_valid) break;
-        broker_definition_name(record.kind, record.key, name);
-        is_valid =
-            !json_object_get(names, name) &&
-            (!record.value || json_dumpb(record.value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY) <=
-                                  BROKER_DEFINITION_BYTES_MAX);
+// A record that is not understood, as of a later release, holds no other one up. `names` has those
+// that were taken, since one write cannot have a record twice.
+static void json_take(struct taking *self, const json_t *json, json_t *names,
+                      struct definitions_write *write) {
+    char name[BROKER_DEFINITION_NAME_SIZE];
+    struct broker_definition record;
+    bool is_valid = !broker_definition_read(json, false, &record);
+    if (is_valid) broker_definition_name(record.kind, record.key, name);
+    is_valid =
+        is_valid && !json_object_get(names, name) &&
+        (!record.value || json_dumpb(record.value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY) <=
+                              BROKER_DEFINITION_BYTES_MAX);
+    if (is_valid) {
         json_object_set_new(names, name, json_null());
-        broker_definition_fini(&record);
+        record_take(self, &record, write);
+    } else {
+        json_object_set_new(self->refused, record.kind ? record.kind : "unknown",
+                            json_string("a record is not understood there"));
     }
-    json_decref(names);
-    return is_valid;
+    broker_definition_fini(&record);
 }
 
 static json_t *answer_of(const struct taking *self) {
@@ -90,18 +92,17 @@ void broker_definitions_take(struct broker_service *service,
                              struct broker_definitions_intake *intake) {
     struct broker_definitions *all = service->management->definitions;
     struct definitions_space *space = definitions_space_find(all, rt_bytes_of(intake->space));
-    if (intake->records && !are_valid(intake->records))
+    const json_t *records = intake->records;
+    if (records && (!json_is_array(records) || json_array_size(records) > DEFINITIONS_BATCH_MAX))
         return intake->done(intake, RT_EINVAL, NULL);
     if (!space && all->survey) definitions_survey_admit(all, intake->space);
     if (!space || !space->table.is_loaded) return intake->done(intake, RT_EAGAIN, NULL);
     struct taking *self = RT_NEW(struct taking);
     struct definitions_write *write = definitions_write_new(&space->table);
     *self = (struct taking){.intake = intake, .space = space, .refused = json_object()};
-    for (size_t i = 0; i < json_array_size(intake->records); i++) {
-        struct broker_definition record;
-        if (broker_definition_read(json_array_get(intake->records, i), false, &record)) continue;
-        record_take(self, &record, write);
-        broker_definition_fini(&record);
-    }
+    json_t *names = json_object();
+    for (size_t i = 0; i < json_array_size(records); i++)
+        json_take(self, json_array_get(records, i), names, write);
+    json_decref(names);
     definitions_write_start(write, on_stored, self);
 }

@@ -395,6 +395,13 @@ bool definitions_lanes_are_idle(const struct definitions_space *space) {
     return true;
 }
 
+static bool has_kind(const struct definitions_space *space, const char *kind) {
+    for (size_t i = 0; i < space->all->kind_count; i++) {
+        if (strcmp(space->all->kinds[i].kind->name, kind) == 0) return true;
+    }
+    return false;
+}
+
 void definitions_lanes_tell(const struct definitions_space *space,
                             struct broker_gap_report *report) {
     char subject[2 * DEFINITIONS_WHY_SIZE];
@@ -412,6 +419,11 @@ void definitions_lanes_tell(const struct definitions_space *space,
     for (const struct definitions_entry *at = space->table.entries; at; at = at->hh.next) {
         const struct broker_definition *record = &at->record;
         const struct lane *lane = record->version ? lane_find(space, record->kind) : NULL;
+        if (!lane && record->value && record->here.is_pending && !has_kind(space, record->kind)) {
+            snprintf(subject, sizeof(subject), "%s %s: no broker here has its listener",
+                     record->kind, record->key);
+            definitions_gap_add(space, report, BROKER_GAP_DEFINITION, subject, 1);
+        }
         if (!lane || !is_in_conflict(lane, record)) continue;
         snprintf(subject, sizeof(subject), "%s %s differs from %s", record->kind, record->key,
                  record->origin);

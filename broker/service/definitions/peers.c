@@ -87,7 +87,7 @@ static void on_timer(struct rt_timer *timer) {
     if (custody != OFFLOAD_CUSTODY_HELD)
         return failure_note(self, "this cluster may be a copy, and has not been adopted");
     if (!self->cluster.web_url) return failure_note(self, self->flaw.text);
-    json_t *records = self->failures ? json_array() : batch_take(self);
+    json_t *records = self->is_compared ? batch_take(self) : json_array();
     bool has_records = json_array_size(records) > 0;
     if (has_records) broker_json_print(records, &body);
     rt_buf_append(&body, RT_BYTES("", 1));
@@ -141,18 +141,21 @@ static void buckets_compare(struct peer *self, const json_t *buckets, bool repai
     self->is_compared |= repairs;
 }
 
+// A comparison that succeeds does not show that records are accepted, too.
 static void answer_take(struct peer *self, const json_t *answer) {
     bool was_comparison = !json_object_size(self->flying);
-    json_object_clear(self->flying);
-    if (self->failures >= FAILURES_LOGGED)
-        rt_log_info("broker", "definitions are replicated again namespace=%s cluster=%s",
-                    self->space->name, self->name);
-    self->failures = 0;
-    self->trouble[0] = '\0';
     bool repairs = terms_take(self, answer) || was_comparison;
+    json_object_clear(self->flying);
     buckets_compare(self, json_object_get(answer, "buckets"), repairs);
-    rt_timer_after(&self->timer,
-                   json_object_size(self->unsent) ? 0 : pause_ms(self) * RT_NS_PER_MS);
+    bool has_more = json_object_size(self->unsent) > 0;
+    if (!was_comparison || !has_more) {
+        if (self->failures >= FAILURES_LOGGED)
+            rt_log_info("broker", "definitions are replicated again namespace=%s cluster=%s",
+                        self->space->name, self->name);
+        self->failures = 0;
+        self->trouble[0] = '\0';
+    }
+    rt_timer_after(&self->timer, has_more ? 0 : pause_ms(self) * RT_NS_PER_MS);
     definitions_peers_confirm(self->space);
 }
 

@@ -21,7 +21,8 @@ static void review_soon(struct definitions_space *self) {
 }
 
 // THE LOCK is an ephemeral record with the keeper's name and a token. A lock with this broker's
-// name and another token is from before a restart, whose session may last for a while.
+// name and another token is from before a restart, whose session may last for a while. A broker
+// also takes the lock from one that has fewer kinds, because that lacks a listener.
 
 static bool holds_lock(const struct definitions_space *self) {
     const json_t *lock = definitions_json(&self->table, DEFINITIONS_LOCK);
@@ -46,9 +47,12 @@ static void lock_try(struct definitions_space *self) {
     struct rt_buf text = {0};
     broker_remote_own_name(self->all->service, &text);
     json_t *name = broker_json_text(rt_buf_bytes(&text));
+    const json_int_t kinds = (json_int_t)self->all->kind_count;
     if (!lock)
-        lock_write(self, json_pack("{sO sI}", "broker", name, "token", (json_int_t)self->token));
-    else if (json_equal(json_object_get(lock->json, "broker"), name))
+        lock_write(self, json_pack("{sO sI sI}", "broker", name, "token", (json_int_t)self->token,
+                                   "kinds", kinds));
+    else if (json_equal(json_object_get(lock->json, "broker"), name) ||
+             json_integer_value(json_object_get(lock->json, "kinds")) < kinds)
         lock_write(self, NULL);
     json_decref(name);
     rt_buf_fini(&text);
