@@ -15,12 +15,13 @@ struct broker_mirror_state {
     bool is_idle;    // the group has no members
 };
 
+bool broker_mirror_is_of_log_start(const struct broker_subscription *subscription);
 // Sets `is_mirror` of a subscription whose cursor was just opened.
 void broker_mirror_recognize(struct broker_subscription *subscription);
 struct broker_mirror_state broker_mirror_state(const struct broker_subscription *mirror);
 void broker_mirror_set_state(struct broker_subscription *mirror, struct broker_mirror_state state);
 // Whether the subscription keeps no entries and counts for no quota. That is so for a mirror,
-// unless a policy of the topic has turned retention off.
+// unless it is a group's and a policy of the topic has turned retention off.
 bool broker_subscription_only_shows(const struct broker_subscription *subscription);
 
 #endif

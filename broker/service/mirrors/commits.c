@@ -6,6 +6,7 @@
 #include "broker/partitions.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/service/mirrors/log_start.h"
 #include "broker/service/rpc/remote.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/mirror.h"
@@ -126,6 +127,7 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
 
 static bool commit_start(void *service, struct broker_subscription *mirror,
                          enum replication_commit reason) {
+    if (broker_mirror_is_of_log_start(mirror)) return broker_log_start_follow(service, mirror);
     const struct replication_group group = replication_group_load(mirror);
     bool is_pending = (group.flags & PENDING) && !replication_mirror_is_displaced(mirror);
     bool is_deleted = group.flags & REPLICATION_GROUP_IS_DELETED;

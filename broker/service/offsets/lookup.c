@@ -1,6 +1,7 @@
 #include "broker/service/offsets/lookup.h"
 
 #include "broker/parts/offsets/offsets.h"
+#include "broker/service/mirrors/log_start.h"
 #include "broker/service/offsets/topic_access.h"
 
 enum { LOOKUP_MAX_MS = 25000 };  // below the time after which clients give a request up
@@ -58,6 +59,8 @@ static void on_answer(struct broker_offset_query *query, rt_err err) {
 static void on_loaded(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
     if (err) return visit_return(visit, service_offsets_load_outcome(err));
+    if (visit->query.question.subject == BROKER_OFFSET_DELETE_BELOW)
+        return broker_log_start_raise(visit->far, wait->topic, &visit->query);
     broker_offsets_ask(wait->topic, &visit->query);
 }
 

@@ -1,7 +1,9 @@
 #include "broker/topic/mirror.h"
 
 #include <assert.h>
+#include <string.h>
 
+#include "broker/mirror_names.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/topic.h"
 
@@ -17,6 +19,10 @@ static const int64_t *number_find(const struct managed_cursor *cursor, const cha
         if (rt_bytes_equal(numbers[i].name, rt_bytes_of(name))) return &numbers[i].value;
     }
     return NULL;
+}
+
+bool broker_mirror_is_of_log_start(const struct broker_subscription *subscription) {
+    return subscription->is_mirror && strcmp(subscription->name, BROKER_LOG_START_MIRROR) == 0;
 }
 
 void broker_mirror_recognize(struct broker_subscription *subscription) {
@@ -42,5 +48,6 @@ void broker_mirror_set_state(struct broker_subscription *mirror, struct broker_m
 bool broker_subscription_only_shows(const struct broker_subscription *subscription) {
     const struct broker_settings *settings = &subscription->topic->settings;
     return subscription->is_mirror &&
-           (!settings->has_own_retention || (settings->retention_ms && settings->retention_bytes));
+           (!settings->has_own_retention || (settings->retention_ms && settings->retention_bytes) ||
+            broker_mirror_is_of_log_start(subscription));
 }

@@ -6,7 +6,7 @@ import subprocess
 import urllib.error
 
 import pulsar
-from confluent_kafka import admin
+from confluent_kafka import TopicPartition, admin
 
 from tests.interop.kafka.test_kafka_topics import PATH, TopicCase, result
 from tests.interop.support.kafka_servers import KafkaStandalone
@@ -125,6 +125,55 @@ class Definitions(TopicCase):
         result(other.delete_topics([self.topic]))
         wait_until("it is gone", lambda: not any(self.partitions(region) for region in self.regions))
 
+    def keys(self, region):
+        self.server = region
+        try:
+            return b"".join(key for _, key, _ in self.read())
+        finally:
+            self.server = self.east
+
+    def deleted_ranges(self, region):
+        cursors = get(region, f"persistent/{self.topic}-partition-0/internalStats")["cursors"]
+        return cursors.get("geminga.logStart", {}).get("individuallyDeletedMessages", "[]")
+
+    def delete_below(self, offset):
+        result(self.admin.delete_records([TopicPartition(self.topic, 0, offset)]))
+
+    def test_deleted_records_go_everywhere_although_offsets_differ(self):
+        self.create(1, {"segment.ms": "1"})
+        self.produce([(b"a", b"v")])
+        wait_until("it has arrived", lambda: self.keys(self.west) == b"a")
+        self.server = self.west
+        self.produce([(b"b", b"v")])
+        self.server = self.east
+        wait_until("it has arrived", lambda: self.keys(self.east) == b"ab")
+        self.produce([(key, b"v") for key in (b"c", b"d", b"e")])
+        self.delete_below(self.read()[3][0])
+        wait_until("west has followed", lambda: self.keys(self.west) == b"de")
+        self.delete_below(-1)
+        self.produce([(b"f", b"v")])
+        wait_until("west has followed", lambda: self.keys(self.west) == b"f")
+
+    def test_records_that_the_deleting_region_never_had_stay(self):
+        space = self.namespace([])
+        self.topic, self.server = f"{space}/t", self.west
+        self.produce([(b"w", b"v")])
+        self.server = self.east
+        self.produce([(b"e", b"v")])
+        replicate(self.regions, space)
+        stats = f"persistent/{self.topic}-partition-0/stats"
+        for region in self.regions:
+            wait_until("it replicates", lambda region=region: any(
+                item["connected"] for item in get(region, stats)["replication"].values()))
+        # The later reports also have the position of a snapshot.
+        told = None
+        for key in (b"a", b"b", b"c", b"d"):
+            self.produce([(key, b"v")])
+            self.delete_below(-1)
+            wait_until("west has heard of it", lambda told=told: self.deleted_ranges(self.west) not in (told, "[]"))
+            told = self.deleted_ranges(self.west)
+        self.assertEqual((self.keys(self.east), self.keys(self.west)), (b"", b"wabcd"))
+
     def test_the_filter_of_a_replicated_subscription_travels(self):
         client = pulsar.Client(self.east.url, logger=QUIET)
         self.addCleanup(client.close)
@@ -171,7 +220,8 @@ class Definitions(TopicCase):
     def test_bad_requests_are_refused(self):
         self.assert_refused(412, "POST", f"{SPACE}/replicatedDefinitions", {"include": ["everything"]})
         self.assert_refused(400, "POST", f"{SPACE}/replicatedDefinitions", {"with": ["users"]})
-        self.assert_refused(400, "POST", f"{SPACE}/definitions/east", [{"format": 2}])
+        self.assert_refused(400, "POST", f"{SPACE}/definitions/east", {"format": 1})
+        self.assertIn("unknown", self.west.ask("POST", f"{SPACE}/definitions/east", [{"format": 2}])["refused"])
         self.assert_refused(404, "POST", "namespaces/public/missing/definitions/east", [])
 
     def test_a_restored_region_gets_what_it_has_missed_also_its_own_changes(self):

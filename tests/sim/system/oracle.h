@@ -92,9 +92,10 @@ struct presence {
     bool is_excused;  // the log need not have it
     bool may_be_twice;
     struct position position;
-    int64_t schema_version;  // as delivered; -1: none
-    unsigned failures;       // rejections, crashes and transactions of SHARED's consumers
-    bool may_be_purged;      // by Kafka's DeleteRecords
+    int64_t schema_version;        // as delivered; -1: none
+    unsigned failures;             // rejections, crashes and transactions of SHARED's consumers
+    bool may_be_purged;            // by Kafka's DeleteRecords
+    bool may_be_purged_elsewhere;  // which also takes it from a group that has not read it here
     bool is_dead_letter;
     // A seek or a restore delivers the message again, and it may fail again. So it is with Pulsar's
     // dead letter policy.

@@ -18,7 +18,8 @@ bool arrival_may_create(const struct arrival *self, const struct broker_topic *t
         broker_cursor_is_internal(name))
         return false;
     return class != REPORT_OF_MIRROR ||
-           (rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_MIRROR_PREFIX)) &&
+           ((rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_MIRROR_PREFIX)) ||
+             rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR))) &&
             !broker_topic_is_internal(&topic->name) &&
             HASH_COUNT(topic->subscriptions) < BROKER_MIRRORS_MAX);
 }
@@ -32,7 +33,8 @@ const char *arrival_mark(const struct arrival *self) {
 void arrival_created(const struct arrival *self, struct broker_subscription *subscription) {
     if (!subscription->cursor || positions_class_of(subscription) != self->head.subscription.class)
         return;
-    replication_lacks_note_birth(subscription);
+    // Another cluster must not delete messages that it never had.
+    if (!broker_mirror_is_of_log_start(subscription)) replication_lacks_note_birth(subscription);
     if (!replication_is_group(subscription)) {
         (void)replicated_subscription_mark(subscription);
         return;

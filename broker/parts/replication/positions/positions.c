@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/gaps.h"
+#include "broker/mirror_names.h"
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
@@ -348,6 +349,21 @@ static const char *positions_drains(struct broker_part *part) {
     return handover_poll(rt_container_of(part, struct positions, part));
 }
 
+// Deleted records stay until a report has named them.
+static bool positions_trims(struct broker_part *part, uint64_t *consumed) {
+    const struct positions *self = rt_container_of(part, struct positions, part);
+    struct broker_subscription *mirror =
+        broker_topic_subscription(part->topic, RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR));
+    if (!mirror || !mirror->is_mirror || !ready_of(mirror) || self->has_only_old_partners)
+        return true;
+    const struct traveller *traveller = traveller_get(mirror);
+    const struct broker_acks *acks = broker_subscription_acks(mirror);
+    uint64_t first = broker_ledger_list_first(managed_ledger_spans(part->topic->log));
+    uint64_t told = traveller->told.done > first ? traveller->told.done : first;
+    if (traveller->is_active && told < acks->done && told < *consumed) *consumed = told;
+    return true;
+}
+
 static void positions_look_after(struct broker_part *part) {
     struct positions *self = rt_container_of(part, struct positions, part);
     origins_sweep(&self->origins);
@@ -382,6 +398,7 @@ const struct broker_part_kind broker_part_positions = {
     .close = positions_close,
     .end = positions_end,
     .drains = positions_drains,
+    .trims = positions_trims,
     .look_after = positions_look_after,
     .labels = positions_labels,
     .stored = positions_stored,

@@ -36,8 +36,9 @@ static bool may_be_compacted(const struct message *message) {
 }
 
 bool record_may_be_removed(const struct message *message, struct audience_place place) {
-    return may_be_compacted(message) ||
-           (place.audience == KAFKA_READER && message->in[place.region].may_be_purged);
+    const struct presence *here = &message->in[place.region];
+    return may_be_compacted(message) || here->may_be_purged_elsewhere ||
+           (place.audience == KAFKA_READER && here->may_be_purged);
 }
 
 bool record_is_retained(const struct message *message, struct audience_place place) {
@@ -208,8 +209,16 @@ void offsets_purge(const struct channel *channel, int64_t offset) {
     struct log *log = log_of(channel);
     if (offset > log->purged) log->purged = offset;
     EACH_RECORD(known, log) {
-        if (known->offset < offset)
-            messages[known->message - messages].in[channel->process->region].may_be_purged = true;
+        for (unsigned r = 0; known->offset < offset && r < run.regions; r++) {
+            struct presence *presence = &messages[known->message - messages].in[r];
+            presence->may_be_purged = true;
+            presence->may_be_purged_elsewhere |= r != channel->process->region;
+        }
+    }
+    // Other regions have other offsets. Their readers are still owed every other record.
+    for (unsigned r = 0; r < run.regions; r++) {
+        if (r != channel->process->region)
+            logs[r][channel->process->topic][channel->index].purged = INT64_MAX;
     }
 }
 

@@ -1,0 +1,192 @@
+#include "broker/service/mirrors/log_start.h"
+
+#include "broker/definition.h"
+#include "broker/mirror_names.h"
+#include "broker/parts/offsets/walk.h"
+#include "broker/parts/replication/positions/positions.h"
+#include "broker/topic/batch_front.h"
+#include "broker/topic/mirror.h"
+#include "broker/topic/subscribing.h"
+
+// One deletion, for a client of this cluster or for another cluster. It holds the topic.
+struct cut {
+    struct broker_topic *topic;
+    struct broker_offset_query *asked;  // of the client; NULL: another cluster has deleted
+    struct broker_offset_query query;
+    struct meta_record_op options;
+    struct broker_deadline deadline;
+    struct broker_wait wait;
+    struct managed_op flush;
+    struct rt_arena arena;
+    uint64_t done;     // of the mirror, when the offset was asked for
+    uint32_t partial;  // the acknowledged messages at the front of the next entry, likewise
+};
+
+static struct broker_subscription *mirror_of(const struct cut *self) {
+    if (self->topic->state != BROKER_TOPIC_READY) return NULL;
+    struct broker_subscription *mirror =
+        broker_topic_subscription(self->topic, RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR));
+    return mirror && mirror->is_mirror && !mirror->is_fenced ? mirror : NULL;
+}
+
+// Without an error the client's query runs now.
+static void cut_end(struct cut *self, rt_err err) {
+    struct broker_topic *topic = self->topic;
+    struct broker_subscription *mirror = mirror_of(self);
+    struct broker_offset_query *asked = self->asked;
+    if (!err && topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
+    if (asked && err) asked->done(asked, err);
+    if (asked && !err) broker_offsets_ask(topic, asked);
+    if (!asked && mirror) replication_mirror_committed(mirror, !err);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+    broker_topic_drop(topic);
+}
+
+// FOR A CLIENT: the mirror is moved and stored first, since it keeps the entries that it has to
+// name from being trimmed.
+
+static void on_flushed(struct managed_op *op, rt_err err) {
+    cut_end(rt_container_of(op, struct cut, flush), err ? RT_EAGAIN : RT_OK);
+}
+
+static void on_mirror(struct broker_wait *wait, rt_err err) {
+    struct cut *self = rt_container_of(wait, struct cut, wait);
+    const struct broker_offset_answer *answer = &self->query.answer;
+    const int64_t offset = self->asked->question.value;
+    struct broker_subscription *mirror = mirror_of(self);
+    if (err || !mirror) return cut_end(self, RT_EAGAIN);
+    replication_group_flag(mirror, REPLICATION_GROUP_IS_COMMON, true);
+    replication_mirror_put_back(mirror);
+    (void)broker_subscription_pass(mirror, answer->ordinal);
+    if (offset > answer->offset && offset - answer->offset < self->query.messages)
+        broker_subscription_ack_before(mirror, answer->ordinal + 1,
+                                       (uint32_t)(offset - answer->offset), self->query.messages);
+    replication_mirror_trust(mirror);
+    broker_mirror_set_state(mirror, (struct broker_mirror_state){offset, .is_idle = true});
+    replication_group_moved(mirror, false);
+    managed_cursor_flush(mirror->cursor, &self->flush, on_flushed);
+}
+
+// What the query refuses, or what deletes nothing, does not travel.
+static void on_position(struct broker_offset_query *query, rt_err err) {
+    struct cut *self = rt_container_of(query, struct cut, query);
+    const struct broker_offset_bounds *bounds = &query->answer.bounds;
+    const struct rt_bytes name = RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR);
+    int64_t *offset = &self->asked->question.value;
+    if (err) return cut_end(self, err);
+    if (*offset == -1) *offset = bounds->end;
+    const struct broker_subscription *named = broker_topic_subscription(self->topic, name);
+    if (*offset <= bounds->start || *offset > bounds->end || (named && !named->is_mirror))
+        return cut_end(self, RT_OK);
+    self->wait = (struct broker_wait){.done = on_mirror, .mark = BROKER_MIRROR_OFFSET};
+    if (named) return on_mirror(&self->wait, RT_OK);
+    broker_topic_subscribe(self->topic, name,
+                           broker_ledger_list_first(managed_ledger_spans(self->topic->log)),
+                           &self->wait);
+}
+
+static void position_ask(struct cut *self) {
+    const int64_t offset = self->asked->question.value;
+    self->query =
+        (struct broker_offset_query){.question = {.subject = BROKER_OFFSET_TO_POSITION,
+                                                  .value = offset == -1 ? INT64_MAX : offset,
+                                                  .reads_uncommitted = true},
+                                     .done = on_position};
+    broker_offsets_ask(self->topic, &self->query);
+}
+
+// FOR ANOTHER CLUSTER: the log start rises to the first record that it has not named.
+
+static uint32_t partial_of(const struct broker_subscription *mirror) {
+    const struct broker_acks *acks = broker_subscription_acks(mirror);
+    return broker_batch_acks_first_left(broker_acks_batch(acks, acks->done + 1));
+}
+
+// A report that has arrived meanwhile needs another round.
+static void arrival_end(struct cut *self, rt_err err) {
+    struct broker_subscription *mirror = mirror_of(self);
+    if (!mirror || broker_subscription_acks(mirror)->done != self->done ||
+        partial_of(mirror) != self->partial)
+        err = RT_EAGAIN;
+    if (!err) replication_group_flag(mirror, REPLICATION_GROUP_ADVANCES, false);
+    cut_end(self, err);
+}
+
+static void on_deleted(struct broker_offset_query *query, rt_err err) {
+    arrival_end(rt_container_of(query, struct cut, query), err);
+}
+
+static void on_offset(struct broker_offset_query *query, rt_err err) {
+    struct cut *self = rt_container_of(query, struct cut, query);
+    if (err) return arrival_end(self, err);
+    const int64_t offset = query->answer.offset + self->partial;
+    if (offset <= query->answer.bounds.start) return arrival_end(self, RT_OK);
+    *query = (struct broker_offset_query){.question = {.subject = BROKER_OFFSET_DELETE_BELOW,
+                                                       .value = offset,
+                                                       .reads_uncommitted = true},
+                                          .done = on_deleted};
+    broker_offsets_ask(self->topic, query);
+}
+
+static void offset_ask(struct cut *self) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
+    if (self->done < broker_ledger_list_first(spans)) return arrival_end(self, RT_OK);  // trimmed
+    self->query = (struct broker_offset_query){
+        .question = {BROKER_OFFSET_BEHIND_POSITION,
+                     .position = broker_position_of(spans, self->done), .reads_uncommitted = true},
+        .done = on_offset};
+    broker_offsets_ask(self->topic, &self->query);
+}
+
+// WHETHER DELETIONS TRAVEL. Reports do not name compacted records.
+
+static void on_options(struct meta_record_op *op, rt_err err) {
+    struct cut *self = rt_container_of(op, struct cut, options);
+    json_t *options = NULL;
+    broker_deadline_stop(&self->deadline);
+    if (!err) err = broker_json_parse(op->data, &options, NULL);
+    bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
+    json_decref(options);
+    if ((err && err != RT_ENOTFOUND) || self->topic->state != BROKER_TOPIC_READY)
+        return cut_end(self, RT_EAGAIN);
+    if (travels && !broker_offsets_are_compacted(self->topic))
+        return (self->asked ? position_ask : offset_ask)(self);
+    (self->asked ? cut_end : arrival_end)(self, RT_OK);
+}
+
+static void on_deadline(struct broker_deadline *deadline, rt_err err) {
+    (void)err;
+    meta_record_cancel(&rt_container_of(deadline, struct cut, deadline)->options);
+}
+
+static struct cut *cut_start(struct broker_service *service, struct broker_topic *topic) {
+    struct cut *self = RT_NEW(struct cut);
+    const struct rt_bytes space = broker_name_namespace(&topic->name);
+    const char *path =
+        rt_arena_print(&self->arena, BROKER_DEFINITIONS_ROOT "/%.*s/" BROKER_DEFINITION_OPTIONS,
+                       (int)space.size, (const char *)space.data);
+    self->topic = topic;
+    broker_topic_hold(topic);
+    broker_deadline_start(&self->deadline, service, 0, on_deadline);
+    meta_record_read(broker_service_records(service), &self->options, rt_bytes_of(path),
+                     &self->arena, NULL, on_options);
+    return self;
+}
+
+void broker_log_start_raise(struct broker_service *service, struct broker_topic *topic,
+                            struct broker_offset_query *query) {
+    if (!topic->settings.replicates || managed_ledger_is_shadow(topic->log))
+        return broker_offsets_ask(topic, query);
+    cut_start(service, topic)->asked = query;
+}
+
+bool broker_log_start_follow(struct broker_service *service, struct broker_subscription *mirror) {
+    if (!(replication_group_load(mirror).flags & REPLICATION_GROUP_ADVANCES) ||
+        replication_mirror_is_displaced(mirror))
+        return false;
+    struct cut *self = cut_start(service, mirror->topic);
+    self->done = broker_subscription_acks(mirror)->done;
+    self->partial = partial_of(mirror);
+    return true;
+}

@@ -1,0 +1,17 @@
+// Kafka's DeleteRecords in a replicated topic. Offsets differ between clusters, so the log start
+// travels as the position of a mirror that belongs to no group (BROKER_LOG_START_MIRROR).
+//
+// Loop: the topic's, which is that of `service`.
+#ifndef GEMINGA_BROKER_SERVICE_MIRRORS_LOG_START_H
+#define GEMINGA_BROKER_SERVICE_MIRRORS_LOG_START_H
+
+#include "broker/parts/offsets/offsets.h"
+#include "broker/service/service.h"
+
+// As broker_offsets_ask, for a client's BROKER_OFFSET_DELETE_BELOW.
+void broker_log_start_raise(struct broker_service *service, struct broker_topic *topic,
+                            struct broker_offset_query *query);
+// The replication_commit_fn of that mirror.
+bool broker_log_start_follow(struct broker_service *service, struct broker_subscription *mirror);
+
+#endif
