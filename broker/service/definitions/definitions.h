@@ -44,8 +44,9 @@ struct broker_definition_kind {
     bool is_one_way;
     // It is in the configuration store, so it does not travel if clusters share that.
     bool is_in_shared_store;
-    // After `apply`, `read` may give something else. That is not sent, and is no conflict.
-    bool is_translated;
+    // Whether `read` may give something else after `apply` of this key. That is then not sent, and
+    // is no conflict. NULL: it never does.
+    bool (*is_translated)(const char *key);
 
     void (*open)(struct broker_definition_lane *lane);  // may be NULL
     // No operation follows, and broker_definition_changed must not be called any more. An operation

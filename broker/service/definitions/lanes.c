@@ -126,9 +126,13 @@ static bool is_same(const struct broker_definition *a, const struct broker_defin
            x->is_shared == y->is_shared && x->is_own == y->is_own;
 }
 
+static bool is_translated(const struct lane *self, const char *key) {
+    return self->kind->is_translated && self->kind->is_translated(key);
+}
+
 static bool is_in_conflict(const struct lane *self, const struct broker_definition *record) {
     return record && definition_is_in_conflict(record) &&
-           (!self->kind->is_translated || record->here.is_own);
+           (!is_translated(self, record->key) || record->here.is_own);
 }
 
 static void record_store(struct lane *self, const struct broker_definition *former) {
@@ -192,7 +196,7 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
                                            .is_copy = self->face.is_copy,
                                            .is_explicit = self->is_explicit,
                                            .overwrites = self->kind->is_optional,
-                                           .is_translated = self->kind->is_translated,
+                                           .is_translated = is_translated(self, self->key),
                                            .is_applied = stored && stored->digest == self->applied,
                                            .publishes = json_array_size(self->face.clusters) > 0,
                                            .cluster = definitions_cluster(self->space),

@@ -92,7 +92,7 @@ static enum definition_step difference_settle(const struct comparison *c) {
     return c->record->value ? values_reconcile(c) : value_announce(c);
 }
 
-// What such a kind makes of a record counts as equal to it, also if `apply` was interrupted.
+// What a translating kind makes of a record counts as equal to it, also if `apply` was interrupted.
 static bool translation_rests(const struct comparison *c) {
     struct broker_definition_here *here = &c->record->here;
     if (here->next) here->base = c->local;

@@ -11,7 +11,7 @@ struct definition_sight {
     bool lacks_subject, is_copy;
     bool is_explicit;    // a user has set the value since the last read
     bool overwrites;     // the kind is optional
-    bool is_translated;  // so is the kind
+    bool is_translated;  // as the kind says of the key
     bool is_applied;     // the record has just been applied
     bool publishes;      // the namespace lists other clusters
     const char *cluster;

@@ -4,6 +4,7 @@
 #include "broker/mirror_names.h"
 #include "broker/parts/offsets/walk.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/storage/offload/custody.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/subscribing.h"
@@ -148,6 +149,8 @@ static void on_options(struct meta_record_op *op, rt_err err) {
     if (!err) err = broker_json_parse(op->data, &options, NULL);
     bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
     json_decref(options);
+    // A rehearsal on a copy of the cluster must delete nothing elsewhere.
+    travels &= !self->asked || !offload_custody_is_denied(self->topic->topics->storage->offload);
     if ((err && err != RT_ENOTFOUND) || self->topic->state != BROKER_TOPIC_READY)
         return cut_end(self, RT_EAGAIN);
     if (travels && !broker_offsets_are_compacted(self->topic))

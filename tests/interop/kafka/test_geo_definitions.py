@@ -239,6 +239,7 @@ class Definitions(TopicCase):
         shutil.rmtree(data)
         shutil.move(backup, data)
         self.west.start()
+        self.west.ask("POST", "restore/adopt?force=true")
         self.await_config(self.west, "-1")
         self.await_value(self.west, f"{PATH}/deleted/partitions", None)
         self.assertIsNone(get(self.east, f"{PATH}/deleted/partitions"))

@@ -122,7 +122,11 @@ static const char *clusters_text(void) {
     return lists[run.regions - 1];
 }
 
+// The model changes the settings of each region on its own (queue_changes.c).
 static void replication_prepare_space(unsigned region) {
+    if (uses(CHANGES))
+        rest_insist(region, "POST", "{\"exclude\":[\"topics\",\"settings\",\"subscriptions\"]}",
+                    SPACE_PATH "/replicatedDefinitions");
     rest_insist(region, "POST", clusters_text(), SPACE_PATH "/replication");
 }
 

@@ -246,9 +246,14 @@ static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report
     }
 }
 
+static bool is_translated(const char *key) {
+    return rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL("twin/")) ||
+           rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL("vhost/"));
+}
+
 void amqp_travel_open(struct amqp_server *server) {
     static const struct broker_definition_kind kind = {.name = AMQP_LISTENER,
-                                                       .is_translated = true,
+                                                       .is_translated = is_translated,
                                                        .open = lane_open,
                                                        .close = lane_close,
                                                        .list = lane_list,
