@@ -42,9 +42,9 @@ static uint64_t wall_us(const struct clock *self) {
     return rt_machine_wall_ns(rt_loop_machine(self->part.topic->loop)) / RT_NS_PER_US;
 }
 
-// Returns its time.
+// Returns its time. By the time of the turn, it would gain what the turn has taken so far.
 static uint64_t clock_raise(struct clock *self, uint64_t least_us) {
-    uint64_t passed_us = (rt_loop_now(self->part.topic->loop) - self->at_ns) / RT_NS_PER_US;
+    uint64_t passed_us = (rt_loop_clock(self->part.topic->loop) - self->at_ns) / RT_NS_PER_US;
     self->at_ns += passed_us * RT_NS_PER_US;
     self->time_us += passed_us;
     if (self->time_us < least_us) self->time_us = least_us;
@@ -157,7 +157,7 @@ static void clock_add(struct broker_topic *topic) {
         return;
     struct clock *self = RT_NEW(struct clock);
     self->last_copy = broker_clock_last_copy(topic);
-    self->at_ns = rt_loop_now(topic->loop);
+    self->at_ns = rt_loop_clock(topic->loop);
     rt_timer_init(&self->patience, topic->loop, waiting_end, "broker.clock");
     broker_part_add(topic, &self->part, &broker_part_clock);
 }

@@ -51,9 +51,9 @@ class EqualOffsets(ValueRegions):
         self.assertEqual(west.write(topic, rows("d")), 7)
         self.switch(east)
         self.assertEqual(east.write(topic, rows("e")), 8)
+        self.expect_equal("abcde")
         for offset in range(9):  # a search passes the markers that take no offset
             self.assertEqual(west.records(topic, offset), [each for each in east.records(topic) if each[0] >= offset])
-        self.expect_equal("abcde")
 
     def test_an_idempotent_producer_goes_on_after_each_switch_and_is_stored_once(self):
         east, west, topic = self.east, self.west, self.topic
