@@ -340,6 +340,7 @@ def drill(seconds, is_cluster, url=None):
             for load, receipts in zip(loads, confirmed):
                 load.flow.check(new, receipts, load.receipts)
             new.run("restore", "status", "--wait")
+            wait_until("the restored ledgers are offloaded anew", lambda: objects_of(tier))
             new.end(signal.SIGKILL)
             shutil.rmtree(place.folder)
             new.start()

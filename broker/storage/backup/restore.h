@@ -7,7 +7,8 @@
 // - The cluster is marked as a copy (broker/storage/offload/custody.h).
 // - Ledger ids, offsets and transaction ids jump ahead, in proportion to the time since the cut, so
 //   they also pass those of an earlier restore of the same backup.
-// - Topics name no offloaded objects for ledgers that the backup has.
+// - Topics name no offloaded objects for ledgers that the backup has, and the folders of
+//   tiered storage get new ids. `keeps_offloaded` turns both off.
 //
 // Loop: the one given.
 #ifndef GEMINGA_BROKER_STORAGE_BACKUP_RESTORE_H
@@ -47,8 +48,8 @@ struct backup_restore {
 };
 
 // Completes once, later, and has closed the store by then.
-void backup_restore_fetch(struct backup_restore *restore, struct rt_loop *loop);
-void backup_restore_fini(struct backup_restore *restore);
+void backup_restore_fetch(struct backup_restore *self, struct rt_loop *loop);
+void backup_restore_fini(struct backup_restore *self);
 
 struct backup_tree_sink {
     // The parents of a node may be missing. An error ends the listing.

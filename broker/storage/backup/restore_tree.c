@@ -12,6 +12,7 @@
 // The margin is for clocks that differ, and for offsets that a topic's record did not have yet.
 enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
 
+#define OFFLOAD_FOLDERS "/admin/offload-folders"
 #define TOPICS_ROOT "/managed-ledgers"
 #define OFFSETS_PROPERTY "geminga.offsets"  // "LEDGER:ENTRY,END_OFFSET,…"
 #define TRANSACTION_LOGS TOPICS_ROOT "/pulsar/system/persistent/__transaction_log_"
@@ -163,6 +164,9 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
     for (size_t i = 0; i < sizeof(left_out) / sizeof(left_out[0]); i++) {
         if (is_below(record->path, left_out[i])) return RT_OK;
     }
+    // The folder may have been lost, too, and an empty one would count as a share that is not
+    // mounted.
+    if (!self->restore->keeps_offloaded && is_below(record->path, OFFLOAD_FOLDERS)) return RT_OK;
     if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH)))
         self->custody = rt_arena_copy(&self->restore->arena, record->data);
     if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(TOPICS_ROOT))) acl_keep(self, &record->acl);

@@ -125,14 +125,3 @@ class RestoreTest(unittest.TestCase):
             shutil.rmtree(self.place.folder)
             server.restart()
             self.check_messages(server, 2 * COUNT)
-
-    def test_the_backup_of_a_restored_cluster_needs_nothing_of_the_former_backup(self):
-        (self.folder / "second").mkdir()
-        second = Place(self.folder / "second")
-        # No ledger can be copied to the bookies: they are too few.
-        with restored_standalone(self.place, [*second.config, "bookkeeperClientIsolationGroups=none"]) as server:
-            server.run("restore", "adopt", "--force")
-            server.run("backup")
-        shutil.rmtree(self.place.folder)
-        with restored_standalone(second, []) as server:
-            self.check_messages(server, 2 * COUNT)

@@ -7,6 +7,7 @@
 #include "tests/sim/system/system.h"
 
 #define KEY_TEXT "0123456789abcdef0123456789abcdef"
+#define LONG_IDS_AGE_MS (200 * 86400000ULL)  // a backup this old gets ledger ids of 63 bits
 #define KEY_FILE "backup.key"
 enum { POLL_MS = 100, BACKUP_S = 120, FAILING_CALLS = 60 };
 
@@ -91,6 +92,7 @@ static void on_fetched(struct backup_restore *restore, rt_err err) {
                                                .members = config->members,
                                                .member_count = config->member_count};
     if (err) rule_broken("backups can be restored", "%s", restore->why.text);
+    if (run.plan->seed % 4 == 0) restore->restored.restored_ms += LONG_IDS_AGE_MS;
     if (self.failing_call)
         rt_sim_disk_fail_call(node, rt_sim_disk_calls(node, RT_EIO) + self.failing_call, RT_EIO);
     err = restore_dir_write_now(self.machine, restore, target, &restore->why);

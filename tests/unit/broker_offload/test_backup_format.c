@@ -95,10 +95,10 @@ static rt_err manifest_check(struct rt_bytes bytes) {
     const struct backup_ledger *ledger = backup_manifest_find(&found, 300);
     cr_assert(found.id == 5 && found.cut_ms == 4 && found.zxid == 900 && found.next_ledger == 301);
     cr_assert(found.snapshot_size == 60 && found.uploaded_bytes == 35 && !found.chroot[0]);
-    cr_assert(!strcmp(found.instance, "abc") && !strcmp(found.ledgers_root, "/ledgers"));
+    cr_assert(strcmp(found.instance, "abc") == 0 && strcmp(found.ledgers_root, "/ledgers") == 0);
     cr_assert(ledger && ledger->identity == UINT64_MAX && ledger->length == 44);
     cr_assert(backup_ledger_entries(ledger) == 5 &&
-              !memcmp(ledger->pieces, pieces, sizeof(pieces)));
+              memcmp(ledger->pieces, pieces, sizeof(pieces)) == 0);
     cr_assert(!backup_ledger_entries(backup_manifest_find(&found, 0)));
     cr_assert(!backup_manifest_find(&found, 1));
     return RT_OK;
@@ -145,7 +145,7 @@ static struct rt_bytes snapshot_make(struct rt_bytes data, unsigned nodes) {
                                        .path = RT_BYTES_LITERAL("/admin/access"),
                                        .data = data,
                                        .stat = {.czxid = 7, .ctime_ms = 99, .version = -2},
-                                       .acl = {&acl, 1}};
+                                       .acl = {.items = &acl, .count = 1}};
     const struct backup_record ledger = {.kind = BACKUP_RECORD_LEDGER, .ledger = 300, .data = data};
     const struct backup_key key = KEY;
     const uint8_t salt[BACKUP_SALT_SIZE] = {1};

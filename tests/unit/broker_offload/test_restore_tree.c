@@ -1,0 +1,157 @@
+// The metadata that a restore makes of a snapshot.
+#include <criterion/criterion.h>
+#include <stdlib.h>
+
+#include "bookie/client/archive.h"
+#include "broker/storage/backup/restore.h"
+#include "proto/pulsar/managed_ledger.h"
+#include "runtime/mem.h"
+
+#define TOPIC "/managed-ledgers/t/n/persistent/orders"
+#define TRANSACTIONS "/managed-ledgers/pulsar/system/persistent/__transaction_log_0"
+enum { NODES_MAX = 32, MARGIN_S = 3600, DAY_S = 86400 };
+
+static struct {
+    struct backup_restore restore;
+    struct backup_snapshot_writer writer;
+    struct backup_tree_sink sink;
+    struct node {
+        struct rt_bytes path, data;
+        struct proto_zk_stored_stat stat;
+        size_t acl_count;
+    } nodes[NODES_MAX];
+    size_t count;
+} f;
+
+static rt_err node_keep(struct backup_tree_sink *sink, struct rt_bytes path, struct rt_bytes data,
+                        const struct proto_zk_stored_stat *stat, const struct proto_zk_acls *acls,
+                        struct rt_why *why) {
+    (void)sink;
+    (void)why;
+    cr_assert_lt(f.count, NODES_MAX);
+    f.nodes[f.count++] = (struct node){rt_arena_copy(&f.restore.arena, path),
+                                       rt_arena_copy(&f.restore.arena, data), *stat, acls->count};
+    return RT_OK;
+}
+
+static const struct node *node_at(const char *path) {
+    for (size_t i = f.count; i--;) {
+        if (rt_bytes_equal(f.nodes[i].path, rt_bytes_of(path))) return &f.nodes[i];
+    }
+    return NULL;
+}
+
+static void node_give(const char *path, const struct proto_ml_info *info) {
+    static const struct proto_zk_acl acl = {31, {RT_BYTES_LITERAL("sasl"), RT_BYTES_LITERAL("me")}};
+    struct rt_buf data = {0};
+    struct rt_writer w = rt_writer_into(&data);
+    if (info) proto_pb_encode(&proto_ml_info_message, info, &w);
+    const struct backup_record record = {
+        .kind = BACKUP_RECORD_NODE,
+        .path = rt_bytes_of(path),
+        .data = rt_buf_bytes(&data),
+        .stat = {.czxid = 7, .ctime_ms = 99, .version = 3, .cversion = 9, .children = 1},
+        .acl = {.items = &acl, .count = 1}};
+    backup_snapshot_add(&f.writer, &record);
+    rt_buf_fini(&data);
+}
+
+// Ledger 5 of the topic is only in tiered storage.
+static void tree_make(uint64_t age_s, const char *chroot, bool keeps_offloaded) {
+    static const struct backup_piece piece = {.size = 20, .entries = 2};
+    static const struct backup_ledger saved = {5, 1, 10, &piece, 1};
+    static const struct proto_ml_ledger ledger = {.ledger = 5,
+                                                  .has_offload = true,
+                                                  .offload = {.complete = true,
+                                                              .has_complete = true,
+                                                              .bookkeeper_deleted = true,
+                                                              .has_bookkeeper_deleted = true}};
+    static const struct proto_ml_property offsets = {RT_BYTES_LITERAL("geminga.offsets"),
+                                                     RT_BYTES_LITERAL("5:1,70,0,0;")};
+    static const struct proto_ml_property highest = {RT_BYTES_LITERAL("max_local_txn_id"),
+                                                     RT_BYTES_LITERAL("40")};
+    f.restore =
+        (struct backup_restore){.keeps_offloaded = keeps_offloaded,
+                                .manifest = {.id = 1,
+                                             .next_ledger = 9,
+                                             .instance = "old",
+                                             .chroot = chroot,
+                                             .ledgers_root = "/ledgers",
+                                             .ledgers = &saved,
+                                             .ledger_count = 1},
+                                .restored = {"/b", "old", "new", "", .restored_ms = age_s * 1000}};
+    backup_snapshot_begin(&f.writer, &f.restore.key, (uint8_t[BACKUP_SALT_SIZE]){0}, "old", 1);
+    node_give("/", NULL);
+    node_give("/admin/offload-deletions/x", NULL);
+    node_give("/ledgers/cookies", NULL);
+    node_give("/managed-ledgers", NULL);
+    node_give(TOPIC, &(struct proto_ml_info){.ledgers = &ledger,
+                                             .ledger_count = 1,
+                                             .properties = &offsets,
+                                             .property_count = 1});
+    node_give(TOPIC "/persistent", NULL);
+    node_give(TRANSACTIONS, &(struct proto_ml_info){.properties = &highest, .property_count = 1});
+    backup_snapshot_end(&f.writer);
+    rt_buf_append(&f.restore.load.bytes, rt_buf_bytes(&f.writer.out));
+    backup_snapshot_writer_fini(&f.writer);
+    f.sink.add = node_keep;
+    cr_assert_eq(backup_restore_tree(&f.restore, &f.sink, &f.restore.why), RT_OK);
+}
+
+static void tree_free(void) {
+    backup_restore_fini(&f.restore);
+}
+
+TestSuite(restore_tree, .fini = tree_free);
+
+static struct proto_ml_info info_at(const char *path) {
+    struct proto_ml_info info;
+    cr_assert(
+        !proto_pb_decode(&proto_ml_info_message, node_at(path)->data, &f.restore.arena, &info));
+    return info;
+}
+
+static long long last_property_of(const char *path) {
+    struct proto_ml_info info = info_at(path);
+    struct rt_bytes value = info.properties[info.property_count - 1].value;
+    return strtoll(rt_arena_text(&f.restore.arena, value), NULL, 10);
+}
+
+Test(restore_tree, ledger_ids_offsets_and_transaction_ids_jump_with_the_age_of_the_backup) {
+    tree_make(400, "", false);
+    cr_assert_eq(node_at("/ledgers/idgen")->stat.creates, 9 + 256 * (400 + MARGIN_S));
+    cr_assert_eq(last_property_of(TOPIC), 70 + (1LL << 20) * (400 + MARGIN_S));
+    cr_assert_eq(last_property_of(TRANSACTIONS), 40 + (1LL << 20) * (400 + MARGIN_S));
+    cr_assert_eq(node_at(TOPIC "/persistent")->data.size, 0, "a cursor is no topic");
+}
+
+Test(restore_tree, an_old_backup_gets_long_ledger_ids) {
+    tree_make(100 * DAY_S, "", false);
+    cr_assert(node_at("/ledgers/idgen-long/HOB-0000000001"));
+}
+
+Test(restore_tree, nodes_keep_their_history_and_rights_below_the_chroot) {
+    tree_make(0, "/pulsar", false);
+    const struct node *topic = node_at("/pulsar" TOPIC);
+    cr_assert(node_at("/pulsar") && topic && topic->acl_count == 1);
+    cr_assert(topic->stat.czxid == 7 && topic->stat.ctime_ms == 99 && topic->stat.version == 3);
+    cr_assert_eq(topic->stat.creates, 5);
+    cr_assert(rt_bytes_equal(node_at("/pulsar/ledgers/INSTANCEID")->data, RT_BYTES_LITERAL("new")));
+    cr_assert_eq(node_at("/pulsar/ledgers/00/0000/L0005")->acl_count, 1);
+    cr_assert(node_at("/pulsar/admin/custody") && !node_at("/pulsar/ledgers/cookies"));
+    cr_assert(!node_at("/pulsar/admin/offload-deletions/x"));
+}
+
+Test(restore_tree, an_offloaded_ledger_comes_from_the_backup) {
+    struct proto_ledger_metadata metadata;
+    tree_make(0, "", false);
+    cr_assert(!info_at(TOPIC).ledgers[0].has_offload);
+    cr_assert(!proto_ledger_metadata_decode(node_at("/ledgers/00/0000/L0005")->data,
+                                            &f.restore.arena, &metadata, NULL));
+    cr_assert(ledger_is_archived(&metadata) && metadata.last_entry == 1 && metadata.length == 10);
+}
+
+Test(restore_tree, an_offloaded_ledger_may_stay_in_its_store) {
+    tree_make(0, "", true);
+    cr_assert(info_at(TOPIC).ledgers[0].offload.complete && !node_at("/ledgers/00/0000/L0005"));
+}
