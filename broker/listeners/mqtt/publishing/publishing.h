@@ -56,6 +56,8 @@ bool mqtt_publisher_has_intent(struct mqtt_publisher *publisher, struct rt_bytes
 // `done` is not called, and the struct may be freed. The message is stored nevertheless. Harmless
 // if nothing is under way.
 void mqtt_publish_abandon(struct mqtt_publish *publish);
+// Refuses all messages that have no result. Their callbacks run within this call.
+void mqtt_publisher_refuse_all(struct mqtt_publisher *publisher, uint8_t code);
 
 // PRESSURE. A full publisher still takes messages, and the caller stops taking them from devices.
 

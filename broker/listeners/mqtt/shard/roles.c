@@ -199,6 +199,9 @@ static void follow(struct mqtt_role *self, const struct broker_region *region) {
     if (standing->duty != MQTT_DUTY_FOLLOWS) {
         leading_stop(self);
         sessions_visit(self->space->served, device_dismiss);
+        // Devices send these messages again in the other cluster.
+        mqtt_publisher_refuse_all(mqtt_publisher_of(self->engine->shard, self->space->name),
+                                  PROTO_MQTT_UNSPECIFIED_ERROR);
         mqtt_standing_fini(standing);
         *standing = (struct mqtt_standing){.duty = MQTT_DUTY_FOLLOWS, .epoch = region->epoch};
         standing_store(self);

@@ -18,7 +18,8 @@ enum {
     // Sessions take turns, so that one entry has a message once for many of them.
     VISIT_ITEMS = 64,
     STEP_VISITS = 4096,
-    ID_SECTORS = 8,
+    ID_SECTORS = 32,
+    SECTORS_AHEAD = 9,  // odd, so that a few more switches do not lead back
     SECTOR_IDS = (MQTT_INBOX_ID_MAX + 1) / ID_SECTORS
 };
 
@@ -188,11 +189,11 @@ static void ids_send(struct mqtt_leader *self, const struct mqtt_session *sessio
 }
 
 // After a forced promotion the device may still wait for the PUBREL of its latest ids, and would
-// take new messages with these for repetitions. So the ids of a copy begin half a circle away.
+// take new messages with these for repetitions. So the ids of a copy begin far ahead.
 static void sector_send(struct mqtt_leader *self, const struct mqtt_session *session,
                         struct copy *copy) {
     const uint8_t sector =
-        (uint8_t)((session->inbox.last_id / SECTOR_IDS + ID_SECTORS / 2) % ID_SECTORS);
+        (uint8_t)((session->inbox.last_id / SECTOR_IDS + SECTORS_AHEAD) % ID_SECTORS);
     struct rt_writer w = rt_writer_into(&self->operations);
     if (!copy->exists || sector != copy->sector)
         mqtt_copy_last_id(&w, session, sector * SECTOR_IDS);
