@@ -227,5 +227,6 @@ void ending_run(void) {
     deliveries_await(true);
     for (unsigned r = 0; r < run.regions; r++) features_check(r);
     if (has_trait(STANDBY)) standby_end();
+    if (standby_has_devices()) return;  // their shards stay
     (uses(TOGETHER) ? together_finish : everything_delete)();
 }

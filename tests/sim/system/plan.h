@@ -220,6 +220,7 @@ enum standby_reached {
     STANDBY_UNSENT,
     STANDBY_HALF,
     STANDBY_OFFSET,
+    STANDBY_DEVICE,
     STANDBY_REACHED_KINDS
 };
 

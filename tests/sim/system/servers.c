@@ -148,7 +148,7 @@ static void config_load(struct broker *self, struct rt_machine *machine) {
     for (unsigned i = 0; kafka_is_on() && i < COUNT_OF(kafka); i++) flags[count++] = kafka[i];
     count += trait_flags_add(flags + count);
     count += backup_flags_add(self->region, machine, flags + count);
-    count += amqp_flags_add(self->region, flags + count);
+    count += amqp_flags_add(flags + count);
     count += mqtt_flags_add(self->region, flags + count);
     for (unsigned f = 0; f < FEATURES; f++) {
         if (uses((enum feature)f) && feature_rows[f].flag) flags[count++] = feature_rows[f].flag;

@@ -6,7 +6,7 @@
 
 // setup.c
 void amqp_plan_draw(struct plan *plan, uint64_t seed);
-int amqp_flags_add(unsigned region, const char **flags);  // returns their number
+int amqp_flags_add(const char **flags);  // returns their number
 void amqp_prepare(void);
 void amqp_records_count(void);
 void amqp_records_find_lack(struct lack *lack);  // there are more than were counted

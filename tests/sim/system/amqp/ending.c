@@ -86,6 +86,27 @@ static void references_find_lack(struct lack *lack) {
                   (long long)probes_count_references());
 }
 
+// Returns -1 if the region does not answer.
+static json_int_t backlog_of(unsigned region, const char *queue) {
+    if (rest(region, "GET", NULL,
+             "/admin/v2/persistent/" SPACE "/amqp.%s/stats?getPreciseBacklog=true", queue) != 200)
+        return -1;
+    return json_integer_value(rest_json("subscriptions", "amqp", "msgBacklog", NULL));
+}
+
+static void copies_find_lack(struct lack *lack) {
+    for (const struct flow *flow = flows; uses(REPLICATION) && flow < flows + FLOWS; flow++) {
+        for (enum stage stage = flow->is_in_memory ? SECOND : FIRST; stage < STAGES; stage++) {
+            const char *queue = flow->queues[stage];
+            if (!queue) continue;
+            const json_int_t east = backlog_of(EAST, queue), west = backlog_of(WEST, queue);
+            if (east < 0 || east != west)
+                lack_note(lack, "the other region has the same queues",
+                          "%s has %lld and %lld messages", queue, (long long)east, (long long)west);
+        }
+    }
+}
+
 static void all_leave(void) {
     applications_run(all_close, NULL);
     lack_await(applications_find_lack);
@@ -95,9 +116,11 @@ void amqp_queues_empty(void) {
     if (run.has_amqp_quota) rest_insist(EAST, "DELETE", NULL, SPACE_PATH "/backlogQuota");
     lack_await(applications_find_lack);
     if (run.plan->seed / 2 % 2) all_leave();
+    lack_await(copies_find_lack);
     lack_await(deliveries_find_lack);
     lack_await(counts_find_lack);
     all_leave();
+    lack_await(copies_find_lack);
     lack_await(leftovers_find_lack);
     all_leave();
 }

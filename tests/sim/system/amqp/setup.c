@@ -4,7 +4,7 @@
 
 #define RECORDS "/admin/listener-records/" SPACE "/amqp"
 
-enum { REPLICATION_ONE_IN = 13, ONE_BROKER_ONE_IN = 3, SMALL_MEMORY_OF = 5, PLAN_STEPS_MAX = 28 };
+enum { REPLICATION_ONE_IN = 7, ONE_BROKER_ONE_IN = 3, SMALL_MEMORY_OF = 5, PLAN_STEPS_MAX = 28 };
 
 static unsigned lasting_records;
 
@@ -38,9 +38,9 @@ void amqp_plan_draw(struct plan *plan, uint64_t seed) {
     plan->step_count = kept;
 }
 
-int amqp_flags_add(unsigned region, const char **flags) {
+int amqp_flags_add(const char **flags) {
     int count = 0;
-    if (!uses(AMQP) || region != EAST) return 0;
+    if (!uses(AMQP)) return 0;
     flags[count++] = "--amqpListeners=amqp://0.0.0.0:5672";
     // A queue in memory goes to storage at an eighth of this.
     if (run.plan->seed % SMALL_MEMORY_OF < SMALL_MEMORY_OF - 1)

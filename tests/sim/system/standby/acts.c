@@ -22,7 +22,7 @@ static bool answer_names(unsigned region) {
     return name && strcmp(name, region_names[region]) == 0;
 }
 
-static bool both_were_calm(uint64_t since_ns) {
+bool standby_was_calm(uint64_t since_ns) {
     for (unsigned r = 0; r < 2; r++) {
         if (!region_was_calm(r, since_ns, now_ns()) || region_moved_bundle(r, since_ns, now_ns()))
             return false;
@@ -61,13 +61,14 @@ static void switch_with_consumer(const struct step *step) {
                       oracle_is_stored_once(&messages[i], from) &&
                       !messages[i].in[to].fates[ROAMING].has_come;
     }
+    devices_act(step);
     if (!switch_request(step->region, to)) return;
-    if (number_of("pauseMs") > PAUSE_MAX_MS && both_were_calm(began_ns))
+    if (number_of("pauseMs") > PAUSE_MAX_MS && standby_was_calm(began_ns))
         rule_broken("a switch pauses briefly", "%.200s", rest_text());
     roamer_move(topic);
     consumer_grant(roamer_place(topic), 30);
     time_pass(SECONDS(1));
-    for (unsigned i = 0; i < message_count && both_were_calm(began_ns); i++) {
+    for (unsigned i = 0; i < message_count && standby_was_calm(began_ns); i++) {
         run.verdict->standby_reached[STANDBY_POSITION] += was_done[i];
         if (was_done[i] && messages[i].in[to].fates[ROAMING].has_come)
             rule_broken("a switch repeats nothing", "%s comes again", message_text(&messages[i]));
@@ -100,6 +101,7 @@ static void switch_interrupt(const struct step *step) {
 static void promote_in(unsigned region) {
     uint64_t began_ns = now_ns();
     standby_note_promotion(region);
+    devices_note_promotion();
     if (rest(region, "POST", NULL, STANDBY_PATH "/promote?force=true") != 200) return;
     active = region;
     run.verdict->standby_reached[STANDBY_PROMOTION]++;
@@ -117,6 +119,7 @@ static void promote(const struct step *step) {
 static void in_active(const struct step *step, const char *name) {
     struct step moved = *step;
     if (step->number % 5) moved.region = active;
+    devices_act(step);
     act_find(name)->run(&moved);
     standby_note_messages();
 }
@@ -217,6 +220,7 @@ void standby_prepare(void) {
         rest_insist(i / TOPICS, "PUT", "{\"kafka.retention.ms\":\"-1\"}", TOPIC_PATH "/properties",
                     topic_names[i % TOPICS]);
     if (uses(KAFKA)) time_pass(SECONDS(1));
+    devices_prepare();
 }
 
 static void disagreement_find(struct lack *lack) {
@@ -259,6 +263,7 @@ void standby_settle(void) {
     lack_await(switch_lack_find);
     for (unsigned i = 0; i < 2 * TOPICS; i++) producer_stop(i / TOPICS, i % TOPICS);
     lack_await(receipt_lack_find);
+    devices_settle();
 }
 
 static void mode_lack_find(struct lack *lack) {

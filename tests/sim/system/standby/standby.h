@@ -10,7 +10,15 @@ void standby_prepare(void);
 unsigned standby_active(void);  // as far as the operators know
 // After the faults: the regions have to agree, and a switch has to succeed.
 void standby_settle(void);
-void standby_end(void);  // checks the rules, and turns the mode off
+void standby_end(void);                    // checks the rules, and turns the mode off
+bool standby_was_calm(uint64_t since_ns);  // in both regions, and between them
+
+// devices.c: in each third seed. The other functions do nothing in the rest.
+bool standby_has_devices(void);
+void devices_prepare(void);
+void devices_act(const struct step *step);
+void devices_note_promotion(void);
+void devices_settle(void);  // after standby_settle's switch
 
 // rules.c
 void standby_note_messages(void);          // after an act that may have queued some

@@ -17,6 +17,7 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         [STANDBY_PROMOTION] = "promotions",
         [STANDBY_REFUSED] = "messages that a standby has refused",
         [STANDBY_UNSENT] = "unsent messages",
+        [STANDBY_DEVICE] = "deliveries to devices",
         [STANDBY_HALF] = "delivered half messages",
         [STANDBY_OFFSET] = "offsets that were seen in both regions"};
     unsigned long long reached[STANDBY_REACHED_KINDS] = {0}, failures = 0;

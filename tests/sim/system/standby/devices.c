@@ -1,0 +1,190 @@
+// MQTT's devices in a standby namespace. They know the brokers of both regions, and try one after
+// the other. One publishes at QoS 2, and the others subscribe, leave and withhold acknowledgements.
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "tests/sim/mqtt/device.h"
+#include "tests/sim/system/standby/standby.h"
+
+enum { SENDER, EXACT, SLEEPER, DEVICES };
+enum { NEWS_MAX = 600, TRAVEL_S = 2, KEEP_ALIVE_S = 10 };
+#define NEWS_TOPIC "news"
+
+static struct device devices[DEVICES];
+static unsigned attempts[DEVICES];
+
+static struct news {
+    bool is_confirmed;
+    bool has_travelled;  // the standby has it
+    bool is_in_doubt;    // a promotion may repeat it, and lose it unless it has travelled
+    unsigned arrivals[DEVICES];
+} news[NEWS_MAX];
+static unsigned news_count, last_number[DEVICES];
+static bool was_promoted, is_promoted;  // the latter: and not switched since
+
+static struct {
+    struct rt_sim_program program;
+    struct rt_loop *loop;
+    bool is_up;
+} host;
+
+bool standby_has_devices(void) {
+    return has_trait(STANDBY) && run.plan->seed % 3 == 0;
+}
+
+// EVENTS
+
+// A promoted region does not know the packet ids in flight.
+static void on_violated(struct device *device, const char *rule, const char *detail) {
+    if (!was_promoted) rule_broken(rule, "%s: %s", device->client, detail);
+}
+
+static void on_traced(struct device *device, const char *text) {
+    trace("%s at %s: %s", device->client, device->hosts[device->host], text);
+}
+
+static void host_choose(struct device *device) {
+    const unsigned attempt = attempts[device - devices]++;
+    device->host = 0;
+    device->hosts[0] = rt_sim_node_name(region_broker(attempt % 2, attempt / 2));
+}
+
+static void on_closed(struct device_connection *connection) {
+    host_choose(connection->device);
+}
+
+static void on_connected(struct device *device) {
+    if (device->connections > 1 && !device->session_present)
+        rule_broken("a session travels", "%s has none at %s", device->client, device->hosts[0]);
+}
+
+static void on_answered(struct device *device, struct device_request *request) {
+    if (request->type != PROTO_MQTT_PUBLISH) return;
+    if (request->code >= PROTO_MQTT_UNSPECIFIED_ERROR)
+        rule_broken("a switch refuses no publish for good", "%s got %#x", device->client,
+                    request->code);
+    news[strtoul(request->message.text, NULL, 10)].is_confirmed = true;
+}
+
+static void on_received(struct device *device, const struct device_delivery *delivery) {
+    const unsigned number = (unsigned)strtoul(delivery->message.text, NULL, 10);
+    const size_t role = (size_t)(device - devices);
+    const bool is_first = !news[number].arrivals[role]++;
+    run.verdict->standby_reached[STANDBY_DEVICE]++;
+    if (news[number].is_in_doubt) return;
+    if (!is_first && (role == EXACT || !delivery->dup))
+        rule_broken("a switch repeats nothing", "%s gets %u again", device->client, number);
+    if (is_first && number < last_number[role])
+        rule_broken("a switch keeps the order", "%s gets %u after %u", device->client, number,
+                    last_number[role]);
+    if (is_first) last_number[role] = number;
+}
+
+// STEPS
+
+static void news_publish(unsigned count) {
+    for (; count && news_count < NEWS_MAX; count--, news_count++) {
+        struct device_message message = {.topic = NEWS_TOPIC, .qos = 2};
+        snprintf(message.text, sizeof(message.text), "%u", news_count);
+        news[news_count].is_in_doubt = is_promoted;
+        device_publish(&devices[SENDER], &message);
+    }
+}
+
+static void travel_await(void) {
+    const uint64_t began_ns = now_ns();
+    unsigned confirmed = 0;
+    while (confirmed < news_count && news[confirmed].is_confirmed) confirmed++;
+    time_pass(SECONDS(TRAVEL_S));
+    if (was_promoted || !standby_was_calm(began_ns)) return;
+    for (unsigned i = 0; i < confirmed; i++) news[i].has_travelled = true;
+}
+
+void devices_act(const struct step *step) {
+    struct device *listener = &devices[step->topic ? EXACT : SLEEPER];
+    if (!standby_has_devices()) return;
+    news_publish(1 + step->number % 12);
+    switch (step->number / 12 % 6) {
+    case 0: return device_leave(listener, step->region ? DEVICE_CLOSES : DEVICE_DISCONNECTS);
+    case 1: return device_connect(listener);
+    case 2: return device_hold_acks(listener, !listener->holds_acks);
+    case 3: return travel_await();
+    default: return;
+    }
+}
+
+void devices_note_promotion(void) {
+    was_promoted = is_promoted = true;
+    for (unsigned i = 0; i < news_count; i++) news[i].is_in_doubt = true;
+}
+
+// THE BEGINNING AND THE END
+
+static void host_boot(struct rt_sim_program *program, struct rt_machine *machine) {
+    (void)program;
+    host.loop = rt_machine_loop(machine, 0);
+    host.is_up = true;
+}
+
+static void business_find(struct lack *lack) {
+    for (const struct device *device = devices; device < devices + DEVICES; device++) {
+        const bool has_requests = device->oldest < device->request_count;
+        if (!device->is_connected || (was_promoted ? has_requests : !device_is_idle(device)))
+            lack_note(lack, "the active region serves devices", "%s waits; its last code is %#x",
+                      device->client, device->code);
+    }
+}
+
+void devices_prepare(void) {
+    static struct device_events events = {.violated = on_violated,
+                                          .closed = on_closed,
+                                          .connected = on_connected,
+                                          .answered = on_answered,
+                                          .received = on_received};
+    if (!standby_has_devices()) return;
+    if (run.is_tracing) events.traced = on_traced;
+    host.program.boot = host_boot;
+    rt_sim_start(rt_sim_node_add(run.sim, "fleet", 1, &host.program));
+    flag_await(&host.is_up, SECONDS(1));
+    for (unsigned role = 0; role < DEVICES; role++) {
+        struct device *device = &devices[role];
+        snprintf(device->client, sizeof(device->client), "device-%u", role);
+        device->loop = host.loop;
+        device->events = &events;
+        device->version = (run.plan->seed / 3 >> role) % 2 ? PROTO_MQTT_V5 : PROTO_MQTT_V311;
+        device->reconnects = true;
+        device->keep_alive_s = KEEP_ALIVE_S;
+        device->session_expiry_s = PROTO_MQTT_NEVER_EXPIRES;
+        host_choose(device);
+        device_connect(device);
+        if (role != SENDER) device_subscribe(device, NEWS_TOPIC, role == EXACT ? 2 : 1);
+    }
+    lack_await(business_find);
+    device_leave(&devices[SLEEPER], DEVICE_DISCONNECTS);
+    news_publish(3);
+    time_pass(SECONDS(TRAVEL_S));
+}
+
+static void news_lack_find(struct lack *lack) {
+    business_find(lack);
+    for (unsigned i = 0; i < news_count; i++) {
+        for (unsigned role = EXACT; role < DEVICES; role++) {
+            if (!news[i].arrivals[role] && (news[i].has_travelled || !news[i].is_in_doubt))
+                lack_note(lack, "a session misses nothing", "%s lacks %u", devices[role].client, i);
+        }
+    }
+}
+
+void devices_settle(void) {
+    if (!standby_has_devices()) return;
+    for (struct device *device = devices; device < devices + DEVICES; device++) {
+        device_hold_acks(device, false);
+        device_connect(device);
+    }
+    lack_await(news_lack_find);
+    is_promoted = false;
+    news_publish(3);
+    lack_await(news_lack_find);
+    for (unsigned role = 0; role < DEVICES; role++)
+        device_leave(&devices[role], DEVICE_DISCONNECTS);
+}
