@@ -169,16 +169,36 @@ static const struct broker_definition *record_load(struct lane *self) {
     return NULL;
 }
 
-// An event has no local value: it is done when it has been applied.
+static bool overrules(const struct lane *self) {
+    const enum broker_standby_role role = self->space->regions.region.role;
+    return role == BROKER_STANDBY_ACTIVE || role == BROKER_STANDBY_DRAINS;
+}
+
+// An event has no local value: it is done when it has been applied. An empty one takes it back.
 static void event_settle(struct lane *self) {
     const struct broker_definition *stored = record_load(self);
     struct broker_definition *record = &self->record;
     if (!record->value || record->digest == self->applied) record->here.is_pending = false;
+    if (record->here.is_pending && overrules(self) && json_object_size(record->value) &&
+        strcmp(record->origin, definitions_cluster(self->space)) != 0) {
+        json_t *nothing = json_object();
+        rt_log_warn("broker",
+                    "ignored a deletion by a cluster that is not active namespace=%s topic=%s "
+                    "cluster=%s",
+                    self->face.space, self->key, record->origin);
+        broker_definition_change(record, BROKER_DEFINITION_EVENT, nothing,
+                                 definitions_cluster(self->space),
+                                 definitions_now_ms(self->face.service));
+        json_decref(nothing);
+    }
     self->step = record->here.is_pending ? DEFINITION_APPLY : DEFINITION_REST;
     record_store(self, stored);
 }
 
+// What has arrived waits until it is known which cluster is active.
 static void read_start(struct lane *self) {
+    const struct broker_region *region = &self->space->regions.region;
+    if (!region->is_known || region->role == BROKER_STANDBY_ASKS) return key_end(self, true, NULL);
     self->phase = READING;
     self->face.key = self->key;
     self->face.value = NULL;
@@ -198,6 +218,7 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
                                            .overwrites = self->kind->is_optional,
                                            .is_translated = is_translated(self, self->key),
                                            .is_applied = stored && stored->digest == self->applied,
+                                           .overrules = overrules(self),
                                            .publishes = json_array_size(self->face.clusters) > 0,
                                            .cluster = definitions_cluster(self->space),
                                            .now_ms = definitions_now_ms(self->face.service)};

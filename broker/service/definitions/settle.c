@@ -82,6 +82,16 @@ static enum definition_step values_reconcile(const struct comparison *c) {
     return follows(c) ? apply(c) : keep_own(c);
 }
 
+// A deposed cluster may have made the change while it was cut off, so it must not remove or replace
+// anything here. Changes of permissions still count.
+static bool is_overruled(const struct comparison *c) {
+    const struct definition_sight *sight = c->sight;
+    const enum broker_definition_form form = c->record->form;
+    return sight->overrules && c->has_arrived && !sight->overwrites && !sight->is_translated &&
+           form != BROKER_DEFINITION_FOUND && form != BROKER_DEFINITION_MISSING &&
+           strcmp(c->record->origin, sight->cluster) != 0;
+}
+
 static enum definition_step difference_settle(const struct comparison *c) {
     const struct definition_sight *sight = c->sight;
     if (c->record->here.is_own) return sight->value ? DEFINITION_REST : apply(c);
@@ -89,6 +99,7 @@ static enum definition_step difference_settle(const struct comparison *c) {
     if (c->is_changed)
         return publish(c, sight->value ? BROKER_DEFINITION_SET : BROKER_DEFINITION_REMOVED);
     if (!sight->value) return apply(c);
+    if (is_overruled(c)) return publish(c, BROKER_DEFINITION_SET);
     return c->record->value ? values_reconcile(c) : value_announce(c);
 }
 

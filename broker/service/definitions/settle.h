@@ -13,6 +13,7 @@ struct definition_sight {
     bool overwrites;     // the kind is optional
     bool is_translated;  // as the kind says of the key
     bool is_applied;     // the record has just been applied
+    bool overrules;      // this is the active cluster of a standby namespace
     bool publishes;      // the namespace lists other clusters
     const char *cluster;
     int64_t now_ms;

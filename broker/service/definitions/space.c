@@ -174,6 +174,7 @@ static struct definitions_space *space_open(struct broker_definitions *all, cons
     rt_timer_init(&self->tick, loop, on_tick, "definitions.tick");
     rt_timer_after(&self->tick, TICK_MS * RT_NS_PER_MS);
     definitions_table_open(&self->table, all->service, name);
+    broker_region_watch_start(&self->regions, all->service, rt_bytes_of(self->name));
     return self;
 }
 
@@ -191,6 +192,7 @@ void definitions_space_close(struct definitions_space *self) {
     role_take(self, false);
     if (holds_lock(self)) lock_write(self, NULL);
     definitions_table_close(&self->table);
+    broker_region_watch_end(&self->regions);
     rt_timer_cancel(&self->tick);
     rt_flush_forget(self->all->service->loop, &self->review);
     HASH_DEL(self->all->spaces, self);

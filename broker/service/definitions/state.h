@@ -5,6 +5,7 @@
 #include "broker/gaps.h"
 #include "broker/service/definitions/definitions.h"
 #include "broker/service/documents/folder.h"
+#include "broker/service/regions.h"
 #include "runtime/arena.h"
 #include "runtime/hash.h"
 
@@ -62,6 +63,7 @@ struct definitions_space {
     struct broker_definitions *all;
     json_t *clusters;  // the others that it lists and that its tenant may use
     struct definitions_table table;
+    struct broker_region_watch regions;
     struct rt_flush review;
     struct rt_timer tick;
     int64_t token;  // in the lock of this broker

@@ -149,6 +149,9 @@ static void on_options(struct meta_record_op *op, rt_err err) {
     if (!err) err = broker_json_parse(op->data, &options, NULL);
     bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
     json_decref(options);
+    // The active cluster of a standby namespace follows no deposed one.
+    const enum broker_standby_role role = self->topic->settings.standby;
+    travels &= self->asked || role == BROKER_STANDBY_OFF || role == BROKER_STANDBY_FOLLOWS;
     // A rehearsal on a copy of the cluster must delete nothing elsewhere.
     travels &= !self->asked || !offload_custody_is_denied(self->topic->topics->storage->offload);
     if ((err && err != RT_ENOTFOUND) || self->topic->state != BROKER_TOPIC_READY)

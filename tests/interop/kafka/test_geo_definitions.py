@@ -94,7 +94,8 @@ class Definitions(TopicCase):
         for region in self.regions:
             region.ask("PUT", f"persistent/{space}/t", {"kafka.retention.ms": str(region.port)})
         replicate(self.regions, space)
-        wait_until("the difference is logged", lambda: f"left alone namespace={space}" in self.east.whole_log())
+        wait_until("the difference is logged",
+                   lambda: any(f"left alone namespace={space}" in region.whole_log() for region in self.regions))
         self.pass_a_change(space)
         for region in self.regions:
             self.await_config(region, str(region.port), f"{space}/t")
@@ -204,18 +205,34 @@ class Definitions(TopicCase):
         self.east.ask("POST", f"{grants}/ann", ["consume"])
         rule = {"mosquitto": [{"access": "read", "topic": "a/#"}]}
         self.east.ask("POST", rules, [{"principal": "User:ann", "add": rule}])
-        for region in self.regions:
+        self.pass_a_change(space)
+        user = {"format": 1, "kind": "users", "key": "eve", "form": "set", "value": {}, "version": 1, "origin": "east"}
+        self.assertIn("users", self.west.ask("POST", f"namespaces/{space}/definitions/east", [user])["refused"])
+        for region in (self.west, self.east):
             self.assertEqual((get(self.west, "users/ann"), get(self.west, grants)), (None, {}))
             subprocess.run([program(), "admin", "--admin-url", region.http, "namespaces", "set-replicated-definitions",
                             space, "--include", "users,rules,grants"], check=True)
-            if region is self.east:
-                self.pass_a_change(space)
         for path in ("users/ann", grants, rules):
             self.await_value(self.west, path, get(self.east, path))
         self.west.ask("DELETE", "users/ann")
         self.west.ask("DELETE", f"{grants}/ann")
         for path, value in (("users/ann", None), (grants, {}), (rules, get(self.west, rules))):
             self.await_value(self.east, path, value)
+
+    def test_the_active_region_follows_no_change_or_deletion_of_the_other_one(self):
+        space = self.namespace(self.regions)
+        topic = self.topic = f"{space}/t"
+        self.create(1, {"retention.ms": "-1"})
+        subprocess.run([program(), "region", "standby", space, "--active", "west", "--admin-url", self.east.http],
+                       check=True, stdout=subprocess.DEVNULL)
+        self.alter({"retention.ms": "1"})
+        self.await_config(self.east, "-1", topic)
+        self.delete()
+        wait_until("it is ignored", lambda: f"not active namespace={space}" in self.west.whole_log())
+        self.await_config(self.west, "-1", topic)
+        self.server = self.west
+        self.produce([(b"k", b"v")])
+        self.await_config(self.east, "-1", topic)
 
     def test_bad_requests_are_refused(self):
         self.assert_refused(412, "POST", f"{SPACE}/replicatedDefinitions", {"include": ["everything"]})

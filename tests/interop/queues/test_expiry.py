@@ -192,6 +192,8 @@ class DeadLetters(ExpiryCase):
 
 class Replicated(test_geo_replication.RegionsCase):
     def test_the_other_cluster_gets_expired_messages_and_keeps_their_deadlines(self):
+        for region in self.regions:
+            region.ask("POST", "namespaces/public/default/replicatedDefinitions", {"exclude": ["settings"]})
         for region, fate in zip(self.regions, ("drop", "deadLetter"), strict=True):
             region.ask("PUT", f"namespaces/public/default/property/queue.expired/{fate}")
             region.ask("PUT", "persistent/public/default/t/subscription/s")

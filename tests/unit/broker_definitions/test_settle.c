@@ -13,7 +13,7 @@ struct cluster {
     int value;        // NONE: there is none
     int64_t made_ms;  // of its subject; 0: the kind has no subjects
     int64_t clock_ms;
-    bool lacks_subject, is_copy, lists_nobody;
+    bool lacks_subject, is_copy, lists_nobody, is_active;
 };
 static struct cluster clusters[CLUSTERS];
 static int64_t now_ms = 100 * MINUTE_MS;
@@ -39,6 +39,7 @@ static bool step(int at, bool is_explicit) {
                                            .lacks_subject = self->lacks_subject,
                                            .is_copy = self->is_copy,
                                            .is_explicit = is_explicit,
+                                           .overrules = self->is_active,
                                            .publishes = !self->lists_nobody,
                                            .cluster = names[at],
                                            .now_ms = ++now_ms + self->clock_ms};
@@ -150,6 +151,16 @@ Test(definition_settle, subject_that_is_lost_and_made_again_erases_nothing_elsew
     clusters[WEST].made_ms++;
     clusters[WEST].value = 9;
     values_are(2, 9, 2);
+}
+
+Test(definition_settle, active_cluster_takes_back_a_removal_and_a_change_of_another_one) {
+    clusters[WEST].is_active = true;
+    set(EAST, 1);
+    values_are(1, 1, 1);
+    set(EAST, NONE);
+    values_are(1, 1, 1);
+    set(EAST, 2);
+    values_are(1, 1, 1);
 }
 
 Test(definition_settle, record_ends_when_no_cluster_has_the_subject) {
