@@ -119,26 +119,39 @@ rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *reco
 static void record_read(struct offload_custody *self);
 static void greeting_begin(struct offload_custody *self);
 
-static void on_created(struct meta_record_op *op, rt_err err) {
+static void on_home_noted(struct meta_record_op *op, rt_err err) {
     struct offload_custody *self = rt_container_of(op, struct offload_custody, op);
     self->is_reading = false;
-    if (!err || err == RT_EEXIST)
+    self->has_noted_home = !err;
+    if (!err || err == RT_EEXIST || err == RT_EAGAIN)
         record_read(self);
     else if (!self->storage->closed)
         rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
     offload_storage_drop(self->storage);
 }
 
-static void record_need(struct offload_custody *self) {
-    if (!self->is_shared || !self->is_read || self->record || self->is_reading || !*self->home)
-        return;
+// The record follows metadata servers that are replaced one at a time, also if the cluster writes
+// no claims. Each loop notes its home only once, since brokers may have different lists.
+static void home_note(struct offload_custody *self) {
+    const struct rt_bytes path = RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH);
+    if (!self->is_read || self->is_reading || self->has_noted_home || !*self->home) return;
+    if (!self->record && !self->is_shared) return;
+    if (offload_custody_judge(self->record, self->home) != OFFLOAD_CUSTODY_HELD) return;
+    const char *noted = json_string_value(json_object_get(self->record, "home"));
+    self->has_noted_home = noted && strcmp(noted, self->home) == 0;
+    if (self->has_noted_home) return;
     struct rt_buf text = {0};
-    json_t *record = json_pack("{s:o}", "home", broker_json_text(rt_bytes_of(self->home)));
+    json_t *record = self->record ? json_copy(self->record) : json_object();
+    json_object_set_new(record, "home", broker_json_text(rt_bytes_of(self->home)));
     broker_json_print(record, &text);
     self->is_reading = true;
     offload_storage_hold(self->storage);
-    meta_record_create(self->storage->records, &self->op, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH),
-                       rt_buf_bytes(&text), on_created);
+    if (self->record)
+        meta_record_write(self->storage->records, &self->op, path, rt_buf_bytes(&text),
+                          self->version, on_home_noted);
+    else
+        meta_record_create(self->storage->records, &self->op, path, rt_buf_bytes(&text),
+                           on_home_noted);
     rt_buf_fini(&text);
     json_decref(record);
 }
@@ -146,13 +159,14 @@ static void record_need(struct offload_custody *self) {
 void offload_custody_share(struct offload_storage *storage) {
     if (!storage || !storage->custody || storage->custody->is_shared || storage->closed) return;
     storage->custody->is_shared = true;
-    record_need(storage->custody);
+    home_note(storage->custody);
 }
 
 static void record_take(struct offload_custody *self, const struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND) return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
     json_decref(self->record);
     self->record = err ? NULL : offload_custody_record_of(op->data);
+    self->version = op->version;
     if (!self->is_read) {
         rt_timer_after(&self->patience, GREETING_MS * RT_NS_PER_MS);
         greeting_begin(self);
@@ -160,7 +174,7 @@ static void record_take(struct offload_custody *self, const struct meta_record_o
     self->is_read = true;
     state_settle(self);
     if (self->reads_again) record_read(self);
-    record_need(self);
+    home_note(self);
 }
 
 static void on_record(struct meta_record_op *op, rt_err err) {

@@ -18,7 +18,8 @@ struct offload_custody {
     struct rt_list rounds;             // of custody_ask.c, one for each store that is being asked
     enum offload_custody_state state;  // the others are private to custody.c
     json_t *record;                    // as last read; NULL: there is none
-    bool logs, is_reading, reads_again;
+    int32_t version;                   // of `record`
+    bool logs, is_reading, reads_again, has_noted_home;
     bool is_read, is_greeted;  // the record, and the store of broker.conf, were looked at
     bool lacks_store;          // that of broker.conf is not followed yet, or could not be opened
     bool is_shared;            // offload_custody_share

@@ -11,7 +11,7 @@
 //   lenders  instance ids of the clusters that this one was restored from, wholly or in part
 //   formers  the same, after an adoption
 //   epoch    raised by each adoption; a claim of a lower epoch is taken over
-//   home     where the metadata was at the last claim: words with commas between them
+//   home     where the metadata was last: words with commas between them
 //   number   of the last claim
 //   runs     the number of the last claim of each recent run
 //   floor    claims up to this number belong to runs that are no longer listed

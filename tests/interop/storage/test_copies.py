@@ -19,6 +19,7 @@ from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
 
 TOPICS = "persistent/public/default"
+CUSTODY = "/admin/custody"
 KEEPS_ALL = ("defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1")
 SWEEPS = ("retentionCheckIntervalInSeconds=1", "geminga.orphanSweepIntervalSeconds=1")
 DEFERRED = 'brk_ledgeroffloader_delete_offload_ops_total{cluster="east",status="deferred'
@@ -38,6 +39,17 @@ def copy_problems(server):
 
 def client_of(server):
     return contextlib.closing(pulsar.Client(server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error)))
+
+
+@contextlib.contextmanager
+def metadata_of(server):
+    meta = KazooClient(server.meta)
+    meta.start()
+    try:
+        yield meta
+    finally:
+        meta.stop()
+        meta.close()
 
 
 def texts_of(server, topic, count):
@@ -146,7 +158,14 @@ class Copies(StoreCase):
         self.assertEqual(texts_of(west, "t", 2), ["old", "new"])
         self.assertEqual(copy_problems(west), [])
 
-        west.end(signal.SIGTERM)  # it offloads nothing, but replicates
+        # West offloads nothing, but replicates. Its record follows a home that changes in steps.
+        with metadata_of(west) as meta:
+            home = json.loads(meta.get(CUSTODY)[0])["home"]
+            meta.set(CUSTODY, json.dumps({"home": f"former:2181,{home}"}).encode())
+        west.restart()
+        with metadata_of(west) as meta:
+            wait_until("the home is noted", lambda: json.loads(meta.get(CUSTODY)[0]) == {"home": home})
+        west.end(signal.SIGTERM)
         data = Path(west.folder.name, "data")
         shutil.copytree(data.rename(data.with_name("former")), data)
         west.start()
@@ -241,10 +260,7 @@ class RestoredTopics(StoreCase):
         wait_until("the deletions are put off", lambda: new.metric(DEFERRED) >= 4)
         self.assertEqual(self.objects(), objects)
         # What a broker leaves that is killed after its first step.
-        meta = KazooClient(new.meta)
-        meta.start()
-        self.addCleanup(meta.close)
-        self.addCleanup(meta.stop)
+        meta = self.enterContext(metadata_of(new))
         instance = new.ask("GET", f"restore/objects?from={self.store}")["objects"][0]["instance"]
         meta.create("/managed-ledgers/public/default/persistent/plain+%C3%BC",
                     fields(f3=fields(f1=b"geminga.restoring", f2=instance.encode())))
