@@ -86,7 +86,8 @@ class OnRequest(BackupCase):
         meta = KazooClient(self.server.meta)
         meta.start()
         try:
-            meta.create("/loadbalance/brokers/127.0.0.1:1", b'{"brokerVersionString": "4.0.4"}', ephemeral=True)
+            meta.create("/loadbalance/brokers/127.0.0.1:1", b'{"brokerVersionString": "4.0.4"}', ephemeral=True,
+                        makepath=True)
             self.wait("the backup is not refused", is_refused)
         finally:
             meta.stop()
