@@ -203,6 +203,20 @@ class Regions(unittest.TestCase):
         self.await_count(self.west, 0)
         self.assertIsNone(self.count(self.west, passing))
 
+    def test_the_active_region_keeps_a_queue_that_the_other_one_has_deleted(self):
+        space = self.new_vhost()
+        replicate(self.both, space)
+        self.east.ask("POST", f"namespaces/{space}/standby/enable?to=east")
+        east = self.channel(self.east)
+        east.declare(self.queue)
+        self.publish(east, numbered(2))
+        self.await_count(self.west, 2)
+        self.channel(self.west).call("queue.delete", queue=self.queue)
+        wait_until("the queue is back", lambda: self.count(self.west) is not None)
+        self.publish(east, [b"later"])
+        wait_until("it gets messages again", lambda: self.count(self.west))
+        self.assertEqual(self.count(self.east), 3)
+
     def test_a_standby_refuses_publishes_and_acts_only_when_it_is_active(self):
         space, dead = self.new_vhost(), unique()
         replicate(self.both, space)
