@@ -26,11 +26,11 @@ import pika
 import pulsar
 
 from tests.interop.support.all_listeners import AllListeners
-from tests.interop.support.region_pair import QUIET
 from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import free_ports, program, wait_until
 
 SPACE = "public/default"
+QUIET = pulsar.ConsoleLogger(pulsar.LoggerLevel.Error)  # With a logger of Python, shutdown() can hang.
 AGAIN_S, PAUSE_S, POLL_S, SEND_S, PATIENCE_S = 5, 5, 0.05, 0.02, 30
 # Kafka's consumers commit every 5 s by default, which comes on top of the time in which the commit travels.
 COMMIT_S = {"kafka": 5}
@@ -255,7 +255,7 @@ def retained_in(region):
         client, found = Mqtt(region, stack).connect(""), {}
         client.on_message = lambda _, __, message: found.update({message.topic: message.payload})
         client.subscribe("meters/#")
-        wait_until("the retained messages come", lambda: client.loop(POLL_S) or len(found) == 7)
+        wait_until("the retained messages come", lambda: not client.loop(POLL_S) and len(found) == 7)
     return found
 
 
@@ -357,7 +357,9 @@ def compare(east, west, flows, arrived, counts):
             assert not unsent & numbers_in(region, flow.kind.topic), f"{flow.name}: unsent in {region.name}'s topic"
         print(f"{flow.name}: {len(flow.confirmed)} confirmed, {len(unsent)} of them in {flow.kind.topic}-unsent")
     assert records_in(east) == records_in(west), "the records or their offsets differ"
-    assert retained_in(east) == retained_in(west), "the retained messages differ"
+    retained = retained_in(east)
+    region_command(east, "switch", SPACE, "--to", "west")  # A standby refuses the connections of devices.
+    assert retained_in(west) == retained, "the retained messages differ"
 
 
 def main() -> int:
