@@ -34,6 +34,7 @@ QUIET = pulsar.ConsoleLogger(pulsar.LoggerLevel.Error)  # With a logger of Pytho
 AGAIN_S, PAUSE_S, POLL_S, SEND_S, PATIENCE_S = 5, 5, 0.05, 0.02, 30
 # Kafka's consumers commit every 5 s by default, which comes on top of the time in which the commit travels.
 COMMIT_S = {"kafka": 5}
+SHORT_SESSION_S = 6
 
 
 class Pulsar:
@@ -82,7 +83,7 @@ class Kafka:
 
     def subscribe(self):
         """The group begins at the latest offset unless its commit has arrived."""
-        hurry = {"auto.commit.interval.ms": 200, "session.timeout.ms": 6000}
+        hurry = {"auto.commit.interval.ms": 200, "session.timeout.ms": SHORT_SESSION_S * 1000}
         self.consumer = confluent_kafka.Consumer(self.settings | {"group.id": "app"} | (hurry if self.hurries else {}))
         self.consumer.subscribe([self.topic])
 
@@ -117,7 +118,7 @@ class Mqtt:
     def subscribe(self):
         """Only a new session subscribes."""
         self.consumer = self.connect("app")
-        self.consumer.on_connect = lambda client, _, flags, *__: flags.session_present or client.subscribe("meters/#", 1)
+        self.consumer.on_connect = lambda own, _, flags, *__: flags.session_present or own.subscribe("meters/#", 1)
 
     def poll(self, take):
         self.consumer.on_message = lambda _, __, message: message.retain or take(message.payload)
@@ -210,7 +211,8 @@ class Flow:
     def await_delivery(self, numbers, what):
         deadline = time.monotonic() + PATIENCE_S
         while missing := set(numbers) - set(self.delivered):
-            assert time.monotonic() < deadline, f"{self.name} misses {what}: {sorted(missing)}; {self.consumer.failure!r}"
+            assert time.monotonic() < deadline, \
+                f"{self.name} misses {what}: {sorted(missing)}; {self.consumer.failure!r}"
             time.sleep(POLL_S)
 
 
@@ -251,12 +253,9 @@ def records_in(region):
 
 
 def retained_in(region):
-    with contextlib.ExitStack() as stack:
-        client, found = Mqtt(region, stack).connect(""), {}
-        client.on_message = lambda _, __, message: found.update({message.topic: message.payload})
-        client.subscribe("meters/#")
-        wait_until("the retained messages come", lambda: not client.loop(POLL_S) and len(found) == 7)
-    return found
+    """A standby refuses the connections of devices, so the admin API is asked."""
+    rows = region.ask("GET", f"/admin/v3/mqtt/{SPACE}/retained")["retained"]
+    return {row["topic"]: row["publishTimestamp"] for row in rows}
 
 
 def prepare(east, west):
@@ -327,7 +326,7 @@ def switch_back(east, west, flows, counts, seconds):
     east.start()
     east.ask("POST", "clusters/west", west.addresses())
     wait_until("east follows", lambda: region_command(east, "standby", SPACE)["active"] == "west")
-    time.sleep(seconds)
+    time.sleep(max(seconds, SHORT_SESSION_S + 1))  # until Kafka's lost consumer has left its group in east
     stop([flow.consumer for flow in flows])
     before = {flow.name: {number: len(times) for number, times in flow.delivered.items()} for flow in flows}
     pause_ms = region_command(east, "switch", SPACE, "--to", "east")["pauseMs"]
@@ -341,7 +340,8 @@ def switch_back(east, west, flows, counts, seconds):
     stop([flow.producer for flow in flows])
     for flow in flows:
         assert not flow.producer.failure, f"{flow.name}: {flow.producer.failure!r}"
-        flow.await_delivery([number for number in flow.confirmed if number > counts[flow.name]], "messages of the switch")
+        flow.await_delivery([number for number in flow.confirmed if number > counts[flow.name]],
+                            "messages of the switch")
         again = [number for number, times in flow.delivered.items() if len(times) > before[flow.name].get(number, 1)]
         assert not again, f"{flow.name} repeats {again} after the switch"
     stop([flow.consumer for flow in flows])
@@ -357,9 +357,8 @@ def compare(east, west, flows, arrived, counts):
             assert not unsent & numbers_in(region, flow.kind.topic), f"{flow.name}: unsent in {region.name}'s topic"
         print(f"{flow.name}: {len(flow.confirmed)} confirmed, {len(unsent)} of them in {flow.kind.topic}-unsent")
     assert records_in(east) == records_in(west), "the records or their offsets differ"
-    retained = retained_in(east)
-    region_command(east, "switch", SPACE, "--to", "west")  # A standby refuses the connections of devices.
-    assert retained_in(west) == retained, "the retained messages differ"
+    retained = retained_in(east), retained_in(west)
+    assert len(retained[0]) == 7 and retained[0] == retained[1], f"the retained messages differ: {retained}"
 
 
 def main() -> int:

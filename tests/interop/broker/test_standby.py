@@ -35,7 +35,8 @@ class StandbyTest(unittest.TestCase):
 
     def turn_on(self):
         replicate(self.regions, self.space)
-        self.assertIn("is active in east, and on standby in west", self.run_in(self.east, "standby", "--active", "east"))
+        self.assertIn("is active in east, and on standby in west",
+                      self.run_in(self.east, "standby", "--active", "east"))
 
     def client(self, region, **options):
         client = pulsar.Client(region.url, logger=QUIET, **options)
@@ -57,7 +58,8 @@ class StandbyTest(unittest.TestCase):
         wrong = {"serviceUrl": f"http://127.0.0.1:{closed}", "brokerServiceUrl": f"pulsar://127.0.0.1:{closed}"}
         pairs = list(zip(self.regions, reversed(self.regions)))
         for region, other in pairs:
-            region.ask("POST", f"clusters/{other.name}", other.addresses() | {key: wrong[key] for key in members or wrong})
+            region.ask("POST", f"clusters/{other.name}",
+                       other.addresses() | {key: wrong[key] for key in members or wrong})
         try:
             yield
         finally:
@@ -103,6 +105,19 @@ class StandbyTest(unittest.TestCase):
         for _ in range(2):
             self.assertIn("is active in west", self.run_in(self.west, "switch", "--to", "west"))
 
+    def test_subscriptions_travel_without_being_asked_to(self):
+        older = self.subscribe(self.east, self.topic, "older")
+        self.turn_on()
+        newer = self.subscribe(self.east, self.topic, "newer")
+        for value in (b"consumed", b"waiting"):
+            self.publish(self.east, value)
+        for consumer in (older, newer):
+            consumer.acknowledge(consumer.receive(PATIENCE_MS))
+            consumer.close()
+        self.run_in(self.east, "switch", "--to", "west")
+        for name in ("older", "newer"):
+            self.assertEqual(self.client(self.west).subscribe(self.topic, name).receive(PATIENCE_MS).data(), b"waiting")
+
     def test_open_half_message_is_decided_after_a_switch(self):
         replicate(self.regions, self.space)
         companion, consumer = f"{self.space}/__half.shop.t", self.subscribe(self.west, self.topic)
@@ -129,4 +144,5 @@ class StandbyTest(unittest.TestCase):
         for region in self.regions:
             self.assertEqual(self.subscribe(region, self.topic).receive(PATIENCE_MS).data(), b"west")
             unsent = self.subscribe(region, f"{self.topic}-unsent", "unsent").receive(PATIENCE_MS)
-            self.assertEqual((unsent.data(), unsent.properties()["REAL_TOPIC"]), (b"east", f"persistent://{self.topic}"))
+            self.assertEqual((unsent.data(), unsent.properties()["REAL_TOPIC"]),
+                             (b"east", f"persistent://{self.topic}"))
