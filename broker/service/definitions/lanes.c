@@ -6,6 +6,8 @@
 #include "broker/config/config.h"
 #include "broker/service/definitions/settle.h"
 #include "broker/service/definitions/state.h"
+#include "broker/storage/offload/custody.h"
+#include "broker/topic/topic.h"
 #include "runtime/backoff.h"
 
 // Each key that is tried again lengthens the longest pause.
@@ -195,10 +197,13 @@ static void event_settle(struct lane *self) {
     record_store(self, stored);
 }
 
-// What has arrived waits until it is known which cluster is active.
+// What has arrived waits until it is known which cluster is active. It also waits in a restored
+// cluster until that is adopted: the restore may be meant to undo a deletion.
 static void read_start(struct lane *self) {
     const struct broker_region *region = &self->space->regions.region;
-    if (!region->is_known || region->role == BROKER_STANDBY_ASKS) return key_end(self, true, NULL);
+    if (!region->is_known || region->role == BROKER_STANDBY_ASKS ||
+        offload_custody_state(self->face.service->topics->storage->offload) != OFFLOAD_CUSTODY_HELD)
+        return key_end(self, true, NULL);
     self->phase = READING;
     self->face.key = self->key;
     self->face.value = NULL;

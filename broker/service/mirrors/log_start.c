@@ -189,7 +189,8 @@ void broker_log_start_raise(struct broker_service *service, struct broker_topic 
 
 bool broker_log_start_follow(struct broker_service *service, struct broker_subscription *mirror) {
     if (!(replication_group_load(mirror).flags & REPLICATION_GROUP_ADVANCES) ||
-        replication_mirror_is_displaced(mirror))
+        replication_mirror_is_displaced(mirror) ||
+        offload_custody_state(mirror->topic->topics->storage->offload) != OFFLOAD_CUSTODY_HELD)
         return false;
     struct cut *self = cut_start(service, mirror->topic);
     self->done = broker_subscription_acks(mirror)->done;

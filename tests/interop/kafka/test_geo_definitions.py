@@ -46,6 +46,9 @@ class Definitions(TopicCase):
         wait_until(f"the retention is {value} in {region.name}",
                    lambda: (get(region, path) or {}).get("kafka.retention.ms") == value)
 
+    def digests(self, region, sender):
+        return (get(region, f"{SPACE}/definitions/{sender}") or {}).get("buckets", region.name)
+
     def partitions(self, region):
         return (get(region, f"{PATH}/{self.topic}/partitions") or {}).get("partitions")
 
@@ -256,6 +259,8 @@ class Definitions(TopicCase):
         shutil.rmtree(data)
         shutil.move(backup, data)
         self.west.start()
+        wait_until("it has the records", lambda: self.digests(self.west, "east") == self.digests(self.east, "west"))
+        self.assertIsNotNone(get(self.west, f"{PATH}/deleted/partitions"))
         self.west.ask("POST", "restore/adopt?force=true")
         self.await_config(self.west, "-1")
         self.await_value(self.west, f"{PATH}/deleted/partitions", None)
