@@ -231,6 +231,16 @@ Test(amqp_arrivals, other_properties_or_a_queue_in_memory_are_a_conflict) {
     cr_assert_eq(queue_id(&west), Z);
 }
 
+Test(amqp_arrivals, queues_that_drop_at_a_limit_are_not_merged) {
+    const struct amqp_change_request limited = {AMQP_DECLARE_QUEUE, B("q"), .is_durable = true,
+                                                .arguments = B("\14x-max-lengthb\4")};
+    change(&east, limited, X);
+    change(&west, limited, Y);
+    cr_assert_eq(travel(&east, QUEUE_X), AMQP_ARRIVAL_CONFLICTS);
+    queue_delete(&west, Y);
+    cr_assert_eq(queue_id(&east), X);
+}
+
 Test(amqp_arrivals, an_auto_delete_exchange_that_is_in_use_here_travels_again) {
     exchange_declare(&east, E, true);
     change(&east, (struct amqp_change_request){AMQP_DECLARE_QUEUE, B("m"), .is_auto_delete = true},

@@ -44,6 +44,14 @@ static bool is_twin(const struct amqp_item *item, const struct amqp_record *reco
            proto_amqp_table_equal(own.arguments, record->arguments);
 }
 
+// The messages of both twins together might exceed the limit.
+static bool drops_at_limit(const struct amqp_queue_item *queue) {
+    const struct amqp_queue_terms terms =
+        amqp_queue_terms_of(queue->queue.arguments, (struct amqp_queue_policies){0});
+    return terms.overflow == AMQP_OVERFLOW_DROP_HEAD &&
+           (terms.length_max != AMQP_NO_LIMIT || terms.bytes_max != AMQP_NO_LIMIT);
+}
+
 static bool has_tombstone(const struct amqp_model *model, const struct amqp_record *record) {
     const struct amqp_key key = amqp_record_key(&(struct amqp_record){
         .kind = AMQP_RECORD_TOMBSTONE, .name = record->name, .id = record->id});
@@ -59,6 +67,7 @@ static enum amqp_arrival_step end_add(struct amqp_arrival *self, const struct am
     if (amqp_model_end(model, record->id)) return AMQP_ARRIVAL_CONFLICTS;
     if (queue || exchange) {
         if (!is_twin(queue ? &queue->item : &exchange->item, record)) return AMQP_ARRIVAL_CONFLICTS;
+        if (queue && drops_at_limit(queue)) return AMQP_ARRIVAL_CONFLICTS;
         amqp_twin_key(queue ? queue->end->id : exchange->end->id, record->id, &self->offer);
         return AMQP_ARRIVAL_OFFERS;
     }

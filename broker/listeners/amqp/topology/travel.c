@@ -126,7 +126,7 @@ static void apply_run(struct lane *self) {
     case AMQP_ARRIVAL_WAITS: operation_end(self, RT_ENOTFOUND, NULL); break;
     case AMQP_ARRIVAL_CONFLICTS:
         operation_end(self, RT_EEXIST,
-                      "its name is declared with other properties here; delete one of the two");
+                      "its name is declared here, too, and the two cannot be merged; delete one");
         break;
     case AMQP_ARRIVAL_IS_INVALID: operation_end(self, RT_ECORRUPT, "it is not understood"); break;
     }
