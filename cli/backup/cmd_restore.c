@@ -6,6 +6,7 @@
 #include "cli/backup/restore_online.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
+#include "meta/server/move/marks.h"
 #include "meta/server/node/zoo_config.h"
 #include "runtime/file.h"
 #include "runtime/latch.h"
@@ -14,7 +15,7 @@
 
 struct restore_flags {
     char *from, *key_file, *at, *instance, *data_dir, *meta_config;
-    bool accepts_missing, keeps_offloaded, only_if_empty;
+    bool accepts_missing, only_if_empty;
 };
 
 #define FLAG(label, kind, member, preset, text)                                \
@@ -34,8 +35,6 @@ static const struct rt_option options[] = {
     FLAG("dataDir", RT_OPTION_TEXT, data_dir, "", "The empty data directory of a standalone."),
     FLAG("metaConfig", RT_OPTION_TEXT, meta_config, "",
          "For a cluster: the zoo.cfg of one new metadata server, whose dataDir is empty."),
-    FLAG("keepOffloaded", RT_OPTION_BOOL, keeps_offloaded, "false",
-         "Read offloaded ledgers from their tiered storage, and do not copy them to bookies."),
     FLAG("allowMissing", RT_OPTION_BOOL, accepts_missing, "false",
          "Restore although objects with entries are missing. Their readers wait."),
     FLAG("ifEmpty", RT_OPTION_BOOL, only_if_empty, "false",
@@ -52,6 +51,7 @@ struct run {
     struct meta_zoo_config zoo;
     struct meta_import_options target;
     struct rt_dir_lock *lock;  // of a standalone
+    bool is_repeated;          // an earlier restore into the directory has not ended
     struct backup_restore restore;
     struct rt_task task;
     struct rt_latch *fetched;
@@ -91,10 +91,22 @@ static rt_err member_check(struct run *run, const struct cli_call *call) {
     return err ? rt_why_set(&run->why, err, "correct %s", run->flags.meta_config) : RT_OK;
 }
 
+// An import may replace one that no server has used. A restore replaces only an unfinished one.
+static rt_err earlier_check(struct run *run) {
+    const char *path = run->target.data_dir;
+    bool is_imported = false;
+    rt_err err =
+        meta_mark_exists_now(run->machine, path, META_MARK_IMPORTING, &run->is_repeated, &run->why);
+    if (!err)
+        err = meta_mark_exists_now(run->machine, path, META_MARK_IMPORTED, &is_imported, &run->why);
+    return !err && is_imported && !run->is_repeated ? RT_EEXIST : err;
+}
+
 static rt_err target_check(struct run *run, const struct cli_call *call) {
     bool is_standalone = run->flags.data_dir[0];
     rt_err err = is_standalone ? standalone_check(run) : member_check(run, call);
     if (!err) err = meta_import_check_now(run->machine, &run->target, &run->why);
+    if (!err) err = earlier_check(run);
     if (err != RT_EEXIST) return err;
     return rt_why_set(&run->why, err, "%s has data, which a restore never replaces: %s",
                       is_standalone ? run->flags.data_dir : run->target.data_dir,
@@ -118,7 +130,6 @@ static rt_err fetch_now(struct run *run) {
     restore->from = run->flags.from;
     restore->instance = run->flags.instance[0] ? run->flags.instance : NULL;
     restore->accepts_missing = run->flags.accepts_missing;
-    restore->keeps_offloaded = run->flags.keeps_offloaded;
     restore->done = on_fetched;
     run->fetched = rt_latch_new();
     rt_task_init(&run->task, fetch_begin, "restore.fetch");
@@ -127,6 +138,15 @@ static rt_err fetch_now(struct run *run) {
     rt_latch_free(run->fetched);
     run->why = restore->why;
     return run->err;
+}
+
+// The mark keeps a server from starting empty after a kill.
+static rt_err marked_fetch_now(struct run *run) {
+    const char *mark = rt_arena_print(&run->arena, "%s/" META_MARK_IMPORTING, run->target.data_dir);
+    rt_err err = rt_dir_create_now(run->machine, mark, &run->why);
+    if (!err) err = fetch_now(run);
+    if (err && !run->is_repeated) RT_IGNORE(rt_path_remove_now(run->machine, mark));  // may stay
+    return err;
 }
 
 static void backup_print(const struct backup_restore *restore) {
@@ -167,7 +187,7 @@ static int restore_run(struct run *run, const struct cli_call *call) {
     }
     if (!err)
         err = backup_key_read_now(run->machine, run->flags.key_file, &run->restore.key, &run->why);
-    if (!err) err = fetch_now(run);
+    if (!err) err = marked_fetch_now(run);
     if (!err) backup_print(&run->restore);
     if (!err) err = restore_dir_write_now(run->machine, &run->restore, run->target, &run->why);
     if (err)

@@ -524,7 +524,6 @@ restoreFrom:
   at: ""
   # The instance id of the cluster, if the place has backups of several
   instance: ""
-  keepOffloaded: false
 
 # The Job that creates the metadata of the ledgers. The Job for tokens has the same resources, nodeSelector and tolerations.
 pulsar_metadata:

@@ -301,7 +301,7 @@ def objects_of(*folders):
 def rehearse(place, config, tier):
     before = objects_of(place.folder, tier)
     assert any(tier in path.parents for path in before), "nothing was offloaded"
-    with restored_standalone(place, config, "--keep-offloaded") as copy:
+    with restored_standalone(place, config) as copy:
         with pulsar_client(copy) as client:
             reader = client.create_reader("orders", pulsar.MessageId.earliest, JsonSchema(Order))
             assert reader.read_next(PATIENCE_S * 1000).value().number == 0

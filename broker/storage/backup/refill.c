@@ -183,6 +183,8 @@ static void progress_write(struct backup_refill_state *self) {
     struct rt_buf record = {0};
     restored->ledgers_left = (self->left.size + self->failed.size) / sizeof(int64_t);
     for (size_t i = 0; i < FILLS; i++) restored->ledgers_left += self->slots[i].is_busy;
+    // The count lacks deleted ledgers, and those of a broker's last second before a crash.
+    if (!restored->ledgers_left) restored->bytes_copied = restored->bytes;
     if (!restored->ledgers_left) self->problem.text[0] = '\0';
     restored->problem = self->problem.text;
     if (restored->ledgers_left && now_ns(self) - self->logged_ns >= LOG_MS * RT_NS_PER_MS) {

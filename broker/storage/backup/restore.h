@@ -8,7 +8,7 @@
 // - Ledger ids, offsets and transaction ids jump ahead, in proportion to the time since the cut, so
 //   they also pass those of an earlier restore of the same backup.
 // - Topics name no offloaded objects for ledgers that the backup has, and the folders of
-//   tiered storage get new ids. `keeps_offloaded` turns both off.
+//   tiered storage get new ids.
 //
 // Loop: the one given.
 #ifndef GEMINGA_BROKER_STORAGE_BACKUP_RESTORE_H
@@ -26,7 +26,6 @@ struct backup_restore {
     struct backup_key key;
     struct backup_login login;  // none: the credentials of the environment
     bool accepts_missing;       // packs are no error
-    bool keeps_offloaded;  // ledgers that were offloaded stay in their store, and are not copied
     void (*done)(struct backup_restore *restore, rt_err err);
     // ----
     struct backup_manifest manifest;

@@ -4,6 +4,8 @@
 #include "runtime/mem.h"
 #include "runtime/text/time_text.h"
 
+enum { FOLDER_PATIENCE_MS = 3000 };
+
 // THE END
 
 static void on_ended(struct rt_task *task) {
@@ -173,6 +175,8 @@ void backup_restore_fetch(struct backup_restore *self, struct rt_loop *loop) {
         backup_restored_place(&self->restored, self->login, &self->arena, &self->place, &self->why);
     if (!err && self->instance && !backup_instance_is_valid(self->instance))
         err = rt_why_set(&self->why, RT_EINVAL, "an instance id has letters, digits and hyphens");
+    // An empty folder looks like a share that is not mounted, and would be tried for long.
+    if (!err && self->place.settings.folder) self->place.settings.patience_ms = FOLDER_PATIENCE_MS;
     if (!err) err = object_store_open(loop, &self->place.settings, &self->place.store, &self->why);
     if (err) return fetch_end(self, err, NULL);
     objects_list(self, BACKUP_MANIFESTS, self->instance, on_manifests);

@@ -32,7 +32,7 @@ struct tree {
     int64_t seconds;           // since the cut, with the margin
     struct proto_zk_acls acl;  // of new nodes: that of the topics' root
     struct rt_bytes custody;
-    bool *is_settled;  // for each ledger of the manifest: it needs no node any more
+    bool *is_settled;  // for each ledger of the manifest: it has its node
 };
 
 static rt_err node_add(struct tree *self, struct rt_bytes path, struct rt_bytes data,
@@ -81,12 +81,7 @@ static void offloads_drop(struct tree *self, struct proto_ml_info *info) {
     for (size_t i = 0; i < info->ledger_count; i++) {
         struct proto_ml_ledger *ledger = &ledgers[i];
         *ledger = info->ledgers[i];
-        const struct backup_ledger *saved = backup_manifest_find(self->manifest, ledger->ledger);
-        if (!ledger->has_offload || !saved) continue;
-        if (self->restore->keeps_offloaded && ledger->offload.complete) {
-            self->is_settled[saved - self->manifest->ledgers] |= ledger->offload.bookkeeper_deleted;
-            continue;
-        }
+        if (!backup_manifest_find(self->manifest, ledger->ledger)) continue;
         ledger->has_offload = false;
         ledger->offload = (struct proto_ml_offload){0};
     }
@@ -166,7 +161,7 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
     }
     // The folder may have been lost, too, and an empty one would count as a share that is not
     // mounted.
-    if (!self->restore->keeps_offloaded && is_below(record->path, OFFLOAD_FOLDERS)) return RT_OK;
+    if (is_below(record->path, OFFLOAD_FOLDERS)) return RT_OK;
     if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH)))
         self->custody = rt_arena_copy(&self->restore->arena, record->data);
     if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(TOPICS_ROOT))) acl_keep(self, &record->acl);

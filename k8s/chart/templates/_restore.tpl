@@ -16,6 +16,6 @@
 {{- end -}}
 if [ "$id" = 1 ]; then
   { cat /tmp/zoo.cfg; echo geminga.myid=1; } >/tmp/restore.cfg
-  geminga restore --if-empty --meta-config /tmp/restore.cfg --key-file /restore/key{{ $flags }}{{ if $from.keepOffloaded }} --keep-offloaded{{ end }} || exit
+  geminga restore --if-empty --meta-config /tmp/restore.cfg --key-file /restore/key{{ $flags }} || exit
 fi
 {{- end }}

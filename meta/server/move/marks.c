@@ -137,10 +137,12 @@ rt_err meta_marks_check_now(struct rt_machine *machine, const char *data_dir, bo
     if (!err) err = marks_list(machine, data_dir, &marks, why);
     if (err) return err;
     if (marks.importing)
-        return rt_why_set(why, RT_EBUSY,
-                          "the import into %s is not finished: run 'geminga meta import --finish'; "
-                          "or, to give it up, remove the folder " META_MARK_IMPORTING " there",
-                          data_dir);
+        return rt_why_set(
+            why, RT_EBUSY,
+            "the import into %s is not finished: repeat 'geminga restore' if that has "
+            "begun it, else run 'geminga meta import --finish'; "
+            "or, to give it up, remove the folder " META_MARK_IMPORTING " there",
+            data_dir);
     if (marks.exported)
         return rt_why_set(why, RT_EBUSY,
                           "the tree in %s was exported to ZooKeeper. If ZooKeeper has served it, "

@@ -90,12 +90,13 @@ class RestoreTest(unittest.TestCase):
         self.target = server.data_dir
         command = [program(), "restore", "--from", self.place.url, "--key-file", self.place.key, "--data-dir",
                    self.target]
-        for step in "import", "import/store", "import/snapshots", "IDENTITY":
-            with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+        for step in "import", "import/store", "import/snapshots":
+            with subprocess.Popen([*command, "--at", self.between], stdout=subprocess.DEVNULL) as process:
                 while process.poll() is None and not (self.target / "meta" / step).exists():
                     time.sleep(0)
                 process.kill()
-        self.place.restore("--data-dir", self.target, "--at", self.between)
+        self.place.restore("--data-dir", self.target, "--at", self.between, "--if-empty")
+        self.check_refused("has data")
         with server:
             self.check_messages(server, COUNT)
             self.assertIn("is in use", self.place.restore("--data-dir", self.target, check=False).stderr)

@@ -57,7 +57,7 @@ static void node_give(const char *path, const struct proto_ml_info *info) {
 }
 
 // Ledger 5 of the topic is only in tiered storage.
-static void tree_make(uint64_t age_s, const char *chroot, bool keeps_offloaded) {
+static void tree_make(uint64_t age_s, const char *chroot) {
     static const struct backup_piece piece = {.size = 20, .entries = 2};
     static const struct backup_ledger saved = {5, 1, 10, &piece, 1};
     static const struct proto_ml_ledger ledger = {.ledger = 5,
@@ -71,8 +71,7 @@ static void tree_make(uint64_t age_s, const char *chroot, bool keeps_offloaded) 
     static const struct proto_ml_property highest = {RT_BYTES_LITERAL("max_local_txn_id"),
                                                      RT_BYTES_LITERAL("40")};
     f.restore =
-        (struct backup_restore){.keeps_offloaded = keeps_offloaded,
-                                .manifest = {.id = 1,
+        (struct backup_restore){.manifest = {.id = 1,
                                              .next_ledger = 9,
                                              .instance = "old",
                                              .chroot = chroot,
@@ -118,7 +117,7 @@ static long long last_property_of(const char *path) {
 }
 
 Test(restore_tree, ledger_ids_offsets_and_transaction_ids_jump_with_the_age_of_the_backup) {
-    tree_make(400, "", false);
+    tree_make(400, "");
     cr_assert_eq(node_at("/ledgers/idgen")->stat.creates, 9 + 256 * (400 + MARGIN_S));
     cr_assert_eq(last_property_of(TOPIC), 70 + (1LL << 20) * (400 + MARGIN_S));
     cr_assert_eq(last_property_of(TRANSACTIONS), 40 + (1LL << 20) * (400 + MARGIN_S));
@@ -126,12 +125,12 @@ Test(restore_tree, ledger_ids_offsets_and_transaction_ids_jump_with_the_age_of_t
 }
 
 Test(restore_tree, an_old_backup_gets_long_ledger_ids) {
-    tree_make(100 * DAY_S, "", false);
+    tree_make(100 * DAY_S, "");
     cr_assert(node_at("/ledgers/idgen-long/HOB-0000000001"));
 }
 
 Test(restore_tree, nodes_keep_their_history_and_rights_below_the_chroot) {
-    tree_make(0, "/pulsar", false);
+    tree_make(0, "/pulsar");
     const struct node *topic = node_at("/pulsar" TOPIC);
     cr_assert(node_at("/pulsar") && topic && topic->acl_count == 1);
     cr_assert(topic->stat.czxid == 7 && topic->stat.ctime_ms == 99 && topic->stat.version == 3);
@@ -144,14 +143,9 @@ Test(restore_tree, nodes_keep_their_history_and_rights_below_the_chroot) {
 
 Test(restore_tree, an_offloaded_ledger_comes_from_the_backup) {
     struct proto_ledger_metadata metadata;
-    tree_make(0, "", false);
+    tree_make(0, "");
     cr_assert(!info_at(TOPIC).ledgers[0].has_offload);
     cr_assert(!proto_ledger_metadata_decode(node_at("/ledgers/00/0000/L0005")->data,
                                             &f.restore.arena, &metadata, NULL));
     cr_assert(ledger_is_archived(&metadata) && metadata.last_entry == 1 && metadata.length == 10);
-}
-
-Test(restore_tree, an_offloaded_ledger_may_stay_in_its_store) {
-    tree_make(0, "", true);
-    cr_assert(info_at(TOPIC).ledgers[0].offload.complete && !node_at("/ledgers/00/0000/L0005"));
 }
