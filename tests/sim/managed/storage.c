@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bookie/client/archive.h"
 #include "broker/storage/log/intent.h"
 #include "meta/client/records_mount.h"
 #include "runtime/digest/crc32c.h"
@@ -184,6 +185,12 @@ int64_t ledger_id(const struct ledger *ledger) {
 
 const struct proto_ledger_metadata *ledger_metadata(const struct ledger *ledger) {
     return &ledger->metadata;
+}
+
+// No ledger of this storage comes from a backup.
+bool ledger_is_archived(const struct proto_ledger_metadata *metadata) {
+    (void)metadata;
+    return false;
 }
 
 int64_t ledger_last_confirmed(const struct ledger *ledger) {
