@@ -6,6 +6,7 @@
 #include "broker/partitions.h"
 #include "cli/backup/restore_online.h"
 #include "cli/backup/topics_plan.h"
+#include "cli/shared/json_member.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 #include "runtime/terminal.h"
@@ -54,11 +55,6 @@ struct restoring {
     unsigned restored, present, failed;
 };
 
-static const char *text_of(const json_t *object, const char *key) {
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
-
 static json_t *member_need(json_t *object, const char *key) {
     if (!json_object_get(object, key)) json_object_set_new(object, key, json_object());
     return json_object_get(object, key);
@@ -102,19 +98,19 @@ static bool is_wanted(const struct restoring *self, const struct broker_name *na
 
 // Objects of Pulsar and of early releases name only their cluster.
 static void object_take(struct restoring *self, json_t *object, struct rt_arena *arena) {
-    const char *key = text_of(object, "key"), *index = strstr(key, "-index");
-    const char *instance = text_of(object, "instance");
+    const char *key = cli_text_of(object, "key"), *index = strstr(key, "-index");
+    const char *instance = cli_text_of(object, "instance");
     struct broker_name name;
-    if (!name_parse(arena, text_of(object, "managedLedgerName"), &name)) {
+    if (!name_parse(arena, cli_text_of(object, "managedLedgerName"), &name)) {
         line_print("", rt_arena_print(arena, "%s: NOT restored, its topic is not known: %s", key,
-                                      text_of(object, "reason")));
+                                      cli_text_of(object, "reason")));
         self->failed++;
         return;
     }
     size_t suffix = name.local.size - broker_partitions_local(&name).size;
     const char *whole = rt_arena_text(arena, RT_BYTES(name.full.data, name.full.size - suffix));
     if (!is_wanted(self, &name, whole)) return;
-    if (!*instance) instance = rt_arena_print(arena, "cluster-%s", text_of(object, "cluster"));
+    if (!*instance) instance = rt_arena_print(arena, "cluster-%s", cli_text_of(object, "cluster"));
     json_t *topic = member_need(member_need(self->installations, instance), whole);
     json_t *log = member_need(topic, rt_arena_print(arena, "%d", name.partition));
     json_object_set(log, index ? rt_arena_text(arena, RT_BYTES(key, (size_t)(index - key))) : key,
@@ -131,7 +127,7 @@ static bool objects_list(struct restoring *self) {
         const json_t *objects = json_object_get(page, "objects");
         for (size_t i = 0; i < json_array_size(objects); i++)
             object_take(self, json_array_get(objects, i), &arena);
-        const char *next = users_encode(&arena, text_of(page, "next"));
+        const char *next = users_encode(&arena, cli_text_of(page, "next"));
         after = *next ? rt_arena_print(&self->arena, "&after=%s", next) : NULL;
         rt_arena_fini(&arena);
         if (!page) return false;
@@ -171,7 +167,7 @@ static bool attempts_inspect(struct restoring *self, json_t *attempts, struct rt
     for (size_t at = 0; at < json_array_size(attempts) && is_complete;) {
         size_t count = 0;
         for (; count < INSPECTIONS_AT_ONCE && at + count < json_array_size(attempts); count++) {
-            const char *key = text_of(json_array_get(attempts, at + count), "key");
+            const char *key = cli_text_of(json_array_get(attempts, at + count), "key");
             questions[count] = (struct admin_question){
                 .path = rt_arena_print(arena, "restore/objects/%s?from=%s",
                                        users_encode(arena, key), self->from)};
@@ -244,7 +240,7 @@ static bool log_restore(struct restoring *self, const char *full, json_t *plan, 
             self->from, self->config.is_dry_run ? "true" : "false");
         answer = users_send(&self->session, "PUT", path, body);
     }
-    const char *state = text_of(answer, "state");
+    const char *state = cli_text_of(answer, "state");
     bool is_new = strcmp(state, "restored") == 0, is_present = strcmp(state, "present") == 0;
     log_print(self, full, plan, state, arena);
     self->restored += is_new;

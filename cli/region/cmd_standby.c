@@ -3,16 +3,12 @@
 #include <string.h>
 
 #include "cli/region/region.h"
+#include "cli/shared/json_member.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 #include "runtime/terminal.h"
 
 enum { SLACK_S = 60 };  // of a request, beyond the time that the broker may wait
-
-static const char *text_of(const json_t *state, const char *member) {
-    const char *text = json_string_value(json_object_get(state, member));
-    return text ? text : "";
-}
 
 static long long number_of(const json_t *state, const char *member) {
     return json_integer_value(json_object_get(state, member));
@@ -32,13 +28,13 @@ static void ends_print(struct region_run *run, json_t *state) {
         SAY(run, "The last entry of each topic before the promotion:");
     json_object_foreach(json_object_get(state, "ends"), topic, end)
         SAY(run, "  %s  %s", topic, json_is_string(end) ? json_string_value(end) : "");
-    if (text_of(state, "objection")[0])
-        SAY(run, "Not all topics have answered. %s", text_of(state, "objection"));
+    if (cli_text_of(state, "objection")[0])
+        SAY(run, "Not all topics have answered. %s", cli_text_of(state, "objection"));
 }
 
 static void state_print(struct region_run *run, json_t *state) {
-    const char *active = text_of(state, "active"), *here = text_of(state, "cluster");
-    const char *peer = text_of(state, "peer");
+    const char *active = cli_text_of(state, "active"), *here = cli_text_of(state, "cluster");
+    const char *peer = cli_text_of(state, "peer");
     if (!active[0])
         SAY(run, "Standby mode is off for %s: every cluster accepts producers.", run->words[0]);
     else
@@ -59,13 +55,13 @@ static void state_print(struct region_run *run, json_t *state) {
             "%s was promoted while %s was active in epoch %lld. What %s had not sent goes to "
             "the topics named TOPIC-unsent.",
             active, here, number_of(state, "deposedEpoch"), here);
-    if (text_of(state, "peerTrouble")[0] && active[0])
+    if (cli_text_of(state, "peerTrouble")[0] && active[0])
         SAY(run,
             "%s. It may accept producers until the two clusters reach each other. Then the "
             "higher epoch wins, and the other cluster's unsent messages go to TOPIC-unsent.",
-            text_of(state, "peerTrouble"));
-    else if (text_of(state, "peerTrouble")[0])
-        SAY(run, "%s, so it has not been told.", text_of(state, "peerTrouble"));
+            cli_text_of(state, "peerTrouble"));
+    else if (cli_text_of(state, "peerTrouble")[0])
+        SAY(run, "%s, so it has not been told.", cli_text_of(state, "peerTrouble"));
     ends_print(run, state);
 }
 

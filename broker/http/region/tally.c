@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/http/call/fields.h"
 #include "runtime/digest/siphash.h"
 #include "runtime/mem.h"
 
@@ -21,12 +22,8 @@ static uint64_t number_of(const json_t *object, const char *key) {
     return value > 0 ? (uint64_t)value : 0;
 }
 
-static void number_set(json_t *object, const char *key, uint64_t value) {
-    json_object_set_new(object, key, json_integer(value < INT64_MAX ? (int64_t)value : INT64_MAX));
-}
-
 static void number_add(json_t *object, const char *key, uint64_t value) {
-    if (value) number_set(object, key, number_of(object, key) + value);
+    if (value) field_int(object, key, number_of(object, key) + value);
 }
 
 static json_t *member_need(json_t *object, struct rt_bytes key, json_t *(*make)(void)) {
@@ -52,7 +49,7 @@ static void example_add(json_t *object, const char *key, json_t *text) {
 // ADDING
 
 static void age_raise(json_t *own, uint64_t age_ms) {
-    if (age_ms > number_of(own, "ageMs")) number_set(own, "ageMs", age_ms);
+    if (age_ms > number_of(own, "ageMs")) field_int(own, "ageMs", age_ms);
 }
 
 void region_tally_loss(json_t *tally, struct rt_bytes space, struct region_loss loss) {
