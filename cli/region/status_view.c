@@ -17,7 +17,8 @@ static json_int_t number_of(const json_t *object, const char *key) {
 }
 
 static int name_compare(const void *one, const void *other) {
-    return strcmp(cli_text_of(*(json_t *const *)one, "name"), cli_text_of(*(json_t *const *)other, "name"));
+    return strcmp(cli_text_of(*(json_t *const *)one, "name"),
+                  cli_text_of(*(json_t *const *)other, "name"));
 }
 
 void region_status_sort(json_t *status) {
