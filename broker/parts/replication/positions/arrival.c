@@ -65,8 +65,10 @@ static void group_restart(struct broker_subscription *subscription, struct repli
                       REPLICATION_GROUP_IS_BEHIND_LOG | REPLICATION_GROUP_HAS_COMMITTED);
     group->flags |= REPLICATION_GROUP_IS_COPY | (subscription->is_mirror ? pending : 0);
     replication_group_store(subscription, group);
+    positions_of(subscription->topic)->is_resetting = true;
     broker_subscription_reset(
         subscription, broker_ledger_list_first(managed_ledger_spans(subscription->topic->log)));
+    positions_of(subscription->topic)->is_resetting = false;
     replication_mirror_trust(subscription);
     replication_cursor_flush(subscription->cursor);
 }
@@ -79,10 +81,27 @@ static void group_delete(const struct arrival *self, struct broker_subscription 
     bool is_known = !moved_ms || moved_ms == self->heard_ms;
     if ((!is_known && moved_ms + SKEW_MAX_MS > self->deleted_ms) || subscription->consumer_count)
         return;
+    if (!subscription->is_mirror && positions_lead(subscription->topic)) return;
     if (!subscription->is_mirror) return broker_topic_unsubscribe(subscription, NULL);
     group->epoch = 0;
     group_restart(subscription, group, REPLICATION_GROUP_IS_DELETED);
     traveller_commit_later(traveller_get(subscription), REPLICATION_COMMIT_PENDING);
+}
+
+// Resets and deletions come from the active cluster of a standby namespace. A cluster that has been
+// promoted since keeps what it has.
+static bool plain_admit(const struct arrival *self, struct broker_subscription *subscription) {
+    struct replication_group group = replication_group_load(subscription);
+    uint64_t epoch = self->head.subscription.epoch;
+    bool follows = broker_settings_are_passive(&subscription->topic->settings);
+    if (self->deleted_ms && follows && !subscription->consumer_count)
+        broker_topic_unsubscribe(subscription, NULL);
+    if (self->deleted_ms || epoch >= INT64_MAX) return false;
+    if ((int64_t)epoch <= group.epoch) return (int64_t)epoch == group.epoch || !subscription->topic->settings.standby;
+    group.epoch = (int64_t)epoch;
+    replication_group_store(subscription, &group);
+    if (follows) group_restart(subscription, &group, 0);
+    return true;
 }
 
 bool arrival_admit(const struct arrival *self, struct broker_subscription *subscription) {
@@ -94,7 +113,7 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
         conflict_note(self, subscription);
         return false;
     }
-    if (!replication_is_group(subscription)) return true;
+    if (!replication_is_group(subscription)) return plain_admit(self, subscription);
     if (!replication_position_travels(subscription)) return false;
     struct replication_group group = replication_group_load(subscription);
     if (!head->subscription.is_common && !(group.flags & REPLICATION_GROUP_IS_COMMON)) {

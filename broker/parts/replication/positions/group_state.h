@@ -1,6 +1,7 @@
 // What the cursor of a group's subscription stores for geo-replication. A group is a mirror
 // (broker/topic/mirror.h) or a share group of Kafka. Its position travels without being asked for,
-// only to Geminga 0.4, and with its resets and its deletion.
+// only to Geminga 0.4, and with its resets and its deletion. In a standby namespace a
+// subscription that is not replicated counts as a share group, and a replicated one has an epoch.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_GROUP_STATE_H

@@ -15,6 +15,7 @@ enum {
 static bool handover_begin(struct positions *self) {
     struct broker_topic *topic = self->part.topic;
     bool has_any = false;
+    positions_replicate_all(topic);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!replication_position_travels(at)) continue;
         struct traveller *traveller = traveller_get(at);

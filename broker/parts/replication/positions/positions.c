@@ -46,9 +46,44 @@ static void positions_opened(struct broker_subscription *subscription) {
     if (self) positions_tick_later(self);
 }
 
+static void move_note(struct broker_subscription *subscription, bool goes_back) {
+    struct replication_group group = replication_group_load(subscription);
+    int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
+    // A share group is moved by each acknowledgement, which must not change this number each time.
+    group.moved_ms = subscription->is_mirror ? now_ms : now_ms - now_ms % MS_PER_S;
+    group.flags &= ~REPLICATION_GROUP_IS_COPY;
+    if (goes_back) group.epoch = now_ms > group.epoch ? now_ms : group.epoch + 1;
+    replication_group_store(subscription, &group);
+    if (goes_back) {
+        traveller_moved(traveller_get(subscription));
+        replication_cursor_flush(subscription->cursor);
+    }
+    broker_subscription_note_consumed(subscription);
+}
+
+static void deletion_tell(struct broker_subscription *subscription) {
+    struct positions *self = ready_of(subscription);
+    if (!self) return;
+    reporter_begin(self, subscription);
+    struct report_item item = {.kind = REPORT_DELETED};
+    item.deletion.time_ms = broker_stats_now_ms(subscription->topic->topics);
+    item.deletion.heard_ms = (uint64_t)replication_group_load(subscription).heard_ms;
+    report_add(&self->report, &item);
+    reporter_send(self);
+}
+
 static void positions_moved(struct broker_subscription *subscription) {
     struct traveller *self = traveller_find(subscription);
     if (self) traveller_moved(self);
+    const struct positions *positions = ready_of(subscription);
+    if (positions && !positions->is_resetting && !subscription->is_mirror &&
+        positions_lead(subscription->topic))
+        move_note(subscription, true);
+}
+
+static void positions_closes(struct broker_subscription *subscription, bool deletes) {
+    if (deletes && !subscription->is_mirror && positions_lead(subscription->topic))
+        deletion_tell(subscription);
 }
 
 void broker_subscription_note_consumed(struct broker_subscription *subscription) {
@@ -71,19 +106,8 @@ void replication_note_retry(struct broker_subscription *subscription, uint64_t o
 // GROUPS
 
 void replication_group_moved(struct broker_subscription *subscription, bool goes_back) {
-    if (!replication_is_group(subscription) || !ready_of(subscription)) return;
-    struct replication_group group = replication_group_load(subscription);
-    int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
-    // A share group is moved by each acknowledgement, which must not change this number each time.
-    group.moved_ms = subscription->is_mirror ? now_ms : now_ms - now_ms % MS_PER_S;
-    group.flags &= ~REPLICATION_GROUP_IS_COPY;
-    if (goes_back) group.epoch = now_ms > group.epoch ? now_ms : group.epoch + 1;
-    replication_group_store(subscription, &group);
-    if (goes_back) {
-        traveller_moved(traveller_get(subscription));
-        replication_cursor_flush(subscription->cursor);
-    }
-    broker_subscription_note_consumed(subscription);
+    if (replication_is_group(subscription) && ready_of(subscription))
+        move_note(subscription, goes_back);
 }
 
 void replication_group_replicate(struct broker_subscription *subscription, bool is_wanted) {
@@ -96,14 +120,7 @@ void replication_group_replicate(struct broker_subscription *subscription, bool 
 }
 
 void replication_group_deleted(struct broker_subscription *subscription) {
-    struct positions *self = replication_is_group(subscription) ? ready_of(subscription) : NULL;
-    if (!self) return;
-    reporter_begin(self, subscription);
-    struct report_item item = {.kind = REPORT_DELETED};
-    item.deletion.time_ms = broker_stats_now_ms(subscription->topic->topics);
-    item.deletion.heard_ms = (uint64_t)replication_group_load(subscription).heard_ms;
-    report_add(&self->report, &item);
-    reporter_send(self);
+    if (replication_is_group(subscription)) deletion_tell(subscription);
 }
 
 void replication_serve_mirrors(struct broker_topics *topics, replication_commit_fn *commit,
@@ -134,6 +151,7 @@ static void tick_fire(struct rt_timer *timer) {
     struct broker_topic *topic = self->part.topic;
     if (topic->state != BROKER_TOPIC_READY) return positions_tick_later(self);
     self->has_travellers = false;
+    positions_replicate_all(topic);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!ready_of(at)) continue;
         self->has_travellers = true;
@@ -343,6 +361,7 @@ static void positions_configure(struct broker_topic *topic) {
     if (!self || self->role == topic->settings.standby) return;
     self->role = topic->settings.standby;
     self->handover = HANDOVER_NONE;
+    positions_tick_later(self);
 }
 
 static const char *positions_drains(struct broker_part *part) {
@@ -394,6 +413,7 @@ const struct broker_part_kind broker_part_positions = {
     .stop = positions_stop,
     .configure = positions_configure,
     .opened = positions_opened,
+    .closes = positions_closes,
     .moved = positions_moved,
     .close = positions_close,
     .end = positions_end,

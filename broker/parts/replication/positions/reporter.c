@@ -49,12 +49,10 @@ void reporter_begin(struct positions *self, const struct broker_subscription *su
     struct report_item item = {.kind = REPORT_SUBSCRIPTION,
                                .bytes = rt_bytes_of(subscription->name)};
     item.subscription.class = positions_class_of(subscription);
-    if (replication_is_group(subscription)) {
         const struct replication_group group = replication_group_load(subscription);
         item.subscription.epoch = (uint64_t)group.epoch;
         item.subscription.moved_ms = (uint64_t)group.moved_ms;
         item.subscription.is_common = (group.flags & REPLICATION_GROUP_IS_COMMON) != 0;
-    }
     report_add(&self->report, &item);
 }
 
@@ -202,8 +200,9 @@ static bool news_tell(struct telling *self) {
     (void)broker_acks_add_upto(&traveller->told, log_first(subscription));
     if (!snapshot_tell(self) || !acks_tell(self) || !retries_tell(self) || !partials_tell(self))
         return false;
-    bool is_group = replication_is_group(subscription);
-    if (is_group && (traveller->is_begun || traveller->repeats))
+    // After a reset to the start of the log there is no other item.
+    bool has_resets = replication_is_group(subscription) || replication_group_load(subscription).epoch;
+    if (has_resets && (traveller->is_begun || traveller->repeats))
         tell(self, &(struct report_item){.kind = REPORT_COMPLETE});
     if (traveller->is_begun || !subscription->is_mirror) traveller->told_ns = now_ns;
     traveller->has_news = traveller->repeats = traveller->has_searched = false;

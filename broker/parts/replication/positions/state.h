@@ -57,6 +57,7 @@ struct positions {
     uint64_t tick_ms;
     bool has_travellers;  // at the last tick
     bool has_only_old_partners;
+    bool is_resetting;  // a subscription, for another cluster
     bool reports_first;  // after the last read
 
     struct report_writer report;
@@ -99,6 +100,10 @@ static inline struct traveller *traveller_find(const struct broker_subscription 
 // travellers.c
 struct traveller *traveller_get(struct broker_subscription *subscription);
 enum report_class positions_class_of(const struct broker_subscription *subscription);
+// In a standby namespace the active cluster replicates all subscriptions, with their resets and
+// deletions. Returns whether this topic is such a one.
+bool positions_lead(const struct broker_topic *topic);
+void positions_replicate_all(struct broker_topic *topic);  // if it is
 // Whether a cluster takes reports now.
 bool positions_have_partner(struct positions *self);
 void positions_tick_later(struct positions *self);
@@ -106,10 +111,10 @@ void positions_tick_later(struct positions *self);
 bool positions_commit(struct positions *self);
 void traveller_commit_later(struct traveller *traveller, enum replication_commit commit);
 // Notes what the subscription has to tell since the last call.
-void traveller_look(struct traveller *traveller);
-void traveller_note_news(struct traveller *traveller);
-void traveller_repeat(struct traveller *traveller);
-void traveller_moved(struct traveller *traveller);  // its cursor was reset
+void traveller_look(struct traveller *self);
+void traveller_note_news(struct traveller *self);
+void traveller_repeat(struct traveller *self);
+void traveller_moved(struct traveller *self);  // its cursor was reset
 
 // reporter.c
 // Adds news to the report, and sends it if nothing is left. Returns false if entries have to be
@@ -120,10 +125,10 @@ void reporter_send(struct positions *self);
 
 // intake.c
 // Takes a report that came from this cluster and is stored.
-void intake_add(struct positions *self, struct rt_bytes cluster, struct rt_bytes report);
-void intake_read_ended(struct positions *self, rt_err err);
-void intake_close(struct positions *self);
-void intake_free(struct positions *self);
+void intake_add(struct positions *positions, struct rt_bytes cluster, struct rt_bytes report);
+void intake_read_ended(struct positions *positions, rt_err err);
+void intake_close(struct positions *positions);
+void intake_free(struct positions *positions);
 
 // handover.c
 const char *handover_poll(struct positions *self);  // as `drains` in broker/topic/part.h

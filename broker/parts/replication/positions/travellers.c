@@ -1,9 +1,11 @@
 // The state of each subscription whose position travels: what it has to tell, and the commits that
 // a mirror needs.
+#include "broker/own_names.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/mirror.h"
 
 enum {
@@ -14,6 +16,25 @@ enum {
 enum report_class positions_class_of(const struct broker_subscription *subscription) {
     if (subscription->is_mirror) return REPORT_OF_MIRROR;
     return replication_is_group(subscription) ? REPORT_OF_SHARE_GROUP : REPORT_OF_PULSAR;
+}
+
+bool positions_lead(const struct broker_topic *topic) {
+    enum broker_standby_role role = topic->settings.standby;
+    return role && role != BROKER_STANDBY_FOLLOWS && topic->state == BROKER_TOPIC_READY &&
+           !rt_bytes_starts_with(topic->name.local, RT_BYTES_LITERAL("__"));
+}
+
+// They travel as share groups do. So one that the other cluster has made itself is left alone.
+void positions_replicate_all(struct broker_topic *topic) {
+    static const int64_t yes = 1;
+    if (!positions_lead(topic)) return;
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        const struct rt_bytes name = rt_bytes_of(at->name);
+        if (at->cursor && !at->is_system && !at->is_mirror && !broker_label_is_own(name) &&
+            !broker_subscription_is_replicated(at) &&
+            !rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX)))
+            managed_cursor_set_number(at->cursor, REPLICATION_SHARE_MARK, &yes);
+    }
 }
 
 // A replicator that rests connects again when a report is written.
@@ -73,17 +94,17 @@ void traveller_repeat(struct traveller *self) {
         (void)broker_ordinal_set_add(&self->retries, at);
 }
 
-// The copy of a group begins again at the start of its log. Other subscriptions stay where they are
+// The copy of a group, or on standby, begins again at the start of its log. Other subscriptions stay where they are
 // in other clusters.
 void traveller_moved(struct traveller *self) {
-    bool is_group = replication_is_group(self->subscription);
+    bool restarts = replication_is_group(self->subscription) || self->subscription->topic->settings.standby;
     broker_acks_reset(&self->told,
-                      is_group ? 0 : broker_subscription_acks(self->subscription)->done);
+                      restarts ? 0 : broker_subscription_acks(self->subscription)->done);
     broker_ordinal_set_clear(&self->retries);
     broker_ordinal_set_clear(&self->partials);
     self->snapshot = self->searched = self->passed = self->sifted = 0;
     self->has_searched = false;
-    self->repeats |= is_group;
+    self->repeats |= restarts;
     self->repeated = UINT64_MAX;
     self->has_news = self->is_active = false;
 }
@@ -93,7 +114,7 @@ void traveller_note_news(struct traveller *self) {
     self->is_active = self->has_news = true;
     self->done = broker_subscription_acks(self->subscription)->done;
     if (!was_active && self->repeats) traveller_repeat(self);
-    if (replication_is_group(self->subscription)) partials_note(self);
+    if (self->is_noted && replication_is_group(self->subscription)) partials_note(self);
 }
 
 // As in Pulsar, what an operator skips stays here, until a consumer goes on from there.

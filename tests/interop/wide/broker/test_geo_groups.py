@@ -6,6 +6,7 @@ import unittest
 from confluent_kafka import Producer, admin
 
 from tests.interop.broker.test_geo_positions import PATIENCE_S, Regions, result
+from tests.interop.support.region_pair import numbers
 from tests.interop.support.regions import replicate
 from tests.interop.support.servers import wait_until
 
@@ -101,6 +102,23 @@ class Switch(Regions):
             giver.commit(name, offset)
             giver.ask("POST", f"namespaces/public/default/standby/switch?to={taker.name}")
             self.assertEqual(taker.committed(name), offset)
+
+    def test_switch_takes_a_plain_subscription_along_with_its_reset_and_deletion(self):
+        east, west = self.east, self.west
+        topic, standby = self.namespace("plain"), "namespaces/public/plain/standby"
+        east.ask("POST", f"{standby}/enable?to=east")
+        consumer = east.subscribe(topic)
+        east.publish(topic, range(6))
+        self.assertEqual(numbers(consumer, 2), [0, 1])
+        consumer.close()
+        east.ask("POST", f"{standby}/switch?to=west")
+        self.assertEqual(west.unacknowledged(topic), 4)
+        west.topic("POST", topic, "/subscription/s/resetcursor/0")
+        west.ask("POST", f"{standby}/switch?to=east")
+        consumer = east.subscribe(topic)
+        self.assertEqual(numbers(consumer, 6), list(range(6)))
+        consumer.unsubscribe()
+        wait_until("it is deleted in west", lambda: not west.subscription(topic))
 
     def test_switch_back_does_not_wait_for_members_that_died_with_their_region(self):
         east, west, name = self.east, self.west, "returned"
