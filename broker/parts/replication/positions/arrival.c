@@ -10,10 +10,15 @@
 
 enum { SKEW_MAX_MS = 300000 };
 
+static bool is_deposed(const struct arrival *self, const struct broker_topic *topic) {
+    return self->head.subscription.epoch < (uint64_t)positions_epoch_min(topic);
+}
+
 bool arrival_may_create(const struct arrival *self, const struct broker_topic *topic) {
     const struct rt_bytes name = self->head.bytes;
     uint64_t class = self->head.subscription.class;
-    if (self->deleted_ms || class > REPORT_OF_SHARE_GROUP || !broker_subscription_is_valid(name) ||
+    if (is_deposed(self, topic) || self->deleted_ms || class > REPORT_OF_SHARE_GROUP ||
+        !broker_subscription_is_valid(name) ||
         broker_subscription_is_reserved(topic->topics, name) || broker_label_is_own(name) ||
         broker_cursor_is_internal(name))
         return false;
@@ -88,8 +93,7 @@ static void group_delete(const struct arrival *self, struct broker_subscription 
     traveller_commit_later(traveller_get(subscription), REPLICATION_COMMIT_PENDING);
 }
 
-// Resets and deletions come from the active cluster of a standby namespace. A cluster that has been
-// promoted since keeps what it has.
+// Resets and deletions come from the active cluster of a standby namespace.
 static bool plain_admit(const struct arrival *self, struct broker_subscription *subscription) {
     struct replication_group group = replication_group_load(subscription);
     uint64_t epoch = self->head.subscription.epoch;
@@ -97,16 +101,16 @@ static bool plain_admit(const struct arrival *self, struct broker_subscription *
     if (self->deleted_ms && follows && !subscription->consumer_count)
         broker_topic_unsubscribe(subscription, NULL);
     if (self->deleted_ms || epoch >= INT64_MAX) return false;
-    if ((int64_t)epoch <= group.epoch) return (int64_t)epoch == group.epoch || !subscription->topic->settings.standby;
+    if ((int64_t)epoch <= group.epoch)
+        return (int64_t)epoch == group.epoch || !subscription->topic->settings.standby;
     group.epoch = (int64_t)epoch;
-    replication_group_store(subscription, &group);
-    if (follows) group_restart(subscription, &group, 0);
+    group_restart(subscription, &group, 0);
     return true;
 }
 
 bool arrival_admit(const struct arrival *self, struct broker_subscription *subscription) {
     const struct report_item *head = &self->head;
-    if (!subscription->cursor || subscription->is_system ||
+    if (is_deposed(self, subscription->topic) || !subscription->cursor || subscription->is_system ||
         broker_label_is_own(rt_bytes_of(subscription->name)))
         return false;
     if (positions_class_of(subscription) != head->subscription.class) {

@@ -20,6 +20,7 @@ static bool handover_begin(struct positions *self) {
         if (!replication_position_travels(at)) continue;
         struct traveller *traveller = traveller_get(at);
         has_any = true;
+        traveller_look(traveller);
         if (at->is_mirror) traveller_commit_later(traveller, REPLICATION_COMMIT_CHECKS);
         if (topic->settings.standby != BROKER_STANDBY_FOLLOWS) traveller_note_news(traveller);
         traveller_repeat(traveller);

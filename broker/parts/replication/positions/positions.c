@@ -47,6 +47,7 @@ static void positions_opened(struct broker_subscription *subscription) {
 }
 
 static void move_note(struct broker_subscription *subscription, bool goes_back) {
+    if (goes_back) traveller_look(traveller_get(subscription));
     struct replication_group group = replication_group_load(subscription);
     int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
     // A share group is moved by each acknowledgement, which must not change this number each time.
@@ -64,6 +65,7 @@ static void move_note(struct broker_subscription *subscription, bool goes_back) 
 static void deletion_tell(struct broker_subscription *subscription) {
     struct positions *self = ready_of(subscription);
     if (!self) return;
+    traveller_look(traveller_get(subscription));
     reporter_begin(self, subscription);
     struct report_item item = {.kind = REPORT_DELETED};
     item.deletion.time_ms = broker_stats_now_ms(subscription->topic->topics);

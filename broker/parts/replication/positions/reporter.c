@@ -49,10 +49,10 @@ void reporter_begin(struct positions *self, const struct broker_subscription *su
     struct report_item item = {.kind = REPORT_SUBSCRIPTION,
                                .bytes = rt_bytes_of(subscription->name)};
     item.subscription.class = positions_class_of(subscription);
-        const struct replication_group group = replication_group_load(subscription);
-        item.subscription.epoch = (uint64_t)group.epoch;
-        item.subscription.moved_ms = (uint64_t)group.moved_ms;
-        item.subscription.is_common = (group.flags & REPLICATION_GROUP_IS_COMMON) != 0;
+    const struct replication_group group = replication_group_load(subscription);
+    item.subscription.epoch = (uint64_t)group.epoch;
+    item.subscription.moved_ms = (uint64_t)group.moved_ms;
+    item.subscription.is_common = (group.flags & REPLICATION_GROUP_IS_COMMON) != 0;
     report_add(&self->report, &item);
 }
 
@@ -201,7 +201,8 @@ static bool news_tell(struct telling *self) {
     if (!snapshot_tell(self) || !acks_tell(self) || !retries_tell(self) || !partials_tell(self))
         return false;
     // After a reset to the start of the log there is no other item.
-    bool has_resets = replication_is_group(subscription) || replication_group_load(subscription).epoch;
+    bool has_resets =
+        replication_is_group(subscription) || replication_group_load(subscription).epoch;
     if (has_resets && (traveller->is_begun || traveller->repeats))
         tell(self, &(struct report_item){.kind = REPORT_COMPLETE});
     if (traveller->is_begun || !subscription->is_mirror) traveller->told_ns = now_ns;

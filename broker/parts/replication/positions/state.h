@@ -57,7 +57,7 @@ struct positions {
     uint64_t tick_ms;
     bool has_travellers;  // at the last tick
     bool has_only_old_partners;
-    bool is_resetting;  // a subscription, for another cluster
+    bool is_resetting;   // a subscription, for another cluster
     bool reports_first;  // after the last read
 
     struct report_writer report;
@@ -104,6 +104,10 @@ enum report_class positions_class_of(const struct broker_subscription *subscript
 // deletions. Returns whether this topic is such a one.
 bool positions_lead(const struct broker_topic *topic);
 void positions_replicate_all(struct broker_topic *topic);  // if it is
+// Returns the lowest epoch of subscriptions that counts. A forced promotion raises it above all
+// earlier ones. So what the former active cluster has acknowledged since is ignored, and undone
+// there.
+int64_t positions_epoch_min(const struct broker_topic *topic);
 // Whether a cluster takes reports now.
 bool positions_have_partner(struct positions *self);
 void positions_tick_later(struct positions *self);

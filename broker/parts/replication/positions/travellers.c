@@ -1,5 +1,6 @@
 // The state of each subscription whose position travels: what it has to tell, and the commits that
 // a mirror needs.
+#include "broker/catalog/policies/standby.h"
 #include "broker/own_names.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/positions/state.h"
@@ -22,6 +23,14 @@ bool positions_lead(const struct broker_topic *topic) {
     enum broker_standby_role role = topic->settings.standby;
     return role && role != BROKER_STANDBY_FOLLOWS && topic->state == BROKER_TOPIC_READY &&
            !rt_bytes_starts_with(topic->name.local, RT_BYTES_LITERAL("__"));
+}
+
+int64_t positions_epoch_min(const struct broker_topic *topic) {
+    enum { TIME_BITS = 42 };  // the epoch of a reset is its time
+    const struct broker_standby *record =
+        topic->settings.standby ? broker_namespace_standby(&topic->topics->spaces, &topic->name)
+                                : NULL;
+    return record ? (int64_t)(record->forced_epoch << TIME_BITS) : 0;
 }
 
 // They travel as share groups do. So one that the other cluster has made itself is left alone.
@@ -94,10 +103,11 @@ void traveller_repeat(struct traveller *self) {
         (void)broker_ordinal_set_add(&self->retries, at);
 }
 
-// The copy of a group, or on standby, begins again at the start of its log. Other subscriptions stay where they are
-// in other clusters.
+// The copy of a group, or on standby, begins again at the start of its log. Other subscriptions
+// stay where they are in other clusters.
 void traveller_moved(struct traveller *self) {
-    bool restarts = replication_is_group(self->subscription) || self->subscription->topic->settings.standby;
+    bool restarts =
+        replication_is_group(self->subscription) || self->subscription->topic->settings.standby;
     broker_acks_reset(&self->told,
                       restarts ? 0 : broker_subscription_acks(self->subscription)->done);
     broker_ordinal_set_clear(&self->retries);
@@ -117,9 +127,22 @@ void traveller_note_news(struct traveller *self) {
     if (self->is_noted && replication_is_group(self->subscription)) partials_note(self);
 }
 
+static void epoch_raise(struct traveller *self) {
+    struct broker_subscription *subscription = self->subscription;
+    if (!positions_lead(subscription->topic)) return;
+    struct replication_group group = replication_group_load(subscription);
+    bool was_active = self->is_active;
+    if (group.epoch >= positions_epoch_min(subscription->topic)) return;
+    group.epoch = positions_epoch_min(subscription->topic);
+    replication_group_store(subscription, &group);
+    traveller_moved(self);
+    if (was_active) traveller_note_news(self);
+}
+
 // As in Pulsar, what an operator skips stays here, until a consumer goes on from there.
 void traveller_look(struct traveller *self) {
     const struct broker_subscription *subscription = self->subscription;
+    epoch_raise(self);
     if (subscription->is_mirror) {
         uint64_t age_ns = rt_loop_now(subscription->topic->loop) - self->told_ns;
         self->is_begun |= self->is_active && age_ns > RENEWAL_S * RT_NS_PER_S &&

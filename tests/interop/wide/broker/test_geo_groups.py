@@ -1,6 +1,7 @@
 """Kafka's groups when a region is killed, switched, or linked late."""
 
 import contextlib
+import signal
 import unittest
 
 from confluent_kafka import Producer, admin
@@ -119,6 +120,26 @@ class Switch(Regions):
         self.assertEqual(numbers(consumer, 6), list(range(6)))
         consumer.unsubscribe()
         wait_until("it is deleted in west", lambda: not west.subscription(topic))
+
+    def test_acknowledgements_of_a_deposed_region_count_nowhere(self):
+        east, west = self.east, self.west
+        topic, standby = self.namespace("deposed"), "namespaces/public/deposed/standby"
+        east.ask("POST", f"{standby}/enable?to=east")
+        east.subscribe(topic).close()
+        east.publish(topic, range(4))
+        east.wait_sent(topic)
+        wait_until("the subscription is there", lambda: west.unacknowledged(topic) == 4)
+        west.kill()
+        with contextlib.closing(east.subscribe(topic)) as consumer:
+            self.assertEqual(numbers(consumer, 4), list(range(4)))
+        east.process.send_signal(signal.SIGSTOP)
+        try:
+            west.start()
+            west.ask("POST", f"{standby}/promote")
+        finally:
+            east.process.send_signal(signal.SIGCONT)
+        west.ask("POST", f"{standby}/switch?to=east")
+        self.assertEqual([site.unacknowledged(topic) for site in (east, west)], [4, 4])
 
     def test_switch_back_does_not_wait_for_members_that_died_with_their_region(self):
         east, west, name = self.east, self.west, "returned"
