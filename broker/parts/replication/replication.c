@@ -376,6 +376,7 @@ static void replicator_add(struct replication *self, const char *cluster,
     replicator->on_marker = on_marker;
     replicator->on_recovery = subscriptions_announce_later;
     rt_list_push_back(&self->replicators, &replicator->link);
+    replication_lacks_note_cursor(cursor);
     broker_replicator_begin(replicator, cursor);
     replicated_subscriptions_announce_again(self->subscriptions);
 }

@@ -360,6 +360,9 @@ static void delivery_check_count(struct message *message, struct audience_place 
     struct presence *presence = &message->in[place.region];
     const struct fate *fate = fate_of(message, place);
     bool is_stored = fate->txn || now_ns() > fate->done_ns + MILLISECONDS(ACK_TRAVEL_MS);
+    // After a forced promotion the deposed region takes over the other one's acknowledgements.
+    if (place.audience == ROAMING && run.verdict->standby_reached[STANDBY_PROMOTION])
+        is_stored = false;
     if (position_is_at(fate->stored, id) && is_stored && !oracle_is_lenient(message, place))
         rule_broken("acknowledgements last", "%s got %s again, which it had left at %llu ms",
                     audience_text(place), message_text(message),

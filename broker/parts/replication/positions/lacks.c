@@ -8,15 +8,20 @@
 #include "broker/config/log_configs.h"
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "runtime/log.h"
 
 #define UNSENT "geminga.unsent"
+#define UNKNOWN "geminga.maybeUnsent"
+#define HAS_START "geminga.hasStart"  // one of the two above is set, if anything is unsent
 #define LOST "geminga.lost"
 #define LOST_SOURCE "geminga.lostSource"  // the last lost message, in the former log
 #define BIRTH "geminga.birth"
 
 enum { LEDGERS_MAX = 16 };
+
+static const int64_t yes = 1;
 
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position confirmed,
                               struct rt_buf *text) {
@@ -66,9 +71,19 @@ static struct proto_ml_position end_of(const struct broker_topic *topic) {
 
 void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start) {
     const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
+    managed_cursor_set_number(cursor->cursor, HAS_START, &yes);
     if (start <= broker_ledger_list_first(spans)) return;
     replication_cursor_position_set(cursor->cursor, UNSENT, broker_position_of(spans, start));
     replication_cursor_flush(cursor->cursor);
+}
+
+void replication_lacks_note_cursor(struct broker_subscription *cursor) {
+    int64_t has_start = 0;
+    if (!cursor->cursor || managed_cursor_number(cursor->cursor, HAS_START, &has_start)) return;
+    managed_cursor_set_number(cursor->cursor, HAS_START, &yes);
+    replication_cursor_position_set(cursor->cursor, UNKNOWN,
+                                    broker_position_of(managed_ledger_spans(cursor->topic->log),
+                                                       broker_subscription_acks(cursor)->done));
 }
 
 static struct broker_subscription *cursor_of(const struct broker_producer *producer) {
@@ -125,14 +140,16 @@ static uint64_t ordinal_of(const struct broker_subscription *cursor, const char 
 uint64_t replication_lacks_until(const struct broker_subscription *subscription,
                                  struct rt_bytes sender, struct rt_bytes origin) {
     const struct broker_topic *topic = subscription->topic;
-    bool is_own = rt_bytes_equal(origin, rt_bytes_of(topic->topics->spaces.cluster));
     uint64_t until = 0;
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         const char *cluster = broker_replication_cluster(at);
         if (!cluster) continue;
-        bool has_unsent = (is_own || !origin.size) && rt_bytes_equal(sender, rt_bytes_of(cluster));
+        bool has_unsent =
+            !rt_bytes_equal(origin, sender) && rt_bytes_equal(sender, rt_bytes_of(cluster));
         bool has_lost = !origin.size || rt_bytes_equal(origin, rt_bytes_of(cluster));
         uint64_t unsent = has_unsent ? ordinal_of(at, UNSENT) : 0;
+        if (has_unsent && !unsent && replication_is_group(subscription))
+            unsent = ordinal_of(at, UNKNOWN);
         uint64_t lost = has_lost ? ordinal_of(at, LOST) : 0;
         if (unsent > until) until = unsent;
         if (lost > until) until = lost;

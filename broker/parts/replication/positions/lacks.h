@@ -2,7 +2,7 @@
 // position of a subscription there must not acknowledge them here. There are two kinds, and the
 // cursor of the replicator to that cluster stores where each ends:
 //
-// - UNSENT: this cluster's messages from before the replication to it began.
+// - UNSENT: messages of all other clusters from before the replication to it began.
 // - LOST: its own messages, which it had sent here before it was restored or installed anew. It may
 //   not have sent them to a third cluster, so these count for the positions of all clusters.
 //
@@ -26,6 +26,9 @@ bool replication_log_has(struct rt_bytes text, struct proto_ml_position position
 
 // The new cursor of a replicator begins behind this ordinal.
 void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start);
+// A replicator begins to use its cursor. An earlier release has not noted where that began. For
+// groups, which did not travel then, all that it has passed counts as unsent.
+void replication_lacks_note_cursor(struct broker_subscription *cursor);
 // Returns the cursor that has got a new loss from the producer of a replicator, or NULL. It has to
 // be stored before that producer publishes. The arguments are those of broker_replication_admits.
 struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,

@@ -84,7 +84,7 @@ static void traveller_start(struct traveller *self) {
     broker_acks_init(&self->told, upto < self->done ? upto : self->done);
     if (!replication_mirror_is_displaced(subscription))
         replication_mirror_trust(self->subscription);
-    self->is_active = subscription->is_mirror &&
+    self->is_active = replication_is_group(subscription) &&
                       !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COPY);
     traveller_repeat(self);
 }
