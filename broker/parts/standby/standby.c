@@ -179,27 +179,6 @@ struct rt_bytes broker_standby_end(const struct broker_topic *topic) {
     return space ? rt_bytes_skip(note, (size_t)(space - note.data) + 1) : RT_BYTES(NULL, 0);
 }
 
-// SUBSCRIPTIONS
-
-// Clients do not ask for this by default. Such a consumer would begin anew in the other cluster,
-// and skip its backlog. Queues and groups have rules of their own.
-static void standby_opened(struct broker_subscription *subscription) {
-    const struct broker_topic *topic = subscription->topic;
-    const struct rt_bytes name = rt_bytes_of(subscription->name);
-    if (topic->settings.standby != BROKER_STANDBY_ACTIVE || topic->state != BROKER_TOPIC_READY ||
-        !has_log(topic) || !may_have_tail(topic) || broker_topic_is_queue(topic) ||
-        subscription->is_mirror || broker_subscription_feeds_queue(subscription) ||
-        broker_label_is_own(name) ||
-        rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_COMPACTION_CURSOR)))
-        return;
-    broker_subscription_replicate(subscription);
-}
-
-static void subscriptions_replicate(const struct broker_topic *topic) {
-    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next)
-        standby_opened(at);
-}
-
 // SETTINGS
 
 static struct standby *standby_new(struct broker_topic *topic) {
@@ -249,7 +228,6 @@ static void standby_configure(struct broker_topic *topic) {
         record->forced_epoch == record->epoch)
         promotion_note(self, record->epoch);
     if (self->unsent) unsent_run(self->unsent);
-    subscriptions_replicate(topic);
     broker_topic_admit(topic);
 }
 
@@ -340,7 +318,6 @@ const char *broker_standby_objection(struct broker_topic *topic, enum broker_sta
     const struct broker_standby *record =
         broker_namespace_standby(&topic->topics->spaces, &topic->name);
     if (topic->state != BROKER_TOPIC_READY) return "it is being closed";
-    subscriptions_replicate(topic);
     if (check == BROKER_STANDBY_OPEN)
         return topic->settings.standby == BROKER_STANDBY_FOLLOWS ? "it is still on standby" : NULL;
     if (check == BROKER_STANDBY_NEAR)
@@ -383,7 +360,6 @@ const struct broker_part_kind broker_part_standby = {
     .configure = standby_configure,
     .arrives = standby_arrives,
     .refuses = standby_refuses,
-    .opened = standby_opened,
     .sees = standby_sees,
     .close = standby_close,
     .end = standby_end,

@@ -151,12 +151,9 @@ static bool is_owed(const struct message *message, struct audience_place place, 
     if ((is_fetcher || place.audience == LISTENING) && message->in[place.region].may_be_purged)
         return false;
     if (place.audience == LISTENING && !is_broadcast(message, place.region)) return false;
-    bool is_durable = !audience_rows[place.audience].is_reader &&
-                      !audience_rows[place.audience].fetches && place.audience != LISTENING;
-    bool is_replicated = place.audience == ROAMING || (has_trait(STANDBY) && is_durable);
     for (unsigned r = 0; r < run.regions; r++) {
         const struct fate *fate = &message->in[r].fates[place.audience];
-        if (r != place.region && !is_replicated) continue;
+        if (r != place.region && place.audience != ROAMING) continue;
         if (!oracle_must_have(message, r) || fate->is_excused) return false;
         if (has_to_ack ? fate->is_done : fate->has_come) return false;
     }
