@@ -241,6 +241,7 @@ const struct broker_auth *broker_topics_auth(const struct broker_topics *topics)
 static void access_stop(struct broker_common *common) {
     struct common *self = rt_container_of(common, struct common, common);
     broker_tables_unwatch(&self->watch);
+    while (rt_list_pop_front(&self->accesses)) continue;  // their topics end later
     rt_free(self);
 }
 
