@@ -106,6 +106,17 @@ class Standby(unittest.TestCase):
         self.assertEqual(self.waiting(worker), [b"back"])
         self.assertFalse(self.resume(gone).connack.session_present)
 
+    def test_a_session_with_a_shared_subscription_waits_in_its_region(self):
+        member = unique("c")
+        device = self.subscribe(member, 1)
+        device.subscribe(f"$share/g/{unique()}", 1)
+        device.disconnect()
+        self.publish([b"waits"])
+        self.switch()
+        self.switch()
+        self.assertEqual(self.waiting(member), [b"waits"])
+        self.active.connect(member).disconnect()
+
     def test_a_promotion_misses_nothing_and_the_lost_region_delivers_nothing_again(self):
         sleeper, dying, watcher = (unique("c") for _ in range(3))
         self.subscribe(sleeper, 2).disconnect()

@@ -67,7 +67,7 @@ static void timer_stop(struct mqtt_session *session) {
     rt_timer_cancel(&session->timer);
 }
 
-// Ends the sessions that the first round has not named.
+// Ends the sessions that the first round has not named, except those that never travel.
 static void sessions_sweep(const struct mqtt_follower *self,
                            const struct mqtt_journal_entry *entry) {
     struct mqtt_sessions *sessions = self->options.sessions;
@@ -78,6 +78,7 @@ static void sessions_sweep(const struct mqtt_follower *self,
             mqtt_placement(space->name, mqtt_session_client(session)) % entry->shards !=
                 entry->shard)
             continue;
+        if (session->expiry_s && !session->is_orphan && !mqtt_session_is_copied(session)) continue;
         timer_stop(session);
         mqtt_record_discard(sessions, session);
     }
