@@ -14,7 +14,7 @@
 
 #include "broker/topic/topic.h"
 
-enum { QUEUE_MARKER = 30 };
+enum { QUEUE_MARKER = 31 };
 
 // Returns the id that a replicator's producer names, or 0.
 uint64_t queue_copies_id_of(const struct broker_producer *producer);
