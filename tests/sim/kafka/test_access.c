@@ -21,8 +21,13 @@ void __wrap_broker_permit_ask(struct broker_permit *permit, struct meta_records 
 }
 
 static void begin(void) {
-    static const char *const flags[] = {SIM_KAFKA_FLAGS, TOKEN_FLAGS, "--anonymousUserRole=guest",
-                                        NULL};
+    static const char *const flags[] = {
+        SIM_KAFKA_FLAGS,
+        TOKEN_FLAGS,
+        "--anonymousUserRole=guest",
+        "--brokerClientAuthenticationPlugin=token",
+        ("--brokerClientAuthenticationParameters=token:" ADMIN_TOKEN),
+        NULL};
     cluster_open(1, flags);
     cluster.token = ADMIN_TOKEN;
 }
