@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/catalog/policies/standby.h"
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/half_names.h"
 #include "broker/partitions.h"
@@ -358,7 +359,8 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
     }
     topic->settings = space->settings;
     topic->loading->topics_max = space->creation.topics_max;
-    bool needs_no_policy = topic->is_explicit || broker_topic_is_internal(&topic->name);
+    bool needs_no_policy = topic->is_explicit || broker_topic_is_internal(&topic->name) ||
+                           broker_standby_creates(space->settings.standby, &topic->name);
     topic->creates &= space->creation.is_allowed || (needs_no_policy && !space->is_deleted);
     topic->loading->takes_shared_partitions =
         topic->topics->spaces.are_shared && !space->is_deleted && !space->is_elsewhere;

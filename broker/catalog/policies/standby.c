@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/partitions.h"
+#include "runtime/text/suffix.h"
 
 static bool epoch_take(const json_t *value, uint64_t *epoch) {
     *epoch = (uint64_t)json_integer_value(value);
@@ -60,10 +61,15 @@ enum broker_standby_role broker_standby_role_of(const struct broker_standby *sta
     return is_doubted ? BROKER_STANDBY_ASKS : BROKER_STANDBY_ACTIVE;
 }
 
+static bool is_unsent(struct rt_bytes local) {
+    return local.size > strlen(BROKER_UNSENT_SUFFIX) &&
+           rt_bytes_ends_with(local, BROKER_UNSENT_SUFFIX);
+}
+
 bool broker_standby_exempts(const struct broker_name *topic) {
-    const struct rt_bytes suffix = RT_BYTES_LITERAL(BROKER_UNSENT_SUFFIX);
-    const struct rt_bytes local = broker_partitions_local(topic);
-    return broker_name_is_system(topic) ||
-           (local.size > suffix.size &&
-            rt_bytes_equal(rt_bytes_skip(local, local.size - suffix.size), suffix));
+    return broker_name_is_system(topic) || is_unsent(broker_partitions_local(topic));
+}
+
+bool broker_standby_creates(enum broker_standby_role role, const struct broker_name *topic) {
+    return role != BROKER_STANDBY_OFF && topic->is_persistent && is_unsent(topic->local);
 }

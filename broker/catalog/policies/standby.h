@@ -49,5 +49,8 @@ enum broker_standby_role broker_standby_role_of(const struct broker_standby *sta
 
 // Whether the topic takes producers in both clusters all the same: system topics, and TOPIC-unsent.
 bool broker_standby_exempts(const struct broker_name *topic);
+// Whether the topic is a TOPIC-unsent, which is created on first use and without partitions,
+// whatever the policies say. `role`: of its namespace.
+bool broker_standby_creates(enum broker_standby_role role, const struct broker_name *topic);
 
 #endif
