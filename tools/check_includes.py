@@ -60,7 +60,8 @@ APART = {
                      "dedup/move_mark.h", "replication/settling.h", "replication/policy.h",
                      "replication/replicated_subscriptions.h", "queues/shared/mover.h", "queues/retries/retries.h",
                      "queues/shared/message_properties.h", "transactions/transactions.h",
-                     "clock.h", "offsets/end_marker.h", "replication/shadow_access.h"),
+                     "clock.h", "offsets/end_marker.h", "replication/shadow_access.h",
+                     "dedup/losses.h", "replication/positions/lacks.h"),
     "broker/coordinators": (),
     "broker/listeners": (),
 }

@@ -6,6 +6,7 @@
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/parts/standby/standby.h"
 #include "broker/topic/entry.h"
 
 enum { TOPICS_A_TURN = 256, PROBES_MAX = 16, PATIENCE_MS = 4000 };
@@ -135,7 +136,12 @@ static void backlog_count(struct region_visit *self, const struct broker_subscri
     size_t count = 0;
     const struct proto_ml_number *numbers =
         managed_cursor_position_properties(cursor->cursor, &count);
-    const struct region_loss loss = {.is_unknown = region_owes_compacted(numbers, count) ||
+    const char *lack = broker_standby_lack(topic);
+    if (lack)
+        region_tally_trouble(self->tally, broker_name_namespace(&topic->name), topic->full, lack);
+    bool has_more = lack && topic->settings.standby != BROKER_STANDBY_FOLLOWS;
+    const struct region_loss loss = {.is_unknown = has_more ||
+                                                   region_owes_compacted(numbers, count) ||
                                                    (next <= last && self->is_late)};
     if (next > last || self->is_late)
         return region_tally_loss(self->tally, broker_name_namespace(&topic->name), loss);

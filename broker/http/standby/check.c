@@ -21,12 +21,13 @@ static const struct check {
     const char *word;
     enum broker_standby_check of_topic;
     bool wants_no_halves;  // open half messages do not survive turning the mode on or off
-    bool lists_ends;       // in place of a check
+    bool wants_no_lack;
+    bool lists_ends;  // in place of a check
 } checks[] = {{"open", .of_topic = BROKER_STANDBY_OPEN},
-              {"near", .of_topic = BROKER_STANDBY_NEAR},
-              {"sent", .of_topic = BROKER_STANDBY_SENT},
+              {"near", .of_topic = BROKER_STANDBY_NEAR, .wants_no_lack = true},
+              {"sent", .of_topic = BROKER_STANDBY_SENT, .wants_no_lack = true},
               {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true},
-              {"settled", .of_topic = BROKER_STANDBY_SETTLED},
+              {"settled", .of_topic = BROKER_STANDBY_SETTLED, .wants_no_lack = true},
               {"ends", .lists_ends = true}};
 
 struct check_call {
@@ -83,6 +84,7 @@ static void each_check(struct topic_call *call) {
         end_note(self, topic);
         return topic_next(call);
     }
+    if (self->check->wants_no_lack) objection_note(self, topic->full, broker_standby_lack(topic));
     objection_note(self, topic->full, broker_standby_objection(topic, self->check->of_topic));
     transaction_note(self, topic);
     if (halves && self->check->wants_no_halves && topic->settings.standby) {

@@ -289,7 +289,9 @@ static const char *backlog_objection(const struct broker_topic *topic, uint64_t 
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         if (!broker_replication_view(at, &view)) continue;
         uint64_t backlog = broker_subscription_backlog(at);
-        if (backlog && view.trouble[0]) return view.trouble;
+        // A standby that has lost its data finds that out when the replicator connects.
+        bool must_connect = view.has_confirmed && topic->settings.standby == BROKER_STANDBY_ACTIVE;
+        if ((backlog || must_connect) && view.trouble[0]) return view.trouble;
         if (backlog > entries_max) return waiting;
     }
     return NULL;

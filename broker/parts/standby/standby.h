@@ -16,6 +16,10 @@ enum broker_standby_check {
 // Returns why the topic fails the check, for operators; NULL: it passes. Valid in this turn.
 const char *broker_standby_objection(struct broker_topic *topic, enum broker_standby_check check);
 
+// Returns which messages the standby lacks beyond the replicator's backlog, and the remedy, for
+// operators; NULL: this cluster knows of none.
+const char *broker_standby_lack(const struct broker_topic *topic);
+
 // Returns the last entry at the latest forced promotion of this cluster, as "LEDGER:ENTRY". Empty:
 // there was none, or it is not stored yet.
 struct rt_bytes broker_standby_end(const struct broker_topic *topic);

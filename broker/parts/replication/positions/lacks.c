@@ -106,6 +106,16 @@ static struct rt_bytes description_of(const struct broker_producer *producer) {
     return RT_BYTES(NULL, 0);
 }
 
+bool replication_lacks_confirmed(const struct broker_producer *producer,
+                                 struct proto_ml_position last) {
+    struct rt_bytes text = description_of(producer);
+    struct proto_ml_position confirmed;
+    int64_t first_ledger;
+    return number_take(&text, &confirmed.ledger) && number_take(&text, &confirmed.entry) &&
+           number_take(&text, &first_ledger) && first_ledger == confirmed.ledger &&
+           broker_position_compare(last, confirmed) < 0;
+}
+
 struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
                                                         struct proto_ml_position last,
                                                         uint64_t latest_ms) {
@@ -155,4 +165,15 @@ uint64_t replication_lacks_until(const struct broker_subscription *subscription,
         if (lost > until) until = lost;
     }
     return until > ordinal_of(subscription, BIRTH) ? until : 0;
+}
+
+bool replication_lacks_backlog(const struct broker_topic *topic, const char *cluster) {
+    uint64_t first = broker_ledger_list_first(managed_ledger_spans(topic->log)) + 1;
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (at->cursor && replication_position_travels(at) &&
+            broker_acks_next_open(broker_subscription_acks(at), first) <=
+                replication_lacks_until(at, rt_bytes_of(cluster), RT_BYTES(NULL, 0)))
+            return true;
+    }
+    return false;
 }

@@ -34,6 +34,10 @@ void replication_lacks_note_cursor(struct broker_subscription *cursor);
 struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
                                                         struct proto_ml_position last,
                                                         uint64_t latest_ms);
+// Whether the replicator had, when it connected, a message behind `last` that this cluster had
+// confirmed. `last` is its last message that this topic has.
+bool replication_lacks_confirmed(const struct broker_producer *producer,
+                                 struct proto_ml_position last);
 // Another cluster has just created the subscription.
 void replication_lacks_note_birth(struct broker_subscription *subscription);
 
@@ -41,5 +45,7 @@ void replication_lacks_note_birth(struct broker_subscription *subscription);
 // for this subscription; 0: none. `origin` empty: of any cluster.
 uint64_t replication_lacks_until(const struct broker_subscription *subscription,
                                  struct rt_bytes sender, struct rt_bytes origin);
+// Whether the cluster may lack a message that a travelling subscription has not acknowledged.
+bool replication_lacks_backlog(const struct broker_topic *topic, const char *cluster);
 
 #endif
