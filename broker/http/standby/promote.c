@@ -64,6 +64,13 @@ static void on_promoted(struct standby_job *job) {
     standby_exchange(job, ends_ask);
 }
 
+// A refusal comes from a cluster that runs. A gateway's error says that it has reached none.
+static bool peer_is_silent(const struct standby_job *job) {
+    bool is_of_gateway =
+        job->status >= 502 && job->status <= 504 && !json_object_get(job->answer, "reason");
+    return !job->status || is_of_gateway;
+}
+
 // A cluster that is active already keeps its epoch. So if the other one was promoted meanwhile,
 // that wins when they meet.
 static void promote(struct standby_job *job) {
@@ -75,6 +82,11 @@ static void promote(struct standby_job *job) {
                                   "Cluster %s is active and answers: 'geminga region switch' loses "
                                   "nothing. --force promotes this cluster all the same",
                                   job->peer);
+        if (!peer_is_silent(job) && !promote_of(job)->is_forced)
+            return standby_refuse(job, 409,
+                                  "%s. It may still serve producers. --force promotes this "
+                                  "cluster all the same",
+                                  job->trouble);
         wanted =
             (struct broker_standby){.epoch = wanted.epoch + 1, .forced_epoch = wanted.epoch + 1};
         snprintf(wanted.active, sizeof(wanted.active), "%s", job->site->cluster);
