@@ -132,7 +132,9 @@ static void on_loaded(struct standby_job *job) {
     struct standby_watch *self = watch_of(job);
     json_int_t doubted = json_integer_value(json_object_get(self->doubts, job->space));
     bool is_over = !job->record.active[0] && !job->record.is_peer_away;
-    if (!self->has_listed || (is_doubted(self) && doubted == BROKER_STANDBY_EPOCH_MAX))
+    // A namespace that was deleted and created again counts its epochs from the start.
+    bool is_new = standby_is_active_here(job) && (uint64_t)doubted >= job->record.epoch;
+    if (!self->has_listed || (is_doubted(self) ? doubted == BROKER_STANDBY_EPOCH_MAX : is_new))
         doubt_set(self, job->record.epoch, true);
     else if ((uint64_t)doubted < job->record.epoch)
         doubt_end(self);
