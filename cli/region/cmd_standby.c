@@ -43,8 +43,8 @@ static void state_print(struct region_run *run, json_t *state) {
     if (json_is_true(json_object_get(state, "isDraining")))
         SAY(run,
             "A switch has stopped the producers in %s. If it was interrupted, repeat it, or "
-            "run 'geminga region switch --abort'.",
-            here);
+            "run 'geminga region switch %s --abort'.",
+            here, run->words[0]);
     if (json_object_get(state, "pauseMs"))
         SAY(run, "Producers were stopped for %lld ms.", number_of(state, "pauseMs"));
     if (number_of(state, "abortedTransactions"))
