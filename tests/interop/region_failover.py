@@ -9,7 +9,8 @@ It fails unless
 - after the promotion the consumers miss no message that had arrived, and get only recent ones again;
 - all other confirmed messages are in TOPIC-unsent, and none of them enters its topic;
 - the switch back loses and repeats nothing, and pauses the producers for less than 5 s;
-- both regions then have the same records at the same offsets, and the same retained messages.
+- both regions then have the same records at the same offsets, and the same retained messages;
+- with phases of 5 s or more, a switch away and back leaves the retained messages as they are.
 """
 
 import contextlib
@@ -361,6 +362,24 @@ def compare(east, west, flows, arrived, counts):
     assert len(retained[0]) == 7 and retained[0] == retained[1], f"the retained messages differ: {retained}"
 
 
+def retained_values_in(region):
+    with contextlib.ExitStack() as stack:
+        client, found = Mqtt(region, stack).connect(""), {}
+        client.on_message = lambda _, __, message: found.update({message.topic: message.payload})
+        client.subscribe("meters/#")
+        wait_until("the retained messages come", lambda: not client.loop(POLL_S) and len(found) == 7)
+    return found
+
+
+def switch_again(east, west):
+    """A publish that was under way at a switch must not return when its region is active again."""
+    before = retained_values_in(east)
+    for region in (west, east):
+        region_command(east, "switch", SPACE, "--to", region.name)
+        after = retained_values_in(region)
+        assert after == before, f"the retained messages in {region.name} are {after}, and were {before}"
+
+
 def main() -> int:
     seconds = float(sys.argv[1]) if len(sys.argv) > 1 else 12
     Kafka.hurries = seconds < AGAIN_S
@@ -370,6 +389,8 @@ def main() -> int:
         counts = go_on(west, flows, arrived, seconds)
         switch_back(east, west, flows, counts, seconds)
         compare(east, west, flows, arrived, counts)
+        if not Kafka.hurries:
+            switch_again(east, west)
     return 0
 
 

@@ -12,7 +12,7 @@ import pulsar
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.region_pair import PATIENCE_MS, QUIET
 from tests.interop.support.regions import introduce, replicate
-from tests.interop.support.servers import free_ports, program
+from tests.interop.support.servers import free_ports, program, wait_until
 
 
 class StandbyTest(unittest.TestCase):
@@ -105,6 +105,16 @@ class StandbyTest(unittest.TestCase):
         for _ in range(2):
             self.assertIn("is active in west", self.run_in(self.west, "switch", "--to", "west"))
 
+    def test_stopped_producers_come_with_the_command_that_frees_them(self):
+        replicate(self.regions, self.space)
+        self.publish(self.east, b"holds it up", f"{self.space}/__half.shop.t", properties={"half.id": "1"})
+        with subprocess.Popen([program(), "region", "standby", self.space, "--active", "west", "--url", self.east.http],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as change:
+            wait_until("the hint is printed",
+                       lambda: f"'geminga region switch {self.space} --abort'" in self.run_in(self.east, "standby"))
+            self.run_in(self.east, "switch", "--abort")
+        self.assertEqual(change.returncode, 1)
+
     def test_subscriptions_travel_without_being_asked_to(self):
         older = self.subscribe(self.east, self.topic, "older")
         self.turn_on()
@@ -128,6 +138,73 @@ class StandbyTest(unittest.TestCase):
         self.run_in(self.east, "switch", "--to", "west")
         self.publish(self.west, b"", companion, properties={"half.id": "1", "half.end": "commit"})
         self.assertEqual(consumer.receive(PATIENCE_MS).data(), b"from before the mode")
+
+    def test_promotion_needs_force_while_an_error_comes_back(self):
+        self.turn_on()
+        self.west.ask("POST", "clusters/east", self.east.addresses() | {"serviceUrl": self.west.http})
+        self.addCleanup(self.west.ask, "POST", "clusters/east", self.east.addresses())
+        self.assertIn("may still serve producers", self.run_in(self.west, "promote", status=1))
+
+    def test_unsent_topic_is_created_whatever_the_policy_says(self):
+        policies = {"off": {"allowAutoTopicCreation": False},
+                    "split": {"allowAutoTopicCreation": True, "topicType": "partitioned", "defaultNumPartitions": 2}}
+        spaces = {f"public/unsent-{name}": policy for name, policy in policies.items()}
+        for self.space, policy in spaces.items():
+            for region in self.regions:
+                region.ask("PUT", f"namespaces/{self.space}", {"replication_clusters": [region.name]})
+                region.ask("POST", f"namespaces/{self.space}/autoTopicCreation", policy)
+                region.ask("PUT", f"persistent/{self.space}/t")
+            self.turn_on()
+        values = [b"0", b"1", b"2"]
+        with self.separated():
+            for self.space in spaces:
+                self.run_in(self.west, "promote")
+                for value in values:
+                    self.publish(self.east, value, f"{self.space}/t")
+        for self.space in spaces:
+            self.run_in(self.east, "switch", "--to", "east")
+            for region in self.regions:
+                self.assertEqual(region.ask("GET", f"persistent/{self.space}/partitioned"), [])
+                unsent = self.subscribe(region, f"{self.space}/t-unsent", "unsent")
+                self.assertEqual([unsent.receive(PATIENCE_MS).data() for _ in values], values)
+
+    def troubles(self, region):
+        return str([space["heldUp"] for space in region.ask("GET", "region/status")["namespaces"]
+                    if space["name"] == self.space])
+
+    def test_lost_messages_hold_a_switch_up_until_they_are_sent_again(self):
+        self.turn_on()
+        self.subscribe(self.east, self.topic).close()
+        self.publish(self.east, b"lost")
+        for to in ("west", "east"):
+            self.run_in(self.east, "switch", "--to", to)
+        self.west.ask("DELETE", f"persistent/{self.topic}?force=true")
+        wait_until("the status says it", lambda: "the standby has lost messages" in self.troubles(self.west))
+        self.assertIn("reset-cursor", self.run_in(self.east, "switch", "--to", "west", "--timeout", "1", status=1))
+        self.east.ask("POST", f"persistent/{self.topic}/subscription/pulsar.repl.west/resetcursor/1")
+        self.run_in(self.east, "switch", "--to", "west")
+        self.assertEqual(self.client(self.west).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"lost")
+
+    def test_backlog_from_before_the_replication_holds_a_switch_up(self):
+        consumer = self.subscribe(self.east, self.topic)
+        self.publish(self.east, b"old")
+        self.turn_on()
+        self.assertIn("consume or skip", self.run_in(self.east, "switch", "--to", "west", "--timeout", "1", status=1))
+        self.assertIn("consume or skip", self.troubles(self.east))
+        consumer.acknowledge(consumer.receive(PATIENCE_MS))
+        self.run_in(self.east, "switch", "--to", "west")
+
+    def test_namespace_that_is_created_again_gets_producers(self):
+        self.turn_on()
+        self.west.restart(signal.SIGKILL)
+        self.run_in(self.east, "standby", "--off")
+        for region in self.regions:
+            region.ask("POST", f"namespaces/{self.space}/replication", [region.name])
+            region.ask("DELETE", f"namespaces/{self.space}")
+        self.setUp()
+        replicate(self.regions, self.space)
+        self.run_in(self.east, "standby", "--active", "west")
+        self.publish(self.west, b"accepted")
 
     def test_of_two_promotions_the_higher_epoch_wins_and_nothing_is_lost(self):
         self.turn_on()
