@@ -287,6 +287,9 @@ def lose(east, west, flows, seconds):
     wait_until("all consumers get messages", lambda: all(flow.delivered for flow in flows))
     wait_until("Kafka's group has committed", lambda: "kafka.app" in west.ask(
         "GET", f"persistent/{SPACE}/{Kafka.topic}/subscriptions"))
+    # A new queue's replicator waits for the queue's copy, and skips what is consumed meanwhile.
+    wait_until("the queue is replicated", lambda: east.ask(
+        "GET", f"persistent/{SPACE}/{Amqp.topic}/stats")["replication"]["west"]["connected"])
     refusals_check(west, flows)
     time.sleep(seconds)
     closed = free_ports(1)[0]
