@@ -148,7 +148,7 @@ static void records_write(struct region *region) {
                               "{\"allowedClusters\":[\"east\",\"west\",\"north\"]}"));
     CHECK(region_record_write(region, "/admin/policies/public/default",
                               "{\"bundles\":{\"boundaries\":[\"0x00000000\",\"0xffffffff\"],"
-                              "\"numBundles\":1},"
+                              "\"numBundles\":1},\"geminga_shares\":true,"
                               "\"replication_clusters\":[\"east\",\"west\",\"north\"]}"));
     rt_sim_crash(region->operator.sim_node, RT_SIM_KILL);
 }

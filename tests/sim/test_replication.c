@@ -60,7 +60,7 @@ static void records_write(struct region *region) {
     rt_buf_clear(&text);
     rt_buf_print(&text,
                  "{\"bundles\":{\"boundaries\":[\"0x00000000\",\"0xffffffff\"],"
-                 "\"numBundles\":1},\"replication_clusters\":");
+                 "\"numBundles\":1},\"geminga_shares\":true,\"replication_clusters\":");
     names_print(&text);
     rt_buf_print(&text, "}");
     record_put(region, "/admin/policies/public/default", &text);

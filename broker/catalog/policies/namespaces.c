@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "broker/catalog/policies/standby.h"
+#include "broker/inherited.h"
 #include "broker/names.h"
+#include "broker/own_names.h"
 #include "runtime/log.h"
 
 static void namespace_read(struct broker_namespace *namespace);
@@ -11,6 +13,9 @@ static void namespace_read(struct broker_namespace *namespace);
 static void reading_end(struct broker_namespaces *namespaces);
 
 enum { RETRY_S = 5 };
+
+// Among the properties of an inherited namespace, only in memory.
+#define IS_INHERITED "geminga.isInherited"
 
 static void namespace_free(struct broker_namespace *namespace) {
     struct broker_namespaces *namespaces = namespace->namespaces;
@@ -78,6 +83,13 @@ static void settings_update(struct broker_namespace *namespace) {
     if (namespace->is_deleted || namespace->is_elsewhere) namespace->creation.is_allowed = false;
     json_decref(namespace->properties);
     namespace->properties = json_incref(json_object_get(record, "properties"));
+    json_object_del(namespace->properties, IS_INHERITED);
+    if (broker_record_is_inherited(record)) {
+        json_t *forced = json_pack("{sb ss}", IS_INHERITED, 1, BROKER_QUEUES_PROPERTY, "local");
+        json_object_update_missing(forced, namespace->properties);
+        json_decref(namespace->properties);
+        namespace->properties = forced;
+    }
     json_decref(record);
 }
 
@@ -108,6 +120,13 @@ struct rt_bytes broker_namespace_record(const struct broker_namespaces *namespac
     const struct broker_namespace *namespace = NULL;
     HASH_FIND(hh, namespaces->items, full.data, full.size, namespace);
     return namespace ? rt_buf_bytes(&namespace->record) : RT_BYTES(NULL, 0);
+}
+
+bool broker_namespace_is_inherited(const struct broker_namespaces *namespaces,
+                                   struct rt_bytes full) {
+    const struct broker_namespace *namespace = NULL;
+    HASH_FIND(hh, namespaces->items, full.data, full.size, namespace);
+    return namespace && json_object_get(namespace->properties, IS_INHERITED);
 }
 
 static const struct broker_namespace *namespace_of(const struct broker_namespaces *namespaces,

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/inherited.h"
 #include "broker/service/definitions/definitions.h"
 #include "broker/service/survey.h"
 #include "broker/topic_identity.h"
@@ -11,6 +12,7 @@ struct definitions_call {
     admin_handler *next;
     const char *space;
     bool lists_cluster;  // the one that asks
+    bool is_inherited;
     struct broker_definitions_intake intake;
     struct broker_name topic;
     struct broker_record_watch watch;
@@ -32,6 +34,7 @@ static void space_read(struct admin_call *call, rt_err err) {
     const char *cluster = admin_query(call, "cluster");
     bool is_deleted = json_is_true(json_object_get(record, "deleted"));
     self->lists_cluster = cluster && broker_json_has_text(partners, cluster);
+    self->is_inherited = broker_record_is_inherited(record);
     json_decref(partners);
     json_decref(record);
     if (is_deleted) return admin_refuse(call, 404, "The namespace is being deleted");
@@ -68,7 +71,7 @@ static void options_reply(struct admin_call *call, rt_err err) {
     kinds = broker_definitions_kinds(call->site->service);
     json_object_foreach(kinds, kind, is_optional) {
         bool travels = broker_definition_kind_travels(options, kind, json_is_true(is_optional));
-        json_object_set_new(kinds, kind, json_boolean(travels));
+        json_object_set_new(kinds, kind, json_boolean(travels && !self_of(call)->is_inherited));
     }
     json_decref(options);
     admin_reply_json(call, kinds);
@@ -95,6 +98,18 @@ static const char *unknown_kind(struct admin_call *call, const char *member) {
     return unknown;
 }
 
+static bool space_share(struct admin_call *call, json_t *record) {
+    (void)call;
+    broker_record_share(record);
+    return true;
+}
+
+// The mark follows the options, so that an excluded kind does not travel in between.
+static void options_stored(struct admin_call *call, rt_err err) {
+    if (err || !self_of(call)->is_inherited) return admin_finish(call, err);
+    if (admin_space_path(call)) admin_update(call, space_share, admin_finish_space);
+}
+
 static void options_put(struct admin_call *call) {
     if (!admin_body(call)) return;
     json_t *include = json_object_get(call->body, "include");
@@ -108,7 +123,7 @@ static void options_put(struct admin_call *call) {
     if (unknown)
         return admin_refuse(call, 412, "'%.100s' is no kind of definitions, or no list of them",
                             unknown);
-    if (options_path(call)) admin_put(call, json_incref(call->body), admin_finish);
+    if (options_path(call)) admin_put(call, json_incref(call->body), options_stored);
 }
 
 static void put_options(struct admin_call *call) {
@@ -187,7 +202,7 @@ static void on_topic(struct broker_record_watch *watch, rt_err err,
     self->identity = rt_arena_text(call->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     json_decref(identity);
-    if (!self->lists_cluster) return identity_reply(call, false, NULL);
+    if (!self->lists_cluster || self->is_inherited) return identity_reply(call, false, NULL);
     if (options_path(call)) admin_read(call, deletion_read);
 }
 

@@ -8,6 +8,7 @@
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/http/namespaces/policy_check.h"
 #include "broker/http/topics/manage_call.h"
+#include "broker/inherited.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 
 // LISTING AND READING
@@ -48,6 +49,7 @@ static void space_read(struct admin_call *call, rt_err err) {
     json_t *record = admin_record(call);
     if (!record) return;
     json_object_del(record, BROKER_NAMESPACE_ID);
+    json_object_del(record, BROKER_NAMESPACE_SHARES);
     json_object_set(record, "bundles", call->body);
     json_t *empty = json_pack("{s:[], s:{}, s:{}}", "allowed_clusters", "clusterDispatchRate",
                               "latency_stats_sample_rate");
@@ -182,6 +184,7 @@ static void space_create(struct admin_call *call) {
     }
     json_decref(call->body);
     call->body = space;
+    broker_record_share(space);
     const json_t *clusters = json_object_get(space, "replication_clusters");
     bool is_nowhere = json_is_array(clusters) && json_array_size(clusters) == 0;
     if (is_nowhere && !admin_path_is_old(call))
@@ -223,8 +226,11 @@ static void get_replication(struct admin_call *call) {
 }
 
 static bool replication_change(struct admin_call *call, json_t *record) {
-    return admin_space_allows_clusters(call, record, call->body) &&
-           json_object_set(record, "replication_clusters", call->body) == 0;
+    const bool is_inherited = broker_record_is_inherited(record);
+    if (!admin_space_allows_clusters(call, record, call->body)) return false;
+    json_object_set(record, "replication_clusters", call->body);
+    if (!is_inherited) broker_record_share(record);
+    return true;
 }
 
 // With other clusters the standby record would not count, and both would accept producers.

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/inherited.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/offload/custody.h"
 #include "runtime/log.h"
@@ -39,6 +40,7 @@ static void on_policies(struct broker_steps *steps, rt_err err) {
     json_t *policies = broker_steps_record(steps);
     if (!policies) return;
     const json_t *clusters = json_object_get(policies, "replication_clusters");
+    job->is_inherited = broker_record_is_inherited(policies);
     job->peer[0] = '\0';
     for (size_t i = 0; i < 2; i++) {
         const char *name = json_string_value(json_array_get(clusters, i));
@@ -97,6 +99,19 @@ static bool record_replace(struct broker_steps *steps, json_t *record) {
     return true;
 }
 
+static void record_write(struct broker_steps *steps, rt_err err) {
+    if (err) return broker_steps_refuse_err(steps, err, "Namespace does not exist");
+    if (broker_steps_path(steps, BROKER_STANDBY_PATH "/%s", job_of(steps)->space))
+        broker_steps_update(steps, record_replace, true, on_stored);
+}
+
+// A standby needs the queues, groups and definitions of the active cluster.
+static bool space_share(struct broker_steps *steps, json_t *record) {
+    (void)steps;
+    broker_record_share(record);
+    return true;
+}
+
 void standby_store(struct standby_job *job, const struct broker_standby *wanted,
                    standby_step *next) {
     job->wanted = *wanted;
@@ -104,8 +119,9 @@ void standby_store(struct standby_job *job, const struct broker_standby *wanted,
     job->is_stored = false;
     if (wanted->epoch > BROKER_STANDBY_EPOCH_MAX)
         return job->failed(job, 412, "The namespace has used up its epochs");
-    if (broker_steps_path(&job->steps, BROKER_STANDBY_PATH "/%s", job->space))
-        broker_steps_update(&job->steps, record_replace, true, on_stored);
+    if (!job->is_inherited || !wanted->active[0]) return record_write(&job->steps, RT_OK);
+    if (broker_steps_path(&job->steps, "/admin/policies/%s", job->space))
+        broker_steps_update(&job->steps, space_share, false, record_write);
 }
 
 void standby_adopt(struct standby_job *job, const struct broker_standby *later,

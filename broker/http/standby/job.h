@@ -27,8 +27,9 @@ struct standby_job {
     // Results of standby_load.
     char peer[BROKER_STANDBY_NAME_MAX + 1];  // "": the namespace has not this cluster and one more
     struct broker_standby record;
-    int32_t version;  // -1: there is no record
-    bool is_stored;   // result of standby_store; false: the record had changed meanwhile
+    int32_t version;    // -1: there is no record
+    bool is_stored;     // result of standby_store; false: the record had changed meanwhile
+    bool is_inherited;  // broker/inherited.h
     // Results of standby_ask. The answer is valid until the next one.
     int status;  // 0: there was none
     json_t *answer;

@@ -116,6 +116,11 @@ static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report
         rt_container_of(source, struct broker_definitions, gaps);
     for (const struct definitions_space *at = self->spaces; at; at = at->hh.next) {
         if (!at->is_keeper) continue;
+        if (definitions_are_inherited(at))
+            definitions_gap_add(at, report, BROKER_GAP_DEFINITION,
+                                "AMQP's queues and Kafka's groups, which stay local until "
+                                "'namespaces set-replicated-definitions' is run",
+                                1);
         definitions_lanes_tell(at, report);
         definitions_peers_tell(at, report);
     }

@@ -77,8 +77,9 @@ static json_t *answer_of(const struct taking *self) {
     for (size_t i = 0; i < DEFINITIONS_BUCKETS; i++)
         json_array_append_new(buckets, json_integer(table->buckets[i]));
     int64_t options = broker_definition_digest(definitions_json(table, BROKER_DEFINITION_OPTIONS));
-    return json_pack("{so sO s[bIb]}", "buckets", buckets, "refused", self->refused, "terms",
-                     is_listed(self), (json_int_t)options, table->count >= DEFINITIONS_MAX);
+    return json_pack("{so sO s[bIbb]}", "buckets", buckets, "refused", self->refused, "terms",
+                     is_listed(self), (json_int_t)options, table->count >= DEFINITIONS_MAX,
+                     definitions_are_inherited(self->space));
 }
 
 static void on_stored(void *owner, rt_err err) {
@@ -96,7 +97,8 @@ void broker_definitions_take(struct broker_service *service,
     if (records && (!json_is_array(records) || json_array_size(records) > DEFINITIONS_BATCH_MAX))
         return intake->done(intake, RT_EINVAL, NULL);
     if (!space && all->survey) definitions_survey_admit(all, intake->space);
-    if (!space || !space->table.is_loaded) return intake->done(intake, RT_EAGAIN, NULL);
+    if (!space || !space->table.is_loaded || !space->regions.region.is_known)
+        return intake->done(intake, RT_EAGAIN, NULL);
     struct taking *self = RT_NEW(struct taking);
     struct definitions_write *write = definitions_write_new(&space->table);
     *self = (struct taking){.intake = intake, .space = space, .refused = json_object()};

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/inherited.h"
 #include "broker/service/definitions/state.h"
 #include "broker/service/rpc/brokers.h"
+#include "broker/topic/topic.h"
 
 enum { TICK_MS = 1000, SCAN_MS = 10 * 60 * 1000 };
 
@@ -14,6 +16,11 @@ struct definitions_space *definitions_space_find(const struct broker_definitions
     struct definitions_space *space = NULL;
     HASH_FIND(hh, all->spaces, name.data, name.size, space);
     return space;
+}
+
+bool definitions_are_inherited(const struct definitions_space *space) {
+    return broker_namespace_is_inherited(&space->all->service->topics->spaces,
+                                         rt_bytes_of(space->name));
 }
 
 static void review_soon(struct definitions_space *self) {
@@ -110,7 +117,7 @@ static void role_take(struct definitions_space *self, bool is_keeper) {
 
 static void on_review(struct rt_flush *flush) {
     struct definitions_space *self = rt_container_of(flush, struct definitions_space, review);
-    if (!self->table.is_loaded) return;
+    if (!self->table.is_loaded || !self->regions.region.is_known) return;
     role_take(self, holds_lock(self));
     if (!self->is_keeper && !self->is_writing) return lock_try(self);
     if (!self->is_keeper) return;

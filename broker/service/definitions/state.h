@@ -132,6 +132,8 @@ struct definitions_space *definitions_space_find(const struct broker_definitions
                                                  struct rt_bytes name);
 // Opens the space if it is not open. Takes `clusters`.
 void definitions_space_set(struct broker_definitions *all, const char *name, json_t *clusters);
+// See broker/inherited.h.
+bool definitions_are_inherited(const struct definitions_space *space);
 void definitions_space_close(struct definitions_space *self);
 void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
                             bool is_explicit);
@@ -149,8 +151,10 @@ static inline const char *definitions_cluster(const struct definitions_space *sp
 
 static inline bool definitions_kind_travels(const struct definitions_space *space,
                                             const struct broker_definition_kind *kind) {
-    return broker_definition_kind_travels(
-        definitions_json(&space->table, BROKER_DEFINITION_OPTIONS), kind->name, kind->is_optional);
+    return !definitions_are_inherited(space) &&
+           broker_definition_kind_travels(
+               definitions_json(&space->table, BROKER_DEFINITION_OPTIONS), kind->name,
+               kind->is_optional);
 }
 
 static inline void definitions_gap_add(const struct definitions_space *space,

@@ -144,7 +144,7 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     bool is_exact = !self->skipped && !(wait->mark && self->order.start.value > 0);
     if (!is_exact && !wait->subscription->consumer_count)
         subscription_move(self, wait->subscription);
-    if (wait->topic->settings.replicates)
+    if (wait->topic->settings.replicates && !replication_groups_stay_local(wait->topic))
         replication_group_flag(wait->subscription, REPLICATION_GROUP_IS_COMMON, true);
     subscription_use(self, wait->subscription);
 }

@@ -2,6 +2,7 @@
 
 #include "broker/config/config.h"
 #include "broker/definition.h"
+#include "broker/inherited.h"
 #include "broker/service/manage/stored_policies.h"
 #include "broker/service/survey.h"
 #include "broker/topic_identity.h"
@@ -144,9 +145,10 @@ static void on_space(struct broker_steps *steps, rt_err err) {
     json_t *space;
     if (!record_take(steps, err, &space)) return;
     json_t *clusters = broker_definition_partners(space, broker_service_cluster(job->service));
+    const bool is_inherited = broker_record_is_inherited(space);
     json_decref(space);
     job->scratch = json_pack("{so}", "clusters", clusters);
-    if (!json_array_size(clusters)) return job->then(job);
+    if (!json_array_size(clusters) || is_inherited) return job->then(job);
     if (broker_steps_path(steps, BROKER_DEFINITIONS_ROOT "/%s/%s/" BROKER_DEFINITION_OPTIONS,
                           job->tenant, job->space))
         broker_steps_read_current(steps, on_options);

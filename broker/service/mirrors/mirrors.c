@@ -118,7 +118,8 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     struct move *move = rt_container_of(wait, struct move, wait);
     if (err || move->topic->state != BROKER_TOPIC_READY)
         return move_end(move, err ? err : RT_EAGAIN);
-    if (wait->subscription->is_mirror && move->topic->settings.replicates)
+    if (wait->subscription->is_mirror && move->topic->settings.replicates &&
+        !replication_groups_stay_local(move->topic))
         replication_group_flag(wait->subscription, REPLICATION_GROUP_IS_COMMON, true);
     mirror_place(move, wait->subscription);
 }

@@ -1,18 +1,21 @@
 """Definitions travel between two regions. Kills, clocks and a third region are in tests/sim/test_definitions.c."""
 
+import json
 import shutil
 import signal
 import subprocess
 import urllib.error
 
+import pika
 import pulsar
-from confluent_kafka import TopicPartition, admin
+from confluent_kafka import Consumer, TopicPartition, admin
+from kazoo.client import KazooClient
 
 from tests.interop.kafka.test_kafka_topics import PATH, TopicCase, result
 from tests.interop.support.kafka_servers import KafkaStandalone
 from tests.interop.support.region_pair import QUIET
 from tests.interop.support.regions import introduce, replicate
-from tests.interop.support.servers import program, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program, wait_until
 
 SPACE = "namespaces/public/default"
 CONFIG = ["numIOThreads=2", "mqttListeners=mqtt://127.0.0.1:0", "replicatedSubscriptionsSnapshotFrequencyMillis=100"]
@@ -27,6 +30,99 @@ def get(region, path):
         if error.code not in (404, 503):
             raise
         return None
+
+
+class OpenRegion(KafkaStandalone):
+    """Has ports for AMQP and for its metadata."""
+
+    def __init__(self, name):
+        self.amqp_port, self.meta_port = free_ports(2)
+        super().__init__([*CONFIG, f"amqpListeners=amqp://127.0.0.1:{self.amqp_port}"], name)
+
+    def command(self):
+        command = super().command()
+        command[command.index("--meta-port") + 1] = str(self.meta_port)
+        return command
+
+
+class Inherited(TopicCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.east, cls.west = cls.regions = [cls.enterClassContext(OpenRegion(name)) for name in ("east", "west")]
+        cls.server = cls.east
+        introduce(cls.regions)
+        for region in cls.regions:  # the record as 0.3 leaves it
+            meta, path = KazooClient(f"127.0.0.1:{region.meta_port}"), "/admin/policies/public/default"
+            meta.start(START_TIMEOUT_S)
+            record = json.loads(meta.get(path)[0]) | {"replication_clusters": ["east", "west"]}
+            meta.set(path, json.dumps(record).encode())
+            meta.stop()
+            meta.close()
+        replicate(cls.regions)  # the same list again changes nothing
+
+    def channel(self, region):
+        connection = pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", region.amqp_port))
+        self.addCleanup(connection.close)
+        channel = connection.channel()
+        channel.confirm_delivery()
+        channel.queue_declare("jobs", durable=True)
+        return channel
+
+    def group(self, region):
+        consumer = Consumer({"bootstrap.servers": region.bootstrap, "group.id": "g", "log_level": 0})
+        self.addCleanup(consumer.close)
+        return consumer
+
+    def create_everywhere(self, name):
+        self.topic = name
+        self.create(1, {"retention.ms": "-1"})
+        self.produce([(b"k", b"v")] * 2)
+        wait_until("west has the messages",
+                   lambda: (get(self.west, f"{PATH}/{name}-partition-0/stats") or {}).get("msgInCounter", 0) >= 2)
+
+    def pass_a_position(self):
+        """Returns when the positions that east has sent before have arrived."""
+        client = pulsar.Client(f"pulsar://127.0.0.1:{self.east.port}", logger=QUIET)
+        self.addCleanup(client.close)
+        consumer = client.subscribe(self.topic, "marker", replicate_subscription_state_enabled=True)
+
+        def has_arrived():
+            self.produce([(b"k", b"v")])
+            consumer.acknowledge(consumer.receive(START_TIMEOUT_S * 1000))
+            return "marker" in (get(self.west, f"{PATH}/{self.topic}-partition-0/subscriptions") or [])
+        wait_until("west has the subscription", has_arrived)
+
+    def test_queues_groups_and_deletions_stay_local_until_the_operator_asks(self):
+        sender, receiver = map(self.channel, self.regions)
+        here, there = map(self.group, self.regions)
+
+        def waiting():
+            return receiver.queue_declare("jobs", passive=True).method.message_count
+
+        def offset():
+            return there.committed([TopicPartition("read", 0)], START_TIMEOUT_S)[0].offset
+
+        sender.basic_publish("", "jobs", b"local", pika.BasicProperties(delivery_mode=2))
+        self.create_everywhere("kept")
+        self.delete()
+        self.create_everywhere("read")
+        here.commit(offsets=[TopicPartition("read", 0, 1)], asynchronous=False)
+        self.pass_a_position()
+        self.assertEqual(waiting(), 0)
+        self.assertLess(offset(), 0)
+        for region in self.regions:
+            self.assertFalse(any(region.ask("GET", f"{SPACE}/replicatedDefinitions").values()))
+            region.ask("POST", f"{SPACE}/replicatedDefinitions", {})
+
+        sender.basic_publish("", "jobs", b"shared", pika.BasicProperties(delivery_mode=2))
+        wait_until("the queue is replicated", waiting)
+        here.commit(offsets=[TopicPartition("read", 0, 2)], asynchronous=False)
+        wait_until("the group is replicated", lambda: offset() >= 2)
+        self.create_everywhere("gone")
+        self.delete()
+        wait_until("the deletion is replicated",
+                   lambda: not (get(self.west, f"{PATH}/gone/partitions") or {}).get("partitions"))
+        self.assertEqual(get(self.west, f"{PATH}/kept/partitions")["partitions"], 1)
 
 
 class Definitions(TopicCase):

@@ -22,6 +22,7 @@ bool arrival_may_create(const struct arrival *self, const struct broker_topic *t
         broker_subscription_is_reserved(topic->topics, name) || broker_label_is_own(name) ||
         broker_cursor_is_internal(name))
         return false;
+    if (class != REPORT_OF_PULSAR && replication_groups_stay_local(topic)) return false;
     return class != REPORT_OF_MIRROR ||
            ((rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_MIRROR_PREFIX)) ||
              rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR))) &&

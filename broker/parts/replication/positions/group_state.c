@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "broker/inherited.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/topic.h"
@@ -91,8 +92,14 @@ static bool may_be_foreign(struct rt_bytes mirror) {
     return slashes > 1;
 }
 
+bool replication_groups_stay_local(const struct broker_topic *topic) {
+    return broker_namespace_is_inherited(&topic->topics->spaces,
+                                         broker_name_namespace(&topic->name));
+}
+
 bool replication_position_travels(const struct broker_subscription *subscription) {
     if (!replication_is_group(subscription)) return broker_subscription_is_replicated(subscription);
+    if (replication_groups_stay_local(subscription->topic)) return false;
     return !(subscription->is_mirror && may_be_foreign(rt_bytes_of(subscription->name))) &&
            !(number_of(subscription->cursor, FLAGS, 0) & STAYING_FLAGS);
 }
