@@ -8,7 +8,6 @@
 #include "broker/listeners/pulsar/access.h"
 #include "broker/listeners/pulsar/commands.h"
 #include "broker/listeners/pulsar/migrated.h"
-#include "broker/service/attach/replicator_name.h"
 
 // A client may close a producer that is still being created, and gets SUCCESS.
 enum producer_state {
@@ -226,7 +225,7 @@ static void send_success(const struct conn_producer *producer) {
                              .has_producer_ready = true}};
     if (producer->reports_unretained && service_producer_is_unretained(producer->attached))
         answer.producer_success.is_unretained = answer.producer_success.has_is_unretained = true;
-    if (replicator_name_matches(info.name, NULL)) {
+    if (info.is_trusted_replicator) {
         answer.producer_success.replication_level = PROTO_PULSAR_REPLICATION_LEVEL;
         answer.producer_success.has_replication_level = true;
     }

@@ -256,6 +256,13 @@ static bool expects_partitions(const struct service_attachment *options) {
     return false;
 }
 
+static bool is_trusted(const struct service_producer *self,
+                       const struct broker_principal *principal) {
+    const char *roles = self->attachment.service->config->replicator_roles;
+    return !principal || broker_principal_is_superuser(principal) ||
+           (roles && *roles && broker_principal_may_replicate(principal));
+}
+
 static void copy_options(struct service_producer *self,
                          const struct service_producer_options *options) {
     const struct service_attachment *common = &options->attachment;
@@ -272,6 +279,7 @@ static void copy_options(struct service_producer *self,
                                           .needs_offsets = options->is_kafka};
     self->is_kafka = options->is_kafka;
     set_name(self, common->name);
+    self->is_trusted_replicator = self->core.is_replicator && is_trusted(self, common->principal);
     attachment_describe_client(common, &self->core.party);
     self->note_size = options->note_size;
     self->partition = setup->name.partition;
@@ -325,7 +333,8 @@ struct service_producer_info service_producer_info(const struct service_producer
         .last_sequence = was_ready ? core->last_sequence : -1,
         .topic_epoch = core->topic_epoch,
         .has_topic_epoch = was_ready && core->has_topic_epoch,
-        .partition = producer->partition};
+        .partition = producer->partition,
+        .is_trusted_replicator = producer->is_trusted_replicator};
 }
 
 bool service_producer_is_unretained(const struct service_producer *producer) {

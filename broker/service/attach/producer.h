@@ -103,6 +103,9 @@ struct service_producer_info {
     uint64_t topic_epoch;
     bool has_topic_epoch;
     int32_t partition;  // -1: the topic is no partition
+    // A superuser or a role of geminga.replicatorRoles replicates. Only such a producer may send
+    // Geminga's own markers, which move groups and delete records.
+    bool is_trusted_replicator;
 };
 struct service_producer_info service_producer_info(const struct service_producer *producer);
 // Returns the first offset of its topic; -1: that is not known, or the producer is not ready.

@@ -84,7 +84,7 @@ static struct pending_publish *schedule_early_receipt(struct pending_publish *pu
 // CHECKING AN ENTRY
 
 // Returns why an entry is refused before the topic sees it, or NULL.
-static const struct broker_refusal *refusal_of(const struct broker_producer *producer,
+static const struct broker_refusal *refusal_of(const struct service_producer *attached,
                                                const struct broker_entry_facts *facts, bool is_txn,
                                                bool is_shadowed) {
     static const struct broker_refusal no_shadow = {
@@ -102,6 +102,10 @@ static const struct broker_refusal *refusal_of(const struct broker_producer *pro
     // After a crash, deduplication would take its sequence id for one of the broker's producer.
     static const struct broker_refusal forged = {BROKER_REASON_NOT_ALLOWED,
                                                  "The entry names a producer of the broker itself"};
+    static const struct broker_refusal untrusted = {
+        BROKER_REASON_NOT_ALLOWED,
+        "Only superusers and the roles in geminga.replicatorRoles may publish this marker"};
+    const struct broker_producer *producer = &attached->core;
     const struct broker_topic *topic = producer->topic;
     bool has_transactions = topic->settings.transacts && topic->name.is_persistent;
     if (is_shadowed != managed_ledger_is_shadow(topic->log))
@@ -111,6 +115,9 @@ static const struct broker_refusal *refusal_of(const struct broker_producer *pro
     if (broker_label_is_own(facts->producer) && !producer->is_replicator &&
         !broker_label_is_own(producer->name))
         return &forged;
+    if (facts->is_marker && facts->marker > REPLICATION_MARKER_LAST && producer->is_replicator &&
+        !is_shadowed && !attached->is_trusted_replicator)
+        return &untrusted;
     bool is_foreign = is_shadowed || facts->is_replicated || facts->is_marker;
     return is_foreign && !producer->is_replicator ? &foreign : NULL;
 }
@@ -212,7 +219,7 @@ rt_err service_producer_publish(struct service_producer *producer,
     // The transaction of a replicated entry is one of the other cluster.
     bool adds_txn = publish->txn && !facts.has_txn && !facts.is_replicated;
     const struct broker_refusal *refused =
-        refusal_of(core, &facts, facts.has_txn || adds_txn, publish->shadowed != NULL);
+        refusal_of(producer, &facts, facts.has_txn || adds_txn, publish->shadowed != NULL);
     if (!refused && producer->names_sources) refused = read_origin(&facts, &origin, &source);
     if (!refused && !producer->is_kafka && !publish->shadowed)
         refused = form_refusal(&facts, refusal);

@@ -2,11 +2,13 @@
 
 import base64
 import json
+import socket
 import unittest
 import urllib.error
 import urllib.request
 
 from tests.interop.listeners.test_pulsar_access import SECRET, token
+from tests.interop.support import pulsar_wire
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import CLUSTER, Address, Broker, Redirects
 from tests.interop.support.listener_servers import ONE_COPY, ListenerBrokers, ListenerStandalone
@@ -31,6 +33,30 @@ def ask(site, method, path, body=None, role="admin"):
     except urllib.error.HTTPError as error:
         error.close()
         return error.code
+
+
+class UnnamedReplicators(unittest.TestCase):
+    """Without geminga.replicatorRoles, every role that may publish may call itself a replicator."""
+
+    def replicate(self, site, role, marker):
+        """Returns whether the broker offers its additions, and whether it stores a marker of this type."""
+        producer_success, send_receipt, replication_level = 17, 7, 1001
+        with socket.create_connection(("127.0.0.1", site.port), START_TIMEOUT_S) as peer:
+            peer.sendall(pulsar_wire.frame(2, f1=b"test", f3=token({"sub": role}).encode(), f4=21, f5=b"token"))
+            pulsar_wire.read_any_frame(peer)
+            peer.sendall(pulsar_wire.frame(5, f1=b"persistent://public/default/t", f2=1, f3=1,
+                                           f4=f"pulsar.repl.{role}{marker}".encode()))
+            offers = replication_level in pulsar_wire.read_command(peer, producer_success)
+            peer.sendall(pulsar_wire.message_frame(1, 0, b"", pulsar_wire.fields(f7=b"east", f20=marker)))
+            return offers, pulsar_wire.read_any_frame(peer)[0] == send_receipt
+
+    def test_only_a_superuser_sends_the_markers_that_move_groups_and_delete_records(self):
+        with ListenerStandalone("west", [line for line in SECURE if "replicatorRoles" not in line]) as west:
+            self.assertIsNone(ask(west, "POST", "namespaces/public/default/permissions/writer", ["produce"]))
+            self.assertEqual(self.replicate(west, "writer", 10), (False, True))
+            for marker in (14, 30, 31):
+                self.assertEqual(self.replicate(west, "writer", marker), (False, False))
+                self.assertEqual(self.replicate(west, "broker", marker), (True, True))
 
 
 class Keepers(unittest.TestCase):
