@@ -15,7 +15,7 @@
 enum { TROUBLE_POLL_MS = 100, TROUBLE_S = 2, TROUBLE_AGAIN_S = 10 };
 
 void pulsar_complain(const char *command, const char *format, ...) {
-    char text[1024];
+    char text[5 << 10];  // more than a broker gives as a reason
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);

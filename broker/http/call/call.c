@@ -11,7 +11,7 @@
 #include "broker/http/call/peer_urls.h"
 #include "broker/shards.h"
 
-enum { REASON_SIZE = 512 };
+enum { REASON_SIZE = 4096 };
 
 // READING THE REQUEST
 

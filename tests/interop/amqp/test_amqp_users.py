@@ -265,6 +265,17 @@ class UsersTest(AmqpCase):
         self.assertEqual(self.status("DELETE", f"users/{self.name}"), 404)
         self.assertEqual(self.server.manage("GET", f"vhosts/{self.vhost}/topic-permissions"), [])
 
+    def test_a_refused_import_names_or_counts_each_object(self):
+        wrong = [{"name": f"q{n}", "vhost": self.vhost, "arguments": {"x-overflow": "none"}} for n in range(200)]
+        path, secret = (self.enterContext(tempfile.NamedTemporaryFile("w")) for _ in range(2))
+        print(json.dumps({"queues": wrong}), file=path, flush=True)
+        print("guest", file=secret, flush=True)
+        command = [program(), "admin", "--admin-url", self.server.http, "--user=guest",
+                   f"--password-file={secret.name}", "amqp", "import", "-f", path.name, "--dry-run"]
+        self.assertRegex(subprocess.run(command, capture_output=True, text=True).stderr,
+                         r"(?s)'q20'.*and 1\d\d more, which a dry run with skip-invalid names$")
+        self.assertIn("'q199'", subprocess.run([*command, "--skip-invalid"], capture_output=True, text=True).stdout)
+
     def test_an_import_keeps_hashes_and_an_export_has_them(self):
         users = [{"name": f"{self.name}-{digest}", "password_hash": rabbit_hash("old", getattr(hashlib, digest)),
                   "tags": "management"} for digest in ("sha256", "sha512", "md5")]

@@ -9,7 +9,7 @@
 #include "broker/service/resolve.h"
 #include "runtime/text/comma_list.h"
 
-enum { FAULTS_SHOWN = 10, NOTES_LOGGED = 20, CLEAR_PASSWORDS_MAX = 200 };
+enum { FAULT_BYTES_SHOWN = 3800, NOTES_LOGGED = 20, CLEAR_PASSWORDS_MAX = 200 };
 
 struct slot {
     struct amqp_change change;
@@ -107,10 +107,15 @@ static void superusers_leave_out(struct amqp_call *call, struct amqp_definitions
 
 static void faults_refuse(struct amqp_call *call, const json_t *faults) {
     struct rt_buf text = {0};
-    size_t count = json_array_size(faults);
-    for (size_t i = 0; i < count && i < FAULTS_SHOWN; i++)
-        rt_buf_print(&text, "\n%s", json_string_value(json_array_get(faults, i)));
-    if (count > FAULTS_SHOWN) rt_buf_print(&text, "\nand %zu more", count - FAULTS_SHOWN);
+    size_t count = json_array_size(faults), shown = 0;
+    for (; shown < count; shown++) {
+        const json_t *fault = json_array_get(faults, shown);
+        if (text.size + json_string_length(fault) > FAULT_BYTES_SHOWN) break;
+        rt_buf_print(&text, "\n%s", json_string_value(fault));
+    }
+    if (shown < count)
+        rt_buf_print(&text, "\nand %zu more, which a dry run with skip-invalid names",
+                     count - shown);
     amqp_call_refuse(
         call, 400,
         "nothing was imported. Correct these objects, or leave them out with skip-invalid:%.*s",
