@@ -42,14 +42,15 @@ static void on_trimmed(struct managed_op *op, rt_err err) {
     managed_ledger_thin(topic->log, &trimming->thinning, on_thinned);
 }
 
-// Offsets, the snapshots of replicated subscriptions and the readers of the broker's own topics
-// count on a log without gaps.
+// Offsets, replicated subscriptions (all in a standby namespace) and the readers of the
+// broker's own topics count on a log without gaps.
 static bool may_thin(const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (topic->cursors && broker_subscription_is_replicated(at)) return false;
     }
-    return topic->state == BROKER_TOPIC_READY && !broker_topic_is_system(topic) &&
-           !managed_ledger_is_shadow(topic->log) && !broker_topic_is_read_by_offset(topic);
+    return topic->state == BROKER_TOPIC_READY && !topic->settings.standby &&
+           !broker_topic_is_system(topic) && !managed_ledger_is_shadow(topic->log) &&
+           !broker_topic_is_read_by_offset(topic);
 }
 
 // Returns the lowest mark-delete position of these durable subscriptions, or `done` if that is

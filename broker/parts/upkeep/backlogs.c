@@ -1,6 +1,7 @@
 // Time to live and backlog quotas of a topic.
 #include <assert.h>
 
+#include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/upkeep/tenant_storage.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/storage/log/managed_stats.h"
@@ -65,7 +66,7 @@ static uint64_t slowest_local(const struct broker_topic *topic) {
     for (const struct broker_subscription *item = topic->subscriptions; item;
          item = item->hh.next) {
         bool follows = topic->settings.replicates && !item->consumer_count &&
-                       broker_subscription_is_replicated(item);
+                       replication_position_travels(item);
         if (broker_subscription_only_shows(item)) continue;
         uint64_t own = broker_subscription_acks(item)->done;
         if (item->cursor && !item->is_system && !follows && own < done) done = own;

@@ -51,6 +51,12 @@ class StandbyTest(unittest.TestCase):
     def subscribe(self, region, topic, name="s"):
         return self.client(region).subscribe(topic, name, initial_position=pulsar.InitialPosition.Earliest)
 
+    def backlog(self, region):
+        """The entries that wait for the subscription `s`; 0 while it does not exist."""
+        with contextlib.suppress(urllib.error.HTTPError, KeyError):
+            return region.ask("GET", f"persistent/{self.topic}/stats")["subscriptions"]["s"]["msgBacklog"]
+        return 0
+
     @contextlib.contextmanager
     def separated(self, *members):
         """Leads these addresses of each cluster to a closed port."""
@@ -127,6 +133,34 @@ class StandbyTest(unittest.TestCase):
         self.run_in(self.east, "switch", "--to", "west")
         for name in ("older", "newer"):
             self.assertEqual(self.client(self.west).subscribe(self.topic, name).receive(PATIENCE_MS).data(), b"waiting")
+
+    def test_a_letter_that_was_sent_back_waits_in_the_other_cluster(self):
+        self.turn_on()
+        subscription = f"persistent/{self.topic}/subscription/s"
+        consumer = self.client(self.east).subscribe(self.topic, "s", consumer_type=pulsar.ConsumerType.Shared,
+                                                    negative_ack_redelivery_delay_ms=1)
+        self.east.ask("PUT", f"{subscription}/properties", {"queue.retry.max": "0"})
+        self.publish(self.east, b"letter")
+        consumer.negative_acknowledge(consumer.receive(PATIENCE_MS))
+        wait_until("it is a dead letter", lambda: not self.backlog(self.east))
+        consumer.close()
+        subprocess.run([program(), "admin", "--admin-url", self.east.http, "queues", "send-back", self.topic,
+                        "-s", "s"], check=True, capture_output=True)
+        self.run_in(self.east, "switch", "--to", "west")
+        consumer = self.client(self.west).subscribe(self.topic, "s", consumer_type=pulsar.ConsumerType.Shared)
+        self.assertEqual(consumer.receive(PATIENCE_MS).data(), b"letter")
+
+    def test_a_quota_does_not_hold_up_the_replicator_for_consumers_of_the_other_cluster(self):
+        self.turn_on()
+        self.west.ask("POST", f"namespaces/{self.space}/backlogQuota",
+                      {"limitSize": 100, "policy": "producer_request_hold"})
+        self.subscribe(self.east, self.topic).close()
+        self.publish(self.east, bytes(1000))
+        wait_until("west has the backlog", lambda: self.backlog(self.west))
+        self.west.ask("PUT", f"persistent/{self.topic}/unload")
+        self.publish(self.east, b"later")
+        reader = self.client(self.west).create_reader(self.topic, pulsar.MessageId.earliest)
+        self.assertEqual([reader.read_next(PATIENCE_MS).data() for _ in range(2)], [bytes(1000), b"later"])
 
     def test_open_half_message_is_decided_after_a_switch(self):
         replicate(self.regions, self.space)

@@ -3,6 +3,7 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/message_properties.h"
 #include "broker/parts/queues/shared/sent_back_name.h"
+#include "broker/parts/replication/positions/group_state.h"
 #include "broker/topic/entry_properties.h"
 #include "broker/topic/topic.h"
 
@@ -10,7 +11,9 @@ static bool is_replicator_of(const struct broker_subscription *cursor, struct rt
     if (!broker_subscription_is_reserved(cursor->topic->topics, rt_bytes_of(cursor->name)))
         return false;
     const struct broker_subscription *addressee = broker_topic_subscription(cursor->topic, name);
-    return addressee && broker_subscription_is_replicated(addressee);
+    // In a standby namespace a new subscription begins to travel a moment later.
+    return addressee &&
+           (cursor->topic->settings.standby || replication_position_travels(addressee));
 }
 
 // A shadow topic shows the entries of its source, and none of its subscriptions has given them up.
