@@ -106,7 +106,7 @@ struct broker_config {
         const char *secrets;      // of broker/auth/own_login.h, with commas
         bool shares_secrets;      // they are those of geminga.brokerSecretFile
         const char *own_address;  // in-process address at which a standalone connects to itself
-        const char *home;  // of a standalone: differs for a copy of its data directory
+        const char *home;         // of a standalone: differs for a copy of its data directory
         // Names the ports that are open without a login. It belongs to the first loop.
         const struct rt_buf *open_ports;
     } process;
