@@ -63,6 +63,7 @@ static void end(struct stage *stage) {
     HASH_DEL(stage->topic.cursors, made);
     broker_subscription_free(made);
     broker_acks_fini(&cursor->acks);
+    rt_arena_fini(&cursor->number_memory);
     rt_free(cursor);
     broker_commons_stop(&stage->topics);
 }
