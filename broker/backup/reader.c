@@ -98,7 +98,7 @@ void backup_reader_open(struct backup_reader *self, struct backup_job *job) {
     struct ledger_client *ledgers = self->context->ledgers;
     struct proto_ledger_metadata metadata;
     struct rt_why why = {{0}};
-    struct ledger *ledger;
+    struct ledger *ledger = NULL;
     self->job = job;
     self->is_tiered = false;
     if (!job->metadata.size) return tiered_open(self);

@@ -196,8 +196,8 @@ const struct broker_message *broker_entry_next_message(struct broker_entry_decod
 struct proto_ml_position broker_entry_source_of(struct rt_slice entry) {
     struct broker_entry_facts facts;
     struct proto_ml_position source;
-    const bool has_source = !broker_entry_facts(rt_slice_bytes(entry), &facts) &&
-                            facts.is_replicated &&
-                            broker_entry_source(facts.parts.metadata, &source);
-    return has_source ? source : (struct proto_ml_position){-1, -1};
+    if (broker_entry_facts(rt_slice_bytes(entry), &facts) || !facts.is_replicated ||
+        !broker_entry_source(facts.parts.metadata, &source))
+        return (struct proto_ml_position){-1, -1};
+    return source;
 }

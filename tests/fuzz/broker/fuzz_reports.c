@@ -10,7 +10,7 @@
 static void item_check(const struct report_item *item) {
     struct report_writer writer = {0};
     struct report_reader reader;
-    struct report_item again = {0};
+    struct report_item again = {.kind = REPORT_SUBSCRIPTION};
     report_add(&writer, item);
     rt_err err = report_open(&reader, rt_buf_bytes(&writer.bytes));
     if (!err) err = report_next(&reader, &again);
