@@ -20,9 +20,13 @@ import threading
 import time
 from pathlib import Path
 
-import pulsar
-
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.bench import with_clients  # noqa: E402
+
+with_clients.enter("BENCH_BACKUP")
+
+import pulsar  # noqa: E402
 
 from tests.interop.listeners.test_pulsar_python import Standalone  # noqa: E402
 from tests.interop.support import object_stores  # noqa: E402

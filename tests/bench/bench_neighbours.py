@@ -2,16 +2,10 @@
 
 import os
 import sys
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent.parent
-sys.path.insert(0, str(ROOT / "tools"))
-
-from run_suites import venv_python  # noqa: E402
+import with_clients
 
 if __name__ == "__main__":
-    if "BENCH_NEIGHBOURS" in os.environ:
-        os.environ.setdefault("GEMINGA", str(Path(os.environ["BENCH_NEIGHBOURS"]).resolve().parents[1] / "geminga"))
-    python = str(venv_python())
-    os.chdir(ROOT)
-    os.execv(python, [python, "-m", "tests.interop.neighbours", *sys.argv[1:]])
+    with_clients.enter("BENCH_NEIGHBOURS")
+    os.chdir(with_clients.ROOT)
+    os.execv(sys.executable, [sys.executable, "-m", "tests.interop.neighbours", *sys.argv[1:]])

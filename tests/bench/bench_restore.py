@@ -17,6 +17,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.bench import with_clients  # noqa: E402
+
+with_clients.enter("BENCH_RESTORE")
+
 from tests.interop.restore_drill import Place, Server, geminga, pulsar_client, restored_standalone  # noqa: E402
 from tests.interop.support import object_stores  # noqa: E402
 
