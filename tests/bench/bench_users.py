@@ -25,6 +25,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.bench import with_clients  # noqa: E402
+
+with_clients.enter("BENCH_USERS")
+
 from tests.bench.compare import allow_all_files, cpu_s, resident_bytes, wait_quiet  # noqa: E402
 from tests.interop.support import mqtt_wire, teams  # noqa: E402
 from tests.interop.support.mqtt_processes import UNAVAILABLE, MqttProcess  # noqa: E402
