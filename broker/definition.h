@@ -25,7 +25,7 @@ enum {
 
 enum broker_definition_form {
     BROKER_DEFINITION_SET,
-    BROKER_DEFINITION_FOUND,  // the value was there; nobody was seen to change it
+    BROKER_DEFINITION_FOUND,  // the value was there; no change of it was seen
     BROKER_DEFINITION_EVENT,  // its value says what has happened, and expires like a tombstone
     // Tombstones, which have no value.
     BROKER_DEFINITION_REMOVED,

@@ -3,7 +3,7 @@
 //
 //   identity  {"id": TEXT, "cluster": NAME, "madeMs": when its record was made in that cluster}
 //   deletion  {"ids": those of the last topics of a name, "ms": when the last one was deleted,
-//              "clusters": those that the namespace listed then}
+//              "clusters": the clusters that the namespace listed then}
 #ifndef GEMINGA_BROKER_TOPIC_IDENTITY_H
 #define GEMINGA_BROKER_TOPIC_IDENTITY_H
 

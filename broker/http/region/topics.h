@@ -1,4 +1,4 @@
-// Adds topics to a tally (tally.h): those that are loaded on this broker, and single ones by their
+// Adds topics to a tally (tally.h): the loaded topics of this broker, and single topics by their
 // records. Private to this folder.
 //
 // Loop: the broker's first. Both complete once, in a later turn.

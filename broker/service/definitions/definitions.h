@@ -82,12 +82,12 @@ void broker_definition_rescan(struct broker_definition_lane *lane);
 
 // Tells the keeper that the key may have changed. `is_explicit`: a user has just set the value. A
 // note that is lost delays the change until the next `list`. A key that ends with '/' also stands
-// for those that begin with it. Does nothing unless the namespace is replicated.
+// for the keys that begin with it. Does nothing unless the namespace is replicated.
 void broker_definitions_note(struct broker_service *service, struct rt_bytes space,
                              const char *kind, const char *key, bool is_explicit);
 
 // Whether `cluster` has stored every definition of the namespace that this broker knows of, and
-// those that have arrived here are applied as far as they can be. Any broker.
+// the definitions that have arrived here are applied as far as they can be. Any broker.
 bool broker_definitions_are_drained(const struct broker_service *service, const char *space,
                                     const char *cluster);
 

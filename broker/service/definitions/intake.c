@@ -1,5 +1,5 @@
-// Takes the records that another cluster sends. Any broker does that: it stores those that are
-// newer than its own, and the keeper applies them.
+// Takes the records that another cluster sends. Any broker does that: it stores the records that
+// are newer than its own, and the keeper applies them.
 #include <string.h>
 
 #include "broker/service/definitions/state.h"

@@ -25,8 +25,8 @@ extern const struct manage_operation manage_list_namespaces,
     manage_change_namespace;                                     // namespaces.c
 extern const struct manage_operation manage_check_queue_topics;  // queue_topics.c
 
-// queue_topics.c. Refuses if the job's topic has a queue, and `clusters` are not those that follow
-// from `space`, the record of its namespace. `clusters` may be NULL.
+// queue_topics.c. Refuses if the job's topic has a queue, and `clusters` is not the list that
+// follows from `space`, the record of its namespace. `clusters` may be NULL.
 void manage_check_queue_clusters(struct manage_job *job, const json_t *space,
                                  const json_t *clusters, manage_fn *next);
 

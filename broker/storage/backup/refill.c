@@ -1,4 +1,4 @@
-// A round reads the record, lists the ledgers, and fills those that are archived. Ledgers that fail
+// A round reads the record, lists the ledgers, and fills the archived ledgers. Ledgers that fail
 // are tried again after a pause. The round ends when none is left, or when this broker leads no
 // more.
 #include "broker/storage/backup/refill.h"

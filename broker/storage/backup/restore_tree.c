@@ -100,7 +100,7 @@ static int64_t number_of(struct tree *self, const struct proto_ml_info *info, co
     return 0;
 }
 
-// Sets the property to a number beyond those that the lost cluster has used since `reached`.
+// Sets the property to a number beyond all numbers that the lost cluster has used since `reached`.
 static void number_raise(struct tree *self, struct proto_ml_info *info, const char *key,
                          int64_t reached) {
     struct proto_ml_property *kept =

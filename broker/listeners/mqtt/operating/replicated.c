@@ -46,7 +46,7 @@ static void lane_close(struct broker_definition_lane *lane) {
     operation_end(self, RT_ECANCELED, NULL);
 }
 
-// Returns the members that the key stands for, with null for those that `document` lacks.
+// Returns the members that the key stands for, with null for each member that `document` lacks.
 static json_t *members_of(const char *key, const json_t *document) {
     json_t *members = json_pack("{sO?}", key, json_object_get(document, key));
     if (strcmp(key, "rules") == 0)

@@ -67,7 +67,7 @@ static void timer_stop(struct mqtt_session *session) {
     rt_timer_cancel(&session->timer);
 }
 
-// Ends the sessions that the first round has not named, except those that never travel.
+// Ends the sessions that the first round has not named, except sessions that never travel.
 static void sessions_sweep(const struct mqtt_follower *self,
                            const struct mqtt_journal_entry *entry) {
     struct mqtt_sessions *sessions = self->options.sessions;

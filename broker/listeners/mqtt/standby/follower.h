@@ -1,4 +1,4 @@
-// In the standby cluster: keeps a shard's sessions equal to those that the journal describes.
+// In the standby cluster: keeps a shard's sessions equal to the sessions in the journal.
 //
 // Loop: the shard's. No callback runs within a call.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_STANDBY_FOLLOWER_H

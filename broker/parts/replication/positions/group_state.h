@@ -65,7 +65,7 @@ struct proto_ml_position replication_cursor_position(const struct managed_cursor
                                                      const char *name);
 void replication_cursor_position_set(struct managed_cursor *cursor, const char *name,
                                      struct proto_ml_position position);
-// Stores the cursor now, and tells nobody.
+// Stores the cursor now, without a completion.
 void replication_cursor_flush(struct managed_cursor *cursor);
 
 #endif
