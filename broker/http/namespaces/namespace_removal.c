@@ -4,6 +4,7 @@
 // the topics are listed again. If users have topics in the namespace, the mark is removed again.
 #include <string.h>
 
+#include "broker/catalog/policies/standby.h"
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/machine_names.h"
 #include "broker/service/manage/table_edits.h"
@@ -40,7 +41,7 @@ static const struct record {
     {"/admin/local-policies", "", END_DELETION},
     {"/namespace", "", END_DELETION},
     {"/admin/listener-documents", "", DELETED},
-    {"/admin/standby", "", DELETED},
+    {BROKER_STANDBY_PATH, "", DELETED},
     {BROKER_FOLDERS_PATH, "", FOLDER},
     {"/admin/policies", "", NOTED},
     {"/managed-ledgers", "", KEPT},

@@ -1,6 +1,7 @@
 // Tenants: the record /admin/policies/<tenant> is {"adminRoles":[...],"allowedClusters":[...]}.
 #include <string.h>
 
+#include "broker/catalog/policies/standby.h"
 #include "broker/catalog/policies/values.h"
 #include "broker/http/call/call.h"
 #include "broker/http/namespaces/namespace_call.h"
@@ -162,7 +163,7 @@ static void deletes(struct admin_call *call) {
                                         "/side-logs",
                                         "/admin/listener-documents",
                                         "/admin/listener-records",
-                                        "/admin/standby",
+                                        BROKER_STANDBY_PATH,
                                         "/admin/policies"};
     enum { ROOTS = sizeof(roots) / sizeof(roots[0]) };
     char **paths = rt_arena_zero(call->arena, ROOTS, sizeof(*paths));

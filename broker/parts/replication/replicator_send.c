@@ -21,10 +21,7 @@ static void doubt_set(struct broker_replicator *self, bool doubts) {
 }
 
 static void confirmed_raise(struct broker_replicator *self, struct proto_ml_position position) {
-    const struct proto_ml_position last = self->confirmed;
-    bool is_later = position.ledger != last.ledger ? position.ledger > last.ledger
-                                                   : position.entry > last.entry;
-    if (!is_later || !self->cursor) return;
+    if (broker_position_compare(position, self->confirmed) <= 0 || !self->cursor) return;
     self->confirmed = position;
     replication_doubt_store(self->cursor->cursor, self->doubts_copies, position);
 }
