@@ -28,8 +28,7 @@ bool ledger_client_resume(struct ledger_client *client) {
 rt_err ledger_open_known(struct ledger_client *client, const struct ledger_cut_end *end,
                          const struct proto_ledger_metadata *metadata, int32_t version,
                          struct ledger **opened, struct rt_why *why) {
-    const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,
-                                       metadata->ack_quorum};
+    const struct ledger_shape shape = ledger_shape_of(metadata);
     struct proto_ledger_metadata closed = *metadata;
     rt_err err = ledger_shape_check(&shape, why);
     if (err) return err;
@@ -38,7 +37,6 @@ rt_err ledger_open_known(struct ledger_client *client, const struct ledger_cut_e
     closed.length = end->length;
     struct ledger *ledger = *opened = ledger_new(client, end->id);
     ledger_set_metadata(ledger, &closed, version);
-    proto_ledger_keys_make(&ledger->keys, closed.has_password ? closed.digest : PROTO_DIGEST_CRC32,
-                           closed.password);
+    proto_ledger_keys_of(&ledger->keys, metadata);
     return RT_OK;
 }

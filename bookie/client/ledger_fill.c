@@ -168,8 +168,7 @@ static bool bookies_choose(struct ledger_filling *self) {
     if (!ledger_ensemble_choose(self->client, named, fill->wish(ledger_archive_note(named)), chosen,
                                 &fill->why))
         return false;
-    self->shape =
-        (struct ledger_shape){named->ensemble_size, named->write_quorum, named->ack_quorum};
+    self->shape = ledger_shape_of(named);
     ledger_archive_placeholders_put(named, &self->arena);
     ledger_metadata_put(named, &self->arena, named->last_entry + 1, chosen);
     self->bookies = named->segments[named->segment_count - 1].bookies;
@@ -187,7 +186,7 @@ static void on_metadata(struct ledger_store_op *op, rt_err err) {
     self->named = *op->metadata;
     self->ledger = ledger_new(self->client, self->fill->ledger);
     ledger_set_metadata(self->ledger, op->metadata, op->version);
-    proto_ledger_keys_make(&self->ledger->keys, self->named.digest, self->named.password);
+    proto_ledger_keys_of(&self->ledger->keys, op->metadata);
     if (!bookies_choose(self)) return filling_end(self, RT_EUNREACHABLE);
     if (self->named.last_entry < 0) return ensemble_write(self);
     metadata_write(self, on_named);

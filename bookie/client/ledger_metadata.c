@@ -32,8 +32,7 @@ void ledger_set_metadata(struct ledger *ledger, const struct proto_ledger_metada
     const struct proto_ledger_metadata *copy = metadata_copy(ledger, metadata, &ledger->arena);
     ledger->metadata = copy;
     ledger->version = version;
-    ledger->shape =
-        (struct ledger_shape){copy->ensemble_size, copy->write_quorum, copy->ack_quorum};
+    ledger->shape = ledger_shape_of(copy);
 }
 
 struct ledger_places ledger_places(const struct ledger *ledger) {

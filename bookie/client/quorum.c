@@ -2,6 +2,13 @@
 
 #include <assert.h>
 
+#include "proto/bookkeeper/ledger_metadata.h"
+
+struct ledger_shape ledger_shape_of(const struct proto_ledger_metadata *metadata) {
+    return (struct ledger_shape){metadata->ensemble_size, metadata->write_quorum,
+                                 metadata->ack_quorum};
+}
+
 rt_err ledger_shape_check(const struct ledger_shape *shape, struct rt_why *why) {
     if (shape->ack_quorum < 1 || shape->write_quorum < shape->ack_quorum ||
         shape->ensemble_size < shape->write_quorum)

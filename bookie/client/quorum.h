@@ -18,6 +18,8 @@ struct ledger_shape {
     uint32_t ensemble_size, write_quorum, ack_quorum;
 };
 
+struct proto_ledger_metadata;
+struct ledger_shape ledger_shape_of(const struct proto_ledger_metadata *metadata);
 // RT_EINVAL: unless ensemble_size >= write_quorum >= ack_quorum >= 1, or the ensemble is too large.
 RT_CHECK
 rt_err ledger_shape_check(const struct ledger_shape *shape, struct rt_why *why);

@@ -53,11 +53,6 @@ static struct rt_bytes own_id(const struct ledger_repairer *repairer) {
     return rt_bytes_of(repairer->bookie_id);
 }
 
-static struct ledger_shape shape_of(const struct proto_ledger_metadata *metadata) {
-    return (struct ledger_shape){metadata->ensemble_size, metadata->write_quorum,
-                                 metadata->ack_quorum};
-}
-
 // The bookie's slot in the segment; -1: the segment does not name it.
 static int slot_of(const struct ledger_repairer *repairer, size_t segment) {
     const struct proto_ledger_metadata *metadata = repairer->metadata;
@@ -114,7 +109,7 @@ static void copy_start(struct ledger_repairer *repairer, unsigned slot, int64_t 
                                   .ledger = repairer->repair_request->ledger,
                                   .first = first,
                                   .last = last,
-                                  .shape = shape_of(metadata),
+                                  .shape = ledger_shape_of(metadata),
                                   .ensemble = ensemble,
                                   .sources = sources,
                                   .slot = slot,
@@ -123,16 +118,14 @@ static void copy_start(struct ledger_repairer *repairer, unsigned slot, int64_t 
                                   .accepts_doubt = repair_request->catches_up,
                                   .pace = &repairer->pace,
                                   .done = copied};
-    proto_ledger_keys_make(&copy->keys,
-                           metadata->has_password ? metadata->digest : PROTO_DIGEST_CRC32,
-                           metadata->password);
+    proto_ledger_keys_of(&copy->keys, metadata);
     segment_copy_start(copy, repairer->loop);
 }
 
 // FINDING MISSING ENTRIES
 
 static bool is_wanted(struct ledger_repairer *repairer, unsigned slot, int64_t entry) {
-    const struct ledger_shape shape = shape_of(repairer->metadata);
+    const struct ledger_shape shape = ledger_shape_of(repairer->metadata);
     if (!(ledger_write_set(&shape, entry) & ledger_slot_bit(slot))) return false;
     return repairer->repair_request->replaces ||
            proto_bk_entry_groups_next(&repairer->present, entry) != entry;
@@ -142,7 +135,7 @@ static bool is_wanted(struct ledger_repairer *repairer, unsigned slot, int64_t e
 // not interrupt a run. False: there is none up to `end`, or CHECK_MAX entries were checked in this
 // turn.
 static bool run_find(struct ledger_repairer *repairer, unsigned slot, int64_t end, int64_t *last) {
-    const struct ledger_shape shape = shape_of(repairer->metadata);
+    const struct ledger_shape shape = ledger_shape_of(repairer->metadata);
     int64_t stop = end - repairer->next >= CHECK_MAX ? repairer->next + CHECK_MAX - 1 : end;
     while (repairer->next <= stop && !is_wanted(repairer, slot, repairer->next)) repairer->next++;
     if (repairer->next > stop) return false;

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "proto/bookkeeper/ledger_metadata.h"
 #include "runtime/digest/crc32.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/digest/sha1.h"
@@ -48,6 +49,12 @@ void proto_ledger_keys_make(struct proto_ledger_keys *keys, enum proto_digest di
     keys->digest = digest;
     key_make(RT_BYTES_LITERAL("ledger"), password, keys->master);
     key_make(RT_BYTES_LITERAL("mac"), password, keys->mac);
+}
+
+void proto_ledger_keys_of(struct proto_ledger_keys *keys,
+                          const struct proto_ledger_metadata *metadata) {
+    proto_ledger_keys_make(keys, metadata->has_password ? metadata->digest : PROTO_DIGEST_CRC32,
+                           metadata->password);
 }
 
 // DIGESTS over a head and the payload parts after it.

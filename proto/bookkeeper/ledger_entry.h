@@ -29,6 +29,10 @@ struct proto_ledger_keys {
 };
 void proto_ledger_keys_make(struct proto_ledger_keys *keys, enum proto_digest digest,
                             struct rt_bytes password);
+// Metadata of version 1 have neither password nor digest type; BookKeeper assumes CRC32, too.
+struct proto_ledger_metadata;
+void proto_ledger_keys_of(struct proto_ledger_keys *keys,
+                          const struct proto_ledger_metadata *metadata);
 size_t proto_digest_size(enum proto_digest digest);
 const char *proto_digest_name(enum proto_digest digest);  // "CRC32C"
 

@@ -151,23 +151,18 @@ int64_t segment_last(const struct proto_ledger_metadata *metadata, size_t segmen
 void segment_check_start(struct segment_check *check, struct ledger_access *access, int64_t ledger,
                          const struct proto_ledger_metadata *metadata, size_t segment,
                          void (*done)(struct segment_check *check)) {
-    *check = (struct segment_check){
-        .done = done,
-        .access = access,
-        .ledger = ledger,
-        .first = metadata->segments[segment].first_entry,
-        .last = segment_last(metadata, segment),
-        .list_timeout_ms = entry_list_timeout_ms(metadata),
-        .shape = {metadata->ensemble_size, metadata->write_quorum, metadata->ack_quorum},
-        .ensemble = metadata->segments[segment].bookies,
-        .password = metadata->password,
-        .is_open =
-            metadata->state != PROTO_LEDGER_CLOSED && segment + 1 == metadata->segment_count};
-    // Metadata of version 1 have neither password nor digest type; BookKeeper's replicators assume
-    // CRC32 too.
-    proto_ledger_keys_make(&check->keys,
-                           metadata->has_password ? metadata->digest : PROTO_DIGEST_CRC32,
-                           metadata->password);
+    *check = (struct segment_check){.done = done,
+                                    .access = access,
+                                    .ledger = ledger,
+                                    .first = metadata->segments[segment].first_entry,
+                                    .last = segment_last(metadata, segment),
+                                    .list_timeout_ms = entry_list_timeout_ms(metadata),
+                                    .shape = ledger_shape_of(metadata),
+                                    .ensemble = metadata->segments[segment].bookies,
+                                    .password = metadata->password,
+                                    .is_open = metadata->state != PROTO_LEDGER_CLOSED &&
+                                               segment + 1 == metadata->segment_count};
+    proto_ledger_keys_of(&check->keys, metadata);
     rt_timer_init(&check->start, access->loop, start_fire, "autorecovery.check");
     rt_timer_after(&check->start, 0);
 }

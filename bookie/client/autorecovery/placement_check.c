@@ -90,8 +90,7 @@ static void ledger_was_read(struct ledger_store_op *op, rt_err err) {
     if (err || metadata->state != PROTO_LEDGER_CLOSED || ledger_is_archived(metadata) ||
         metadata->ensemble_size > LEDGER_ENSEMBLE_MAX)
         return ledger_next(check);
-    const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,
-                                       metadata->ack_quorum};
+    const struct ledger_shape shape = ledger_shape_of(metadata);
     for (size_t i = 0; i < metadata->segment_count; i++) {
         struct rt_bytes chosen[LEDGER_ENSEMBLE_MAX];
         const struct rt_bytes *bookies = metadata->segments[i].bookies;

@@ -130,25 +130,21 @@ static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned sl
         return repair_fail(repair, RT_EFAILED,
                            "entries that were copied to bookies are missing again");
     repair->segment = segment;
-    *copy = (struct segment_copy){
-        .bookies = repair->access->bookies,
-        .ledger = repair->ledger,
-        .first = metadata->segments[segment].first_entry,
-        .last = segment_last(metadata, segment),
-        .shape = {metadata->ensemble_size, metadata->write_quorum, metadata->ack_quorum},
-        .ensemble = metadata->segments[segment].bookies,
-        .sources = slots_registered(repair, segment),
-        .doubtful = lacking,
-        .slot = slot,
-        .is_moved = slots_registered(repair, segment) & ledger_slot_bit(slot),
-        .target = target,
-        .pace = repair->pace,
-        .done = copied};
-    // Metadata of version 1 have neither password nor digest type; BookKeeper's replicators assume
-    // CRC32 too.
-    proto_ledger_keys_make(&copy->keys,
-                           metadata->has_password ? metadata->digest : PROTO_DIGEST_CRC32,
-                           metadata->password);
+    *copy =
+        (struct segment_copy){.bookies = repair->access->bookies,
+                              .ledger = repair->ledger,
+                              .first = metadata->segments[segment].first_entry,
+                              .last = segment_last(metadata, segment),
+                              .shape = ledger_shape_of(metadata),
+                              .ensemble = metadata->segments[segment].bookies,
+                              .sources = slots_registered(repair, segment),
+                              .doubtful = lacking,
+                              .slot = slot,
+                              .is_moved = slots_registered(repair, segment) & ledger_slot_bit(slot),
+                              .target = target,
+                              .pace = repair->pace,
+                              .done = copied};
+    proto_ledger_keys_of(&copy->keys, metadata);
     segment_copy_start(copy, repair->access->loop);
 }
 
@@ -158,8 +154,7 @@ static uint64_t successors_choose(struct ledger_repair *repair, size_t segment, 
                                   struct rt_bytes *chosen, struct rt_why *why) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
     const struct rt_bytes *ensemble = metadata->segments[segment].bookies;
-    const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,
-                                       metadata->ack_quorum};
+    const struct ledger_shape shape = ledger_shape_of(metadata);
     struct ledger_client *client = repair->access->ledgers;
     return slots ? ledger_place(client, metadata, &shape, ensemble, slots, chosen, why)
                  : ledger_place_spread(client, metadata, &shape, ensemble, chosen);
@@ -270,8 +265,7 @@ static void metadata_was_read(struct ledger_store_op *op, rt_err err) {
     if (ledger_is_archived(metadata)) return repair_end(repair, REPAIR_WHOLE);  // a broker fills it
     if (metadata->ensemble_size > LEDGER_ENSEMBLE_MAX)
         return repair_fail(repair, RT_EUNSUPPORTED, "its ensemble is too large");
-    const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,
-                                       metadata->ack_quorum};
+    const struct ledger_shape shape = ledger_shape_of(metadata);
     for (size_t i = 0; i < metadata->segment_count; i++) {
         uint64_t lost = ledger_slots_all(&shape) & ~slots_registered(repair, i);
         if (!lost) continue;

@@ -126,8 +126,7 @@ static void load_recorded_position(struct managed_cursor *cursor, rt_err err) {
 
 static bool bookies_are_unregistered(const struct managed_context *context,
                                      const struct proto_ledger_metadata *metadata) {
-    const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,
-                                       metadata->ack_quorum};
+    const struct ledger_shape shape = ledger_shape_of(metadata);
     uint64_t registered = 0;
     if (!metadata->segment_count || ledger_is_archived(metadata) ||
         !bookie_registry_is_ready(context->registry) ||
