@@ -65,6 +65,11 @@ void broker_json_print(const json_t *value, struct rt_buf *out) {
         rt_buf_print(out, "null");
 }
 
+const char *broker_json_text_of(const json_t *object, const char *key) {
+    const char *text = json_string_value(json_object_get(object, key));
+    return text ? text : "";
+}
+
 bool broker_json_has_text(const json_t *list, const char *text) {
     size_t i;
     const json_t *item;

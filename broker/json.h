@@ -17,9 +17,12 @@ rt_err broker_json_parse_content(struct rt_bytes text, json_t **value, struct rt
 void broker_json_print(const json_t *value, struct rt_buf *out);  // NULL is printed as null
 // Returns a string. If the text is not UTF-8, its bytes beyond ASCII become question marks.
 json_t *broker_json_text(struct rt_bytes text);
+// Returns the member of an object if it is a string, otherwise "".
+const char *broker_json_text_of(const json_t *object, const char *key);
 // Whether `list` is an array with this string in it.
 bool broker_json_has_text(const json_t *list, const char *text);
 
+enum { BROKER_REFUSAL_SIZE = 4096 };  // limits the reason with which a REST call is refused
 // The reason with which the HTTP server answers 404 for a route that it lacks.
 #define BROKER_NO_ROUTE "there is no such path"
 // Whether an answer of the admin API says that the topic or subscription does not exist. An older

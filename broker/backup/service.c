@@ -56,11 +56,6 @@ static uint64_t number_of(const json_t *object, const char *name) {
     return value > 0 ? (uint64_t)value : 0;
 }
 
-static const char *text_of(const json_t *object, const char *name) {
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
-}
-
 static json_t *object_parse(const struct meta_record_op *op, rt_err err) {
     json_t *value = NULL;
     if (!err && !broker_json_parse(op->data, &value, NULL) && json_is_object(value)) return value;
@@ -152,7 +147,7 @@ static void request_answer(struct backup_service *self, rt_err err, json_t *run)
     if (!request) return;
     self->request = NULL;
     request->run = run;
-    rt_why_set(&request->why, err, "%s", text_of(run, "error"));
+    rt_why_set(&request->why, err, "%s", broker_json_text_of(run, "error"));
     request->begun(request, err);
 }
 
@@ -172,9 +167,11 @@ static void retry_later(struct backup_service *self) {
 
 static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
     struct backup_service *self = rt_container_of(host, struct backup_service, host);
-    const char *to = text_of(result, "to"), *warning = text_of(result, "warning");
+    const char *to = broker_json_text_of(result, "to"),
+               *warning = broker_json_text_of(result, "warning");
     if (err)
-        rt_log_warn("backup", "a backup has failed to=%s: %s", to, text_of(result, "error"));
+        rt_log_warn("backup", "a backup has failed to=%s: %s", to,
+                    broker_json_text_of(result, "error"));
     else
         rt_log_info("backup",
                     "a backup is complete to=%s id=%" PRIu64 " uploaded_bytes=%" PRIu64
@@ -225,7 +222,8 @@ static rt_err run_begin(struct backup_service *self, struct backup_request *requ
         .key = request->key ? *request->key : self->key,
         .keeping = {(unsigned)config->kept, (unsigned)config->days_kept},
         .bytes_per_s = (uint64_t)config->bytes_per_s,
-        .needs_mark = is_scheduled && strcmp(text_of(self->status, "scheduledUrl"), url) == 0};
+        .needs_mark =
+            is_scheduled && strcmp(broker_json_text_of(self->status, "scheduledUrl"), url) == 0};
     return backup_run_start(&self->host, &options, &self->run, why);
 }
 
@@ -250,7 +248,8 @@ static bool is_due(const struct backup_service *self) {
     if (!broker_peers_lead(self->options.peers) ||
         offload_custody_state(self->options.storage->offload) != OFFLOAD_CUSTODY_HELD)
         return false;
-    return strcmp(text_of(self->status, "scheduledUrl"), self->options.config->backup.url) != 0 ||
+    return strcmp(broker_json_text_of(self->status, "scheduledUrl"),
+                  self->options.config->backup.url) != 0 ||
            (now_ms > last_ms ? now_ms - last_ms : last_ms - now_ms) >= interval_s(self) * 1000;
 }
 

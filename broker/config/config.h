@@ -55,8 +55,9 @@ struct broker_config_offload {
 // Backups (geminga.backup...). An empty text: not set.
 struct broker_config_backup {
     char *url, *key_file, *key_id, *key_secret;
-    uint64_t interval_s;
+    uint64_t interval_s, claim_interval_s;
     int64_t kept, days_kept, bytes_per_s;
+    int64_t restore_bytes_per_s, restore_disk_percent;
 };
 
 struct broker_config_functions {

@@ -11,8 +11,6 @@
 #include "broker/http/call/peer_urls.h"
 #include "broker/shards.h"
 
-enum { REASON_SIZE = 4096 };
-
 // READING THE REQUEST
 
 const char *admin_param(struct admin_call *call, const char *name) {
@@ -359,7 +357,7 @@ void admin_reply_empty(struct admin_call *call) {
 }
 
 void admin_refuse(struct admin_call *call, int status, const char *format, ...) {
-    char reason[REASON_SIZE];
+    char reason[BROKER_REFUSAL_SIZE];
     va_list args;
     va_start(args, format);
     vsnprintf(reason, sizeof(reason), format, args);

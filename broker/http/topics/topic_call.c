@@ -11,8 +11,6 @@
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/queue_topic.h"
 
-enum { REASON_SIZE = 512 };
-
 // NAMES AND PATHS
 
 bool topic_named(struct topic_call *self) {
@@ -76,7 +74,7 @@ static void topic_release(struct topic_call *self) {
 }
 
 void topic_refuse(struct topic_call *self, int status, const char *format, ...) {
-    char reason[REASON_SIZE];
+    char reason[BROKER_REFUSAL_SIZE];
     va_list args;
     va_start(args, format);
     vsnprintf(reason, sizeof(reason), format, args);

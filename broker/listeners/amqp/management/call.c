@@ -8,7 +8,7 @@
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/management/values.h"
 
-enum { ROLE_CALLS_MAX = 256, BODIES_BYTES_MAX = 2 * AMQP_CALL_BODY_BYTES_MAX, REASON_SIZE = 4096 };
+enum { ROLE_CALLS_MAX = 256, BODIES_BYTES_MAX = 2 * AMQP_CALL_BODY_BYTES_MAX };
 enum { JSON_VALUE_BYTES = 100, SMALL_BODY_BYTES = 64 << 10 };
 
 // ENDING
@@ -140,7 +140,7 @@ void amqp_call_start(struct amqp_call *call) {
 // REFUSALS
 
 void amqp_call_refuse(struct amqp_call *call, int status, const char *format, ...) {
-    char reason[REASON_SIZE];
+    char reason[BROKER_REFUSAL_SIZE];
     va_list args;
     if (call->reason) return;
     va_start(args, format);
