@@ -22,6 +22,7 @@ struct probe {
     uint64_t next, last;
     uint64_t entries, bytes;  // that were read
     struct region_loss loss;
+    struct replication_refill refill;
     char cluster[];
 };
 
@@ -66,7 +67,8 @@ static void entry_take(struct probe *probe, const struct managed_entry *entry) {
     probe->entries++;
     probe->bytes += entry->payload.size;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker ||
-        !replication_entry_is_for(facts.parts.metadata, probe->cluster, &schema))
+        !(replication_entry_is_for(facts.parts.metadata, probe->cluster, &schema) ||
+          replication_refill_adopts(&probe->refill, probe->cluster, entry, &facts)))
         return;
     if (!probe->loss.messages && now_ms > facts.publish_ms)
         probe->loss.age_ms = now_ms - facts.publish_ms;
@@ -148,6 +150,7 @@ static void backlog_count(struct region_visit *self, const struct broker_subscri
     struct probe *probe = rt_alloc_zero(1, sizeof(*probe) + strlen(cluster) + 1);
     *probe =
         (struct probe){.visit = self, .topic = topic, .next = next, .last = last, .loss = loss};
+    probe->refill = replication_refill_load(cursor);
     memcpy(probe->cluster, cluster, strlen(cluster) + 1);
     rt_list_push_back(&self->probes, &probe->link);
     self->probe_count++;

@@ -148,6 +148,8 @@ json_t *standby_state(const struct standby_job *job) {
     json_t *state = broker_standby_to_json(&job->record);
     json_object_set_new(state, "cluster", broker_json_text(rt_bytes_of(job->site->cluster)));
     json_object_set_new(state, "peer", broker_json_text(rt_bytes_of(job->peer)));
+    if (offload_custody_is_denied(job->site->topics->storage->offload))
+        json_object_set_new(state, "isCopy", json_true());
     if (older) json_object_set_new(state, "olderBroker", broker_json_text(rt_bytes_of(older->id)));
     return state;
 }

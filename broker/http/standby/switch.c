@@ -232,6 +232,10 @@ static void on_exchanged(struct standby_job *job) {
                               self->enables || standby_is_active_here(job)
                                   ? ""
                                   : "; if that cluster is lost, see 'geminga region promote'");
+    if (json_is_true(json_object_get(job->answer, "isCopy")))
+        return standby_refuse(
+            job, 412, "Cluster %s may be a copy of another one: run 'geminga restore adopt' there",
+            job->peer);
     if (!brokers_obey(job)) return;
     if (strcmp(self->to, job->peer) != 0) return forward(job);
     self->epoch = record->epoch;

@@ -1,26 +1,27 @@
 #include "broker/parts/dedup/losses.h"
 
 #include "broker/parts/dedup/dedup.h"
-#include "broker/parts/replication/positions/lacks.h"
 
-// A topic without new entries learns of its loss only from the replicator's connection.
-bool broker_dedup_has_lost(const struct broker_topic *topic) {
+// Returns NULL if the topic has no deduplication.
+static const struct broker_dedup_table *table_of(const struct broker_topic *topic) {
     const struct broker_part *part = broker_part_of(topic, &broker_part_dedup);
-    if (!part) return false;
-    const struct broker_dedup *dedup = rt_container_of(part, struct broker_dedup, part);
-    for (const struct broker_dedup_producer *at = dedup->sequences.senders; at; at = at->hh.next) {
-        if (broker_dedup_producer_is_owed(at)) return true;
-    }
-    rt_list_each (node, &topic->producers) {
-        const struct broker_producer *producer =
-            rt_container_of(node, struct broker_producer, link);
-        if (!producer->is_replicator || producer->state != BROKER_PRODUCER_IN) continue;
-        const struct broker_dedup_producer *sender =
-            broker_dedup_producer_find(&dedup->sequences, producer->name);
-        if (sender &&
-            replication_lacks_confirmed(
-                producer, (struct proto_ml_position){sender->stored_ledger, sender->stored}))
-            return true;
-    }
-    return false;
+    return part ? &rt_container_of(part, struct broker_dedup, part)->sequences : NULL;
+}
+
+bool broker_dedup_has_lost(const struct broker_topic *topic) {
+    const struct broker_dedup_table *table = table_of(topic);
+    const struct broker_dedup_producer *at = table ? table->senders : NULL;
+    while (at && !broker_dedup_producer_is_owed(at)) at = at->hh.next;
+    return at != NULL;
+}
+
+struct broker_dedup_last broker_dedup_last_of(const struct broker_topic *topic,
+                                              struct rt_bytes replicator) {
+    const struct broker_dedup_table *table = table_of(topic);
+    const struct broker_dedup_producer *sender =
+        table ? broker_dedup_producer_find(table, replicator) : NULL;
+    if (!sender || !sender->source || sender->stored < 0)
+        return (struct broker_dedup_last){.position = {-1, -1}};
+    return (struct broker_dedup_last){{sender->stored_ledger, sender->stored},
+                                      sender->source->stored.ledger_ms};
 }

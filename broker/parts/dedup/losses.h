@@ -9,4 +9,13 @@
 // Whether another cluster still has messages that this topic had confirmed and does not have.
 bool broker_dedup_has_lost(const struct broker_topic *topic);
 
+// The last message of a replicator that the topic has stored, also if it is trimmed.
+struct broker_dedup_last {
+    struct proto_ml_position position;  // in the source topic; ledger -1: there is none
+    uint64_t ledger_ms;                 // the latest date of the source's ledgers; 0: not known
+};
+// `replicator` is the name of its producer. A topic that is ready has loaded this.
+struct broker_dedup_last broker_dedup_last_of(const struct broker_topic *topic,
+                                              struct rt_bytes replicator);
+
 #endif

@@ -183,8 +183,8 @@ static void stamping_begin(struct broker_offsets *self) {
     struct broker_topic *topic = self->part.topic;
     self->is_known = true;
     self->holds_publishes = false;
-    self->next = floor_of(topic);
-    if (self->next < self->segments.end.offset) self->next = self->segments.end.offset;
+    self->floor = floor_of(topic);
+    self->next = self->segments.end.offset;
     step_soon(self);
     if (topic->state != BROKER_TOPIC_READY) return load_release(self);
     broker_topic_admit(topic);
@@ -355,7 +355,10 @@ static enum broker_turn offsets_publish(struct broker_part *part, struct broker_
     return BROKER_TURN_REFUSED;
 }
 
-static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32_t count) {
+// `is_copy`: of the active cluster, whose offset it keeps after a restore, too.
+static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32_t count,
+                                             bool is_copy) {
+    if (count && !is_copy && self->next < self->floor) self->next = self->floor;
     struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count};
     for (unsigned i = 0; i < 2; i++) {
         const struct broker_timestamp_window *window = &self->windows[i];
@@ -385,8 +388,9 @@ static void offsets_stamp(struct broker_part *part, struct broker_publish *publi
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;
-    struct broker_offset_stamp stamp =
-        stamp_take(self, note->takes_none ? 0 : publish->facts->messages);
+    struct broker_offset_stamp stamp = stamp_take(
+        self, note->takes_none ? 0 : publish->facts->messages,
+        part->topic->settings.standby == BROKER_STANDBY_FOLLOWS && publish->facts->is_replicated);
     publish->offset = stamp.offset;
     broker_offset_stamp_write(&stamp, fields);
 }
@@ -420,7 +424,7 @@ int64_t broker_offsets_stamp_marker(struct broker_topic *topic, struct rt_buf *e
     struct broker_offsets *self = broker_offsets_of(topic);
     struct rt_buf stamped = {0};
     if (!self || !self->is_known) return -1;
-    struct broker_offset_stamp stamp = stamp_take(self, 1);
+    struct broker_offset_stamp stamp = stamp_take(self, 1, false);
     broker_offset_stamp_insert(&stamp, rt_buf_bytes(entry), &stamped);
     rt_buf_fini(entry);
     *entry = stamped;

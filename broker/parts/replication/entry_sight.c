@@ -48,7 +48,8 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
     bool is_addition = facts->marker == REPLICATION_REPORT || facts->marker == QUEUE_MARKER;
     bool is_understood = is_addition && broker_replicator_has_additions(self);
     if ((is_foreign_marker(facts) && !is_understood) || is_expired(self, facts) ||
-        !replication_entry_is_for(facts->parts.metadata, self->cluster, schema))
+        !(replication_entry_is_for(facts->parts.metadata, self->cluster, schema) ||
+          (self->leads && replication_refill_adopts(&self->refill, self->cluster, entry, facts))))
         return BROKER_SIGHT_SKIPPED;
     for (; *kind && !sight; kind++) {
         if ((*kind)->sees && (entry->ordinal || (*kind)->sees_compacted))

@@ -66,16 +66,16 @@ bool replication_entry_is_for(struct rt_bytes metadata, const char *remote,
                               struct rt_bytes *schema_version) {
     struct proto_pb_item item;
     struct rt_reader r = rt_reader_over(metadata);
-    bool has_list = false, is_listed = false;
+    bool has_list = false, is_listed = false, is_copy = false;
     *schema_version = RT_BYTES(NULL, 0);
     while (proto_pb_next(&r, &item)) {
-        if (item.number == PROTO_METADATA_REPLICATED_FROM) return false;
+        is_copy |= item.number == PROTO_METADATA_REPLICATED_FROM;
         if (item.number == PROTO_METADATA_SCHEMA_VERSION) *schema_version = item.bytes;
         if (item.number != PROTO_METADATA_REPLICATE_TO) continue;
         has_list = true;
         is_listed |= rt_bytes_equal(item.bytes, rt_bytes_of(remote));
     }
-    return !has_list || is_listed;
+    return !is_copy && (!has_list || is_listed);
 }
 
 struct rt_bytes replication_entry_origin(struct rt_bytes metadata) {

@@ -376,10 +376,22 @@ static const struct snapshot *snapshot_of(const struct replicated_subscriptions 
     return i ? self->snapshots[i - 1] : NULL;
 }
 
+// Such a snapshot does not cover the messages that the standby has got again.
+static bool is_before_refill(const struct replicated_subscriptions *self,
+                             const struct snapshot *snapshot) {
+    const char *cluster;
+    const struct proto_ml_position end = replication_refill_find(self->topic, &cluster).end;
+    return cluster &&
+           broker_position_compare(
+               broker_position_of(managed_ledger_spans(self->topic->log), snapshot->asked), end) <
+               0;
+}
+
 uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions *self,
                                            uint64_t done, struct replication_marker *marker,
                                            uint64_t *covered) {
     const struct snapshot *snapshot = snapshot_of(self, done);
+    if (snapshot && is_before_refill(self, snapshot)) snapshot = NULL;
     marker->count = 0;
     if (snapshot) positions_copy(marker, snapshot);
     *covered = snapshot ? snapshot->asked : 0;

@@ -16,7 +16,7 @@
 
 enum { SNAPSHOT_MS = 1000, CURSOR_RETRY_MS = 1000 };
 
-static const char cursor_prefix[] = "pulsar.repl.";
+static const char cursor_prefix[] = REPLICATION_CURSOR_PREFIX;
 
 struct replication {
     struct broker_part part;
@@ -40,6 +40,7 @@ struct common {
     struct broker_common common;
     struct replication_remotes *remotes;
     struct rt_list reloads;
+    struct rt_buf refusal;  // of the last producer that was refused for its claim
 };
 
 static struct common *common_of(const struct broker_topics *topics) {
@@ -58,6 +59,7 @@ static void replication_stop(struct broker_common *common) {
     struct common *self = rt_container_of(common, struct common, common);
     replication_reloads_cancel(&self->reloads);
     replication_remotes_close(self->remotes);
+    rt_buf_fini(&self->refusal);
     rt_free(self);
 }
 
@@ -157,11 +159,6 @@ uint64_t broker_replication_take_refused(struct broker_topic *topic, const char 
 
 // WHAT OPERATORS SEE
 
-const char *broker_replication_cluster(const struct broker_subscription *cursor) {
-    size_t size = strlen(cursor_prefix);
-    return strncmp(cursor->name, cursor_prefix, size) == 0 ? cursor->name + size : NULL;
-}
-
 bool broker_replication_view(const struct broker_subscription *cursor,
                              struct broker_replication_view *view) {
     const struct broker_replicator *replicator = broker_replicator_of(cursor);
@@ -174,6 +171,9 @@ bool broker_replication_view(const struct broker_subscription *cursor,
         view->held_up_ns = rt_loop_now(replicator->loop) - replicator->standstill.reported_ns;
     view->queue = replicator->queue;
     view->has_confirmed = replicator->confirmed.ledger >= 0;
+    view->awaits_standby = replicator->leads && !view->is_connected &&
+                           replication_has_claim(cursor, replicator->confirmed);
+    view->is_refilling = replicator->refill.state != REFILL_OVER;
     view->delay_s = broker_replicator_delay_s(replicator);
     view->trouble = broker_replicator_trouble(replicator);
     return true;
@@ -391,7 +391,7 @@ static void list_follow(struct replication *self, const struct replication_polic
         struct broker_replicator *replicator = replicator_find(self, cluster);
         if (replicator) {
             replicator->limit = policy->rate;
-            broker_replicator_follow_queue(replicator);
+            broker_replicator_follow_topic(replicator);
         } else {
             replicator_add(self, cluster, &policy->rate);
         }
@@ -455,6 +455,18 @@ static void replication_arrives(struct broker_topic *topic,
     if (producer->is_replicator && topic->log) managed_ledger_date_new_ledgers(topic->log);
 }
 
+static bool replication_refuses(const struct broker_topic *topic,
+                                const struct broker_producer *producer,
+                                struct broker_refusal *refusal) {
+    struct common *common = producer->is_replicator ? common_of(topic->topics) : NULL;
+    if (!common || !topic->name.is_persistent ||
+        !replication_claim_refuses(topic, producer, &common->refusal))
+        return false;
+    *refusal =
+        (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, (const char *)common->refusal.data};
+    return true;
+}
+
 // LOADING waits for the cursors of new clusters, or messages could be published before they exist.
 
 static void on_loaded(struct broker_wait *wait, rt_err err) {
@@ -507,17 +519,17 @@ static void replication_load(struct broker_topic *topic, bool has_cursor) {
 static void replication_close(struct broker_part *part, bool deletes) {
     struct replication *self = rt_container_of(part, struct replication, part);
     struct common *common = common_of(part->topic->topics);
-    bool has_backlog = false;
+    bool is_needed = false;
     rt_list_each_safe (node, &self->replicators) {
         struct broker_replicator *replicator =
             rt_container_of(node, struct broker_replicator, link);
-        has_backlog |=
-            broker_subscription_backlog(replicator->cursor) || replicator->compacted.is_open;
+        is_needed |= broker_subscription_backlog(replicator->cursor) ||
+                     replicator->compacted.is_open || replicator->leads;
         broker_replicator_close(replicator);
     }
     rt_timer_cancel(&self->timer);
     // If it is deleted, the topic deletes the cursors.
-    if (has_backlog && !deletes && common) replication_reload_later(&common->reloads, part->topic);
+    if (is_needed && !deletes && common) replication_reload_later(&common->reloads, part->topic);
 }
 
 static void replication_end(struct broker_part *part) {
@@ -563,6 +575,7 @@ const struct broker_part_kind broker_part_replication = {
     .load = replication_load,
     .configure = replication_configure,
     .arrives = replication_arrives,
+    .refuses = replication_refuses,
     .opened = replication_opened,
     .moved = replication_moved,
     .sees = replication_sees,

@@ -10,7 +10,11 @@
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REPLICATION_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_REPLICATION_H
 
+#include <string.h>
+
 #include "broker/parts/replication/replicator.h"
+
+#define REPLICATION_CURSOR_PREFIX "pulsar.repl."  // followed by the remote cluster
 
 // `config` is borrowed while the topics exist. Also called when dynamic options have changed.
 void broker_replication_configure(struct broker_topics *topics, const struct broker_config *config);
@@ -23,6 +27,8 @@ struct broker_replication_view {
     uint64_t delay_s;       // age of the oldest entry that is on its way
     uint64_t held_up_ns;    // since the trouble was logged; 0: there is none
     bool has_confirmed;     // any message, ever
+    bool awaits_standby;    // which has not yet said whether it has lost messages (refill.h)
+    bool is_refilling;
     enum replicated_queue queue;
     const char *trouble;  // why nothing is sent; "": nothing is wrong. Valid in this turn
 };
@@ -30,7 +36,10 @@ struct broker_replication_view {
 bool broker_replication_view(const struct broker_subscription *cursor,
                              struct broker_replication_view *view);
 // Returns the remote cluster of a replicator's cursor, or NULL.
-const char *broker_replication_cluster(const struct broker_subscription *cursor);
+static inline const char *broker_replication_cluster(const struct broker_subscription *cursor) {
+    const size_t size = strlen(REPLICATION_CURSOR_PREFIX);
+    return strncmp(cursor->name, REPLICATION_CURSOR_PREFIX, size) == 0 ? cursor->name + size : NULL;
+}
 
 // Returns the ordinal of a message that the cluster has refused because it is the active one, and
 // forgets it. 0: there is none. The topic is woken when there is one.

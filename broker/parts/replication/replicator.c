@@ -6,9 +6,11 @@
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/queue_topic.h"
+#include "runtime/log.h"
 
 enum {
     QUEUE_BYTES = 64 << 20,
@@ -158,8 +160,10 @@ void broker_replicator_rewind(struct broker_replicator *self) {
 }
 
 void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns) {
-    // The copies of a queue learn from their connections whether they can reach each other.
-    bool is_busy = self->in_flight || self->has_entries || self->is_reading || self->queue_id;
+    // The copies of a queue learn from their connections whether they can reach each other. So
+    // does the active cluster that its standby has lost the topic.
+    bool is_busy =
+        self->in_flight || self->has_entries || self->is_reading || self->queue_id || self->leads;
     if (self->state != REPLICATOR_STARTED || is_busy || replicator_has_backlog(self) ||
         rt_loop_now(self->loop) - self->busy_ns < idle_ns)
         return;
@@ -167,13 +171,62 @@ void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns) {
     stop(self);
 }
 
+// STANDBYS
+
+// Everything is stored with the cursor at once. The compacted messages follow only a cursor that is
+// reset to the start.
+static void refill_begin(struct broker_replicator *self,
+                         const struct replication_holdings *holdings) {
+    struct broker_subscription *cursor = self->cursor;
+    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
+    uint64_t done = broker_subscription_acks(cursor)->done;
+    self->refill = replication_refill_begin(cursor, self->confirmed, holdings);
+    if (broker_position_compare(holdings->of_active, self->confirmed) < 0)
+        self->confirmed = holdings->of_active;
+    uint64_t held = broker_ordinal_upto(spans, self->confirmed);
+    broker_subscription_reset(cursor, broker_ledger_list_first(spans));
+    (void)managed_cursor_ack_upto(cursor->cursor, held < done ? held : done);
+    replication_compacted_confirm(&self->compacted, cursor, self->confirmed);
+    replication_doubt_store(cursor->cursor, self->doubts_copies, self->confirmed);
+    replication_cursor_flush(cursor->cursor);
+    self->passed = broker_ledger_list_last(spans);
+    replication_positions_start_over(self->topic);
+    rt_log_warn("broker", "the standby lacks messages, which are sent again topic=%s cluster=%s",
+                self->topic->full, self->cluster);
+}
+
+static void claim_refused(struct broker_replicator *self, const char *why) {
+    struct replication_holdings holdings;
+    bool refills = self->leads && replication_holdings_read(why, &holdings);
+    replicator_fail(self, refills ? "the standby lacks messages, which are sent again" : why);
+    if (refills) refill_begin(self, &holdings);
+}
+
+void replicator_refill_check(struct broker_replicator *self) {
+    if (self->refill.state == REFILL_OVER || !self->cursor) return;
+    bool is_complete =
+        self->leads && !self->compacted.is_open &&
+        broker_subscription_acks(self->cursor)->done >=
+            broker_ordinal_upto(managed_ledger_spans(self->topic->log), self->refill.end);
+    if (is_complete || !self->leads)
+        replication_refill_end(self->cursor, &self->refill, is_complete);
+    if (is_complete)
+        rt_log_info("broker", "the standby has all messages again topic=%s cluster=%s",
+                    self->topic->full, self->cluster);
+}
+
 // QUEUES
 
-void broker_replicator_follow_queue(struct broker_replicator *self) {
+// Only a new producer names a queue or makes a claim.
+void broker_replicator_follow_topic(struct broker_replicator *self) {
     const uint64_t queue_id = broker_topic_queue_id(self->topic);
-    if (self->queue_id == queue_id) return;
+    bool has_led = self->leads;
+    self->leads = replication_leads(self->cursor);
+    replicator_refill_check(self);
+    bool claims = self->leads && !has_led && replication_has_claim(self->cursor, self->confirmed);
+    if (self->queue_id == queue_id && !claims) return;
+    if (self->queue_id != queue_id) self->queue = REPLICATED_QUEUE_UNREFUSED;
     self->queue_id = queue_id;
-    self->queue = REPLICATED_QUEUE_UNREFUSED;
     self->is_idle = false;
     if (self->state != REPLICATOR_WAITING) return stop(self);
     rt_timer_cancel(&self->timer);
@@ -205,6 +258,7 @@ static enum replicated_queue queue_after(const struct broker_replicator *self,
 
 static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
+    if (result && why && replication_claim_is_refused(why)) return claim_refused(self, why);
     self->queue = queue_after(self, result);
     if (self->queue == REPLICATED_QUEUE_UNSUPPORTED)
         return replicator_fail(self, "only Geminga 0.4 and later takes the messages of a queue");
@@ -254,13 +308,17 @@ static void on_room(struct client_producer_owner *owner) {
 }
 
 static void producer_open(struct broker_replicator *self) {
-    struct rt_buf name = {0}, log = {0};
+    struct rt_buf name = {0}, log = {0}, claim = {0};
     self->state = REPLICATOR_STARTING;
     rt_buf_print(&name, "pulsar.repl.%s-->%s", self->topic->topics->spaces.cluster, self->cluster);
     rt_buf_append(&name, RT_BYTES("", 1));
     if (self->topic->log) replication_log_describe(self->topic, self->confirmed, &log);
-    struct proto_pulsar_property properties[2];
+    if (self->leads) replication_claim_print(self->cursor, self->confirmed, &claim);
+    struct proto_pulsar_property properties[3];
     size_t count = 0;
+    if (claim.size)
+        properties[count++] = (struct proto_pulsar_property){
+            RT_BYTES_LITERAL(REPLICATION_CLAIM_PROPERTY), rt_buf_bytes(&claim)};
     if (log.size)
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY), rt_buf_bytes(&log)};
@@ -285,6 +343,7 @@ static void producer_open(struct broker_replicator *self) {
     self->producer = client_producer_open(self->peer->client, &options, &self->events);
     rt_buf_fini(&name);
     rt_buf_fini(&log);
+    rt_buf_fini(&claim);
 }
 
 static void on_prepared(struct replication_remote_topic *preparing, const char *why) {
@@ -369,6 +428,12 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
     self->confirmed = (struct proto_ml_position){-1, -1};
     if (cursor->cursor) replication_confirmed_load(cursor->cursor, &self->confirmed);
     if (cursor->cursor) replication_compacted_open(&self->compacted, cursor, false);
+    self->leads = replication_leads(cursor);
+    self->refill = replication_refill_load(cursor);
+    if (self->refill.state != REFILL_OVER)
+        self->passed =
+            broker_ordinal_upto(managed_ledger_spans(self->topic->log), self->refill.end);
+    replicator_refill_check(self);
     // A new topic with such a name is about to get its queue, and must not be created there before.
     self->queue_id = broker_topic_queue_id(self->topic);
     self->is_idle =
@@ -379,6 +444,7 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
 
 void broker_replicator_close(struct broker_replicator *self) {
     self->is_closing = true;
+    self->leads = false;
     self->cursor = NULL;
     rt_list_remove(&self->link);
     rt_timer_cancel(&self->patience);

@@ -23,6 +23,7 @@
 
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/compacted_backlog.h"
+#include "broker/parts/replication/refill.h"
 #include "broker/parts/replication/remote.h"
 #include "broker/parts/replication/remote_topic.h"
 #include "broker/parts/replication/schema_versions.h"
@@ -85,6 +86,8 @@ struct broker_replicator {
     uint64_t refused;  // the entry that an active cluster has refused last; 0: none
     uint64_t passed;   // markers up to this ordinal are over, though the cursor was reset
     struct replication_compacted_backlog compacted;
+    bool leads;  // the other cluster is this one's standby
+    struct replication_refill refill;
     struct {  // the offsets of the last entry without a stamp that a standby was to get
         struct broker_offset_query query;
         uint64_t ordinal;
@@ -115,8 +118,8 @@ struct broker_replicator *broker_replicator_new(struct broker_topic *topic,
 void broker_replicator_begin(struct broker_replicator *self, struct broker_subscription *cursor);
 void broker_replicator_wake(struct broker_replicator *self);    // there are new entries
 void broker_replicator_rewind(struct broker_replicator *self);  // its cursor was reset
-// The topic may have got or lost a queue.
-void broker_replicator_follow_queue(struct broker_replicator *self);
+// The topic may have got or lost a queue, or this cluster may have become the active one.
+void broker_replicator_follow_topic(struct broker_replicator *self);
 // An entry of a non-persistent topic. It is dropped if it cannot be sent at once.
 void broker_replicator_pass(struct broker_replicator *self, const struct broker_entry_facts *facts,
                             struct rt_slice entry);

@@ -51,8 +51,10 @@ bool replicator_offsets_find(struct broker_replicator *self, const struct manage
         !broker_part_of(topic, &broker_part_offsets) ||
         broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
         return true;
-    // Of all copies only a standby's request for a leap has offsets that the standby lacks.
-    if (facts.is_replicated && !broker_entry_is_end_marker(&facts)) return true;
+    // The standby has the offsets of its messages, unless it has lost them.
+    if (facts.is_replicated && !broker_entry_is_end_marker(&facts) &&
+        !replication_refill_adopts(&self->refill, self->cluster, entry, &facts))
+        return true;
     if (broker_offset_stamp_read(&facts.parts, &stamp)) {
         *offsets = (struct replicated_offsets){
             stamp.offset, stamp.offset + (stamp.takes_none ? 0 : facts.messages)};

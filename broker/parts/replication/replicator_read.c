@@ -117,6 +117,7 @@ static bool compacted_read_next(struct broker_replicator *self) {
 
 static void read_next(struct broker_replicator *self) {
     if (self->compacted.is_open && compacted_read_next(self)) return;
+    replicator_refill_check(self);
     const struct broker_acks *acks = managed_cursor_acks(self->cursor->cursor);
     uint64_t from = self->next > acks->done ? self->next : acks->done + 1;
     self->next = broker_acks_next_open(acks, from);

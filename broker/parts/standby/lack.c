@@ -1,23 +1,37 @@
 // Messages that the active cluster has and the standby does not, although no replicator has them in
-// its backlog. Each side knows of another kind.
+// its backlog. The standby has later ones, so a refill would change their order. Each side knows of
+// another kind.
 #include "broker/parts/dedup/losses.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/standby/standby.h"
+#include "broker/topic/log_rules.h"
+
+#define REMEDY "delete the topic in the standby with --force, and it is filled again"
+
+static const char *cursor_lack(const struct broker_subscription *cursor, const char *cluster) {
+    const struct broker_topic *topic = cursor->topic;
+    const struct broker_retention retention = broker_topic_retention(topic);
+    struct broker_replication_view view;
+    if (broker_replication_view(cursor, &view) && view.is_refilling) return NULL;
+    if (retention.ms && retention.bytes && replication_lacks_older(cursor).ledger >= 0)
+        return "it retains messages from before the replication; " REMEDY;
+    if (replication_lacks_backlog(topic, cluster))
+        return "a subscription has a backlog that the standby lacks; consume or skip it in the "
+               "active cluster, or " REMEDY;
+    return NULL;
+}
 
 const char *broker_standby_lack(const struct broker_topic *topic) {
+    const char *lack = NULL;
     if (!topic->settings.standby || !topic->name.is_persistent) return NULL;
     if (topic->settings.standby == BROKER_STANDBY_FOLLOWS)
         return broker_dedup_has_lost(topic)
-                   ? "the standby has lost messages; send them again in the active "
-                     "cluster with 'geminga admin topics reset-cursor TOPIC -s "
-                     "pulsar.repl.STANDBY --time 3650d'"
+                   ? "the standby has lost messages in front of later ones; " REMEDY
                    : NULL;
-    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+    for (const struct broker_subscription *at = topic->cursors; at && !lack; at = at->hh.next) {
         const char *cluster = broker_replication_cluster(at);
-        if (cluster && replication_lacks_backlog(topic, cluster))
-            return "a subscription has a backlog from before the replication or from before the "
-                   "standby lost its data; consume or skip it in the active cluster";
+        if (cluster) lack = cursor_lack(at, cluster);
     }
-    return NULL;
+    return lack;
 }

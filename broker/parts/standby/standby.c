@@ -289,9 +289,9 @@ static const char *backlog_objection(const struct broker_topic *topic, uint64_t 
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         if (!broker_replication_view(at, &view)) continue;
         uint64_t backlog = broker_subscription_backlog(at);
-        // A standby that has lost its data finds that out when the replicator connects.
-        bool must_connect = view.has_confirmed && topic->settings.standby == BROKER_STANDBY_ACTIVE;
-        if ((backlog || must_connect) && view.trouble[0]) return view.trouble;
+        if ((backlog || view.awaits_standby) && view.trouble[0]) return view.trouble;
+        if (view.awaits_standby) return "the standby has not yet said which messages it has";
+        if (view.is_refilling) return "the standby is being refilled";
         if (backlog > entries_max) return waiting;
     }
     return NULL;

@@ -1,11 +1,14 @@
 """`geminga region standby`, `switch` and `promote`: what they refuse, and what operators and clients are told."""
 
 import contextlib
+import itertools
+import shutil
 import signal
 import subprocess
 import unittest
 import urllib.error
 
+import confluent_kafka
 import kafka
 import pulsar
 
@@ -202,31 +205,107 @@ class StandbyTest(unittest.TestCase):
                 unsent = self.subscribe(region, f"{self.space}/t-unsent", "unsent")
                 self.assertEqual([unsent.receive(PATIENCE_MS).data() for _ in values], values)
 
-    def troubles(self, region):
-        return str([space["heldUp"] for space in region.ask("GET", "region/status")["namespaces"]
-                    if space["name"] == self.space])
+    def status(self, region):
+        return next(space for space in region.ask("GET", "region/status")["namespaces"] if space["name"] == self.space)
 
-    def test_lost_messages_hold_a_switch_up_until_they_are_sent_again(self):
+    def records(self, region):
+        """Offsets and values, as a Kafka consumer gets them."""
+        partition = confluent_kafka.TopicPartition(self.topic, 0, confluent_kafka.OFFSET_BEGINNING)
+        consumer = confluent_kafka.Consumer({"bootstrap.servers": f"127.0.0.1:{region.kafka_port}", "group.id": "none",
+                                             "enable.auto.commit": False, "enable.partition.eof": True,
+                                             "fetch.wait.max.ms": 10})
+        consumer.assign([partition])
+        found = []
+        while not (record := consumer.poll(PATIENCE_MS / 1000)).error():
+            found.append((record.offset(), record.value()))
+        consumer.close()
+        return found
+
+    def fill_from_both(self, *values):
+        """East publishes the first value, west the next one, and so on. East is active afterwards."""
+        for value, region in zip(values, itertools.cycle(self.regions)):
+            self.run_in(region, "switch", "--to", region.name)
+            self.publish(region, value)
+        self.run_in(self.east, "switch", "--to", "east")
+
+    def keep_for_kafka(self):
+        self.east.ask("PUT", f"persistent/{self.topic}", {"kafka.retention.ms": "-1"})
+
+    def restart_west(self, change):
+        self.west.end(signal.SIGKILL)
+        change(f"{self.west.folder.name}/data")
+        self.west.start()
+
+    def test_topic_that_the_standby_has_lost_is_filled_again(self):
         self.turn_on()
-        self.subscribe(self.east, self.topic).close()
-        self.publish(self.east, b"lost")
-        for to in ("west", "east"):
-            self.run_in(self.east, "switch", "--to", to)
+        self.keep_for_kafka()
+        self.east.ask("PUT", f"persistent/{self.topic}/subscription/s")
+        self.fill_from_both(b"0", b"1", b"2", b"3")
+        consumer = self.client(self.east).subscribe(self.topic, "s", consumer_type=pulsar.ConsumerType.Shared)
+        for message in [consumer.receive(PATIENCE_MS) for _ in range(4)][1:3]:
+            consumer.acknowledge(message)
+        consumer.close()
+        rate = f"namespaces/{self.space}/replicatorDispatchRate"
+        self.east.ask("POST", rate, {"dispatchThrottlingRateInMsg": 1, "ratePeriodInSecond": 3600})
         self.west.ask("DELETE", f"persistent/{self.topic}?force=true")
-        wait_until("the status says it", lambda: "the standby has lost messages" in self.troubles(self.west))
-        self.assertIn("reset-cursor", self.run_in(self.east, "switch", "--to", "west", "--timeout", "1", status=1))
-        self.east.ask("POST", f"persistent/{self.topic}/subscription/pulsar.repl.west/resetcursor/1")
+        wait_until("east counts what west lacks", lambda: self.status(self.east)["loss"]["messages"] in (3, 4))
+        self.assertIn("Nothing has changed", self.run_in(self.east, "switch", "--to", "west", "--timeout", "1", status=1))
+        self.east.ask("DELETE", rate)
+        self.east.ask("PUT", f"persistent/{self.topic}/unload")
         self.run_in(self.east, "switch", "--to", "west")
-        self.assertEqual(self.client(self.west).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"lost")
+        self.publish(self.west, b"4")
+        self.assertEqual(self.records(self.west), [(i, b"%d" % i) for i in range(5)])
+        consumer = self.client(self.west).subscribe(self.topic, "s", consumer_type=pulsar.ConsumerType.Shared)
+        self.assertEqual([consumer.receive(PATIENCE_MS).data() for _ in range(3)], [b"0", b"3", b"4"])
 
-    def test_backlog_from_before_the_replication_holds_a_switch_up(self):
-        consumer = self.subscribe(self.east, self.topic)
-        self.publish(self.east, b"old")
+    def test_restored_standby_gets_only_what_it_lacks(self):
         self.turn_on()
-        self.assertIn("consume or skip", self.run_in(self.east, "switch", "--to", "west", "--timeout", "1", status=1))
-        self.assertIn("consume or skip", self.troubles(self.east))
-        consumer.acknowledge(consumer.receive(PATIENCE_MS))
+        self.keep_for_kafka()
+        self.fill_from_both(b"0")
         self.run_in(self.east, "switch", "--to", "west")
+        self.publish(self.west, b"1")
+        self.run_in(self.east, "switch", "--to", "east")
+        self.restart_west(lambda data: shutil.copytree(data, f"{data}.backup"))
+        self.run_in(self.east, "switch", "--to", "west")
+        self.publish(self.west, b"2")
+        self.run_in(self.east, "switch", "--to", "east")
+        self.restart_west(lambda data: (shutil.rmtree(data), shutil.move(f"{data}.backup", data)))
+        self.publish(self.east, b"3")
+        self.assertIn("restore adopt", self.run_in(self.east, "switch", "--to", "west", status=1))
+        self.west.ask("POST", "restore/adopt")
+        self.run_in(self.east, "switch", "--to", "west")
+        self.assertEqual(self.records(self.west), [(i, b"%d" % i) for i in range(4)])
+
+    def test_standby_on_an_empty_disk_is_filled_although_nothing_is_published(self):
+        self.turn_on()
+        self.keep_for_kafka()
+        self.fill_from_both(b"0", b"1", b"2")
+        self.restart_west(shutil.rmtree)
+        self.west.ask("PUT", "clusters/east", self.east.addresses())
+        self.west.ask("POST", "tenants/public", {"adminRoles": [], "allowedClusters": ["east", "west"]})
+        self.west.ask("PUT", f"namespaces/{self.space}", {"replication_clusters": ["east", "west"]})
+        self.run_in(self.east, "switch", "--to", "west")
+        self.assertEqual(self.records(self.west), [(i, b"%d" % i) for i in range(3)])
+
+    def test_messages_from_before_the_replication_are_sent_unless_later_ones_have_arrived(self):
+        late = f"{self.space}/late"
+        self.subscribe(self.east, self.topic).close()
+        self.east.ask("PUT", f"persistent/{late}", {"kafka.retention.ms": "-1"})
+        for topic in (self.topic, late):
+            self.publish(self.east, b"old", topic)
+        replicate(self.regions, self.space)
+        wait_until("the topic is replicated", lambda: self.east.ask("GET", f"persistent/{late}/stats")["replication"])
+        self.publish(self.east, b"new", late)
+        wait_until("it has arrived", lambda: self.status(self.east)["loss"]["messages"] == 0)
+        self.turn_on()
+        self.assertRegex(self.run_in(self.east, "switch", "--to", "west", "--timeout", "1", status=1),
+                         "late: it retains messages from before the replication")
+        self.assertIsNone(self.status(self.east)["loss"]["messages"])
+        self.west.ask("DELETE", f"persistent/{late}?force=true")
+        self.run_in(self.east, "switch", "--to", "west")
+        self.assertEqual(self.client(self.west).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"old")
+        self.topic = late
+        self.assertEqual(self.records(self.west), [(0, b"old"), (1, b"new")])
 
     def test_namespace_that_is_created_again_gets_producers(self):
         self.turn_on()

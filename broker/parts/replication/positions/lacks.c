@@ -37,7 +37,7 @@ void replication_log_describe(const struct broker_topic *topic, struct proto_ml_
     }
 }
 
-static bool number_take(struct rt_bytes *text, int64_t *number) {
+bool replication_number_take(struct rt_bytes *text, int64_t *number) {
     const uint8_t *end = text->size ? memchr(text->data, ' ', text->size) : NULL;
     if (!end) return false;
     struct rt_bytes digits = RT_BYTES(text->data, (size_t)(end - text->data));
@@ -49,12 +49,13 @@ bool replication_log_has(struct rt_bytes text, struct proto_ml_position position
                          uint64_t latest_ms) {
     struct proto_ml_position confirmed;
     int64_t ledger, date_ms, entries;
-    if (!number_take(&text, &confirmed.ledger) || !number_take(&text, &confirmed.entry) ||
+    if (!replication_number_take(&text, &confirmed.ledger) ||
+        !replication_number_take(&text, &confirmed.entry) ||
         broker_position_compare(confirmed, position) >= 0)
         return true;
     while (text.size) {
-        if (!number_take(&text, &ledger) || !number_take(&text, &date_ms) ||
-            !number_take(&text, &entries))
+        if (!replication_number_take(&text, &ledger) || !replication_number_take(&text, &date_ms) ||
+            !replication_number_take(&text, &entries))
             return true;
         if (ledger == position.ledger)
             return position.entry < entries && (uint64_t)date_ms <= latest_ms;
@@ -86,7 +87,7 @@ void replication_lacks_note_cursor(struct broker_subscription *cursor) {
                                                        broker_subscription_acks(cursor)->done));
 }
 
-static struct broker_subscription *cursor_of(const struct broker_producer *producer) {
+struct broker_subscription *replication_cursor_of(const struct broker_producer *producer) {
     struct broker_subscription *cursor = producer->topic->cursors;
     for (; cursor; cursor = cursor->hh.next) {
         const struct rt_bytes name = rt_bytes_of(cursor->name);
@@ -97,41 +98,47 @@ static struct broker_subscription *cursor_of(const struct broker_producer *produ
     return cursor;
 }
 
-static struct rt_bytes description_of(const struct broker_producer *producer) {
+struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&producer->party.metadata));
     struct proto_pulsar_property pair;
     while (broker_party_next(&r, &pair)) {
-        if (rt_bytes_equal(pair.key, RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY))) return pair.value;
+        if (rt_bytes_equal(pair.key, rt_bytes_of(key))) return pair.value;
     }
     return RT_BYTES(NULL, 0);
 }
 
-bool replication_lacks_confirmed(const struct broker_producer *producer,
+void replication_lacks_note_lost(struct broker_subscription *cursor,
                                  struct proto_ml_position last) {
-    struct rt_bytes text = description_of(producer);
-    struct proto_ml_position confirmed;
-    int64_t first_ledger;
-    return number_take(&text, &confirmed.ledger) && number_take(&text, &confirmed.entry) &&
-           number_take(&text, &first_ledger) && first_ledger == confirmed.ledger &&
-           broker_position_compare(last, confirmed) < 0;
+    replication_cursor_position_set(cursor->cursor, LOST, end_of(cursor->topic));
+    replication_cursor_position_set(cursor->cursor, LOST_SOURCE, last);
+}
+
+void replication_lacks_note_refill(struct broker_subscription *cursor, bool is_whole,
+                                   struct proto_ml_position adopted) {
+    const struct proto_ml_position none = {-1, -1};
+    if (!broker_position_compare(replication_cursor_position(cursor->cursor, LOST_SOURCE), adopted))
+        replication_cursor_position_set(cursor->cursor, LOST, none);
+    if (!is_whole) return;
+    replication_cursor_position_set(cursor->cursor, UNSENT, none);
+    replication_cursor_position_set(cursor->cursor, UNKNOWN, none);
 }
 
 struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
                                                         struct proto_ml_position last,
                                                         uint64_t latest_ms) {
     const struct broker_topic *topic = producer->topic;
-    struct broker_subscription *cursor = cursor_of(producer);
+    struct broker_subscription *cursor = replication_cursor_of(producer);
     if (!cursor) return NULL;
     const struct proto_ml_position noted = replication_cursor_position(cursor->cursor, LOST_SOURCE);
-    if (replication_log_has(description_of(producer), last, latest_ms) ||
+    if (replication_log_has(replication_property_of(producer, REPLICATION_LOG_PROPERTY), last,
+                            latest_ms) ||
         (noted.ledger == last.ledger && noted.entry == last.entry))
         return NULL;
     rt_log_warn("broker",
                 "another cluster lacks messages that it has sent here, as after a restore; they "
                 "stay unacknowledged until they are consumed here topic=%s cluster=%s",
                 topic->full, broker_replication_cluster(cursor));
-    replication_cursor_position_set(cursor->cursor, LOST, end_of(topic));
-    replication_cursor_position_set(cursor->cursor, LOST_SOURCE, last);
+    replication_lacks_note_lost(cursor, last);
     return cursor;
 }
 
@@ -145,6 +152,13 @@ static uint64_t ordinal_of(const struct broker_subscription *cursor, const char 
     const struct proto_ml_position position = replication_cursor_position(cursor->cursor, name);
     if (position.ledger < 0) return 0;
     return broker_ordinal_upto(managed_ledger_spans(cursor->topic->log), position);
+}
+
+struct proto_ml_position replication_lacks_older(const struct broker_subscription *cursor) {
+    bool is_in_log = ordinal_of(cursor, UNSENT) >
+                     broker_ledger_list_first(managed_ledger_spans(cursor->topic->log));
+    return is_in_log ? replication_cursor_position(cursor->cursor, UNSENT)
+                     : (struct proto_ml_position){-1, -1};
 }
 
 uint64_t replication_lacks_until(const struct broker_subscription *subscription,

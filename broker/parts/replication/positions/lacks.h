@@ -24,6 +24,12 @@ void replication_log_describe(const struct broker_topic *topic, struct proto_ml_
 bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
                          uint64_t latest_ms);
 
+// Takes a number, and the space behind it, from the front of such a text.
+bool replication_number_take(struct rt_bytes *text, int64_t *number);
+struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key);
+// Returns the cursor of the cluster whose replicator this producer is, or NULL.
+struct broker_subscription *replication_cursor_of(const struct broker_producer *producer);
+
 // The new cursor of a replicator begins behind this ordinal.
 void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start);
 // A replicator begins to use its cursor. An earlier release has not noted where that began. For
@@ -34,13 +40,18 @@ void replication_lacks_note_cursor(struct broker_subscription *cursor);
 struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
                                                         struct proto_ml_position last,
                                                         uint64_t latest_ms);
-// Whether the replicator had, when it connected, a message behind `last` that this cluster had
-// confirmed. `last` is its last message that this topic has.
-bool replication_lacks_confirmed(const struct broker_producer *producer,
-                                 struct proto_ml_position last);
+// The cursor's cluster has lost messages of its own, up to this position in its former log.
+void replication_lacks_note_lost(struct broker_subscription *cursor, struct proto_ml_position last);
+// A refill (../refill.h) has brought the cursor's cluster its own messages up to `adopted`, and
+// with `is_whole` also those from before the replication.
+void replication_lacks_note_refill(struct broker_subscription *cursor, bool is_whole,
+                                   struct proto_ml_position adopted);
 // Another cluster has just created the subscription.
 void replication_lacks_note_birth(struct broker_subscription *subscription);
 
+// Returns the last entry from before the replication to the cursor's cluster. Ledger -1: the log
+// has none.
+struct proto_ml_position replication_lacks_older(const struct broker_subscription *cursor);
 // Returns the last ordinal at which the cluster `sender` may lack a message of the cluster `origin`
 // for this subscription; 0: none. `origin` empty: of any cluster.
 uint64_t replication_lacks_until(const struct broker_subscription *subscription,

@@ -197,6 +197,18 @@ void replication_positions_repeat(struct broker_topic *topic) {
     positions_tick_later(self);
 }
 
+void replication_positions_start_over(struct broker_topic *topic) {
+    struct positions *self = positions_of(topic);
+    if (!self) return;
+    origins_forget(&self->origins);
+    self->handover = HANDOVER_NONE;
+    positions_replicate_all(topic);
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (ready_of(at)) traveller_start_over(traveller_get(at));
+    }
+    positions_tick_later(self);
+}
+
 bool replication_positions_need_snapshots(const struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
     return self && self->has_travellers && positions_have_partner(self);

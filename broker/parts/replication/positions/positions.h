@@ -42,6 +42,8 @@ void replication_positions_add(struct broker_topic *topic,
                                struct replicated_subscriptions *snapshots, uint64_t tick_ms);
 // Another cluster may have lost what it was told: it is new in the list, or was away.
 void replication_positions_repeat(struct broker_topic *topic);
+// A standby is being refilled: each subscription tells its whole state again, by names.
+void replication_positions_start_over(struct broker_topic *topic);
 // Whether a group needs snapshots, and a cluster takes its position.
 bool replication_positions_need_snapshots(const struct broker_topic *topic);
 void replication_positions_searched(

@@ -118,7 +118,8 @@ void traveller_commit_later(struct traveller *traveller, enum replication_commit
 void traveller_look(struct traveller *self);
 void traveller_note_news(struct traveller *self);
 void traveller_repeat(struct traveller *self);
-void traveller_moved(struct traveller *self);  // its cursor was reset
+void traveller_start_over(struct traveller *self);  // the other cluster knows nothing of it
+void traveller_moved(struct traveller *self);       // its cursor was reset
 
 // reporter.c
 // Adds news to the report, and sends it if nothing is left. Returns false if entries have to be

@@ -127,6 +127,16 @@ void traveller_note_news(struct traveller *self) {
     if (self->is_noted && replication_is_group(self->subscription)) partials_note(self);
 }
 
+void traveller_start_over(struct traveller *self) {
+    struct managed_cursor *cursor = self->subscription->cursor;
+    traveller_moved(self);
+    broker_acks_reset(&self->told, 0);
+    self->repeats = true;
+    traveller_note_news(self);
+    replication_cursor_position_set(cursor, POSITIONS_TOLD, (struct proto_ml_position){-1, -1});
+    replication_cursor_flush(cursor);
+}
+
 static void epoch_raise(struct traveller *self) {
     struct broker_subscription *subscription = self->subscription;
     if (!positions_lead(subscription->topic)) return;
