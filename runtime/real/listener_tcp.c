@@ -14,7 +14,7 @@
 #include "runtime/real/socket_file.h"
 #include "runtime/real/stream_tcp.h"
 
-enum { ACCEPTS_MAX = 64, RETRY_MS = 100 };
+enum { ACCEPTS_MAX = 16, RETRY_MS = 100 };
 
 struct tcp_door {
     struct rt_listener *listener;

@@ -4,6 +4,10 @@
 //
 // An event names its source by the number of a slot and the slot's generation, so events of a
 // socket that was closed after they were fetched are recognised and dropped.
+//
+// The kernel reports sockets in the order in which they became ready, so thousands of peers that
+// come or go at once would stand before all others. Their events therefore get a slice of each
+// turn, and the rest of them waits in a queue, in order.
 #include "runtime/real/poller.h"
 
 #include <assert.h>
@@ -17,6 +21,7 @@
 #include "runtime/real/machine.h"
 
 enum { BATCHES = 2, BATCH_EVENTS = 128, SLOTS_MIN = 16, NO_SLOT = UINT32_MAX };
+enum { CHURN_SLICE_NS = 250000 };
 
 // Event data of the eventfd that wakes the thread. No slot has this number.
 #define WAKE_UP UINT64_MAX
@@ -42,6 +47,10 @@ struct real_poller {
     struct slot *slots;
     uint32_t slot_count, first_free;
     struct batch batches[BATCHES];
+    struct rt_list put_off;  // struct real_source
+    struct rt_task churn;    // runs once in each turn while sources are put off
+    bool is_churn_queued;
+    uint64_t churn_queued_ns;
 };
 
 // SOURCES
@@ -91,6 +100,8 @@ void real_poller_forget(struct real_poller *poller, struct real_source *source) 
     struct slot *slot = &poller->slots[source->slot];
     assert(slot->source == source);
     slot->source = NULL;
+    if (source->put_off_events) rt_list_remove(&source->put_off);
+    source->put_off_events = 0;
     slot->generation = (slot->generation + 1) & INT32_MAX;  // never the generation of WAKE_UP
     slot->next_free = poller->first_free;
     poller->first_free = source->slot;
@@ -98,15 +109,60 @@ void real_poller_forget(struct real_poller *poller, struct real_source *source) 
 
 // EVENTS
 
+static void churn_later(struct real_poller *poller) {
+    if (poller->is_churn_queued) return;
+    poller->is_churn_queued = true;
+    poller->churn_queued_ns = real_mono_ns();
+    rt_defer(poller->loop, &poller->churn);
+}
+
+// On a busy loop the slice grows, so that the queue gets a third of the time.
+static void churn_run(struct rt_task *task) {
+    struct real_poller *poller = rt_container_of(task, struct real_poller, churn);
+    const uint64_t now_ns = real_mono_ns(), share_ns = (now_ns - poller->churn_queued_ns) / 2;
+    const uint64_t end_ns = now_ns + (share_ns > CHURN_SLICE_NS ? share_ns : CHURN_SLICE_NS);
+    poller->is_churn_queued = false;
+    for (struct rt_list *node; (node = rt_list_pop_front(&poller->put_off));) {
+        struct real_source *source = rt_container_of(node, struct real_source, put_off);
+        const uint32_t events = source->put_off_events;
+        source->put_off_events = 0;
+        source->ready(source, events);
+        if (real_mono_ns() >= end_ns) break;
+    }
+    if (!rt_list_is_empty(&poller->put_off)) churn_later(poller);
+}
+
+// `end_ns` is the end of the batch's slice; 0 until its first peer comes or goes.
+static bool event_is_put_off(const struct real_poller *poller, const struct real_source *source,
+                             uint32_t events, uint64_t *end_ns) {
+    if (source->put_off_events) return true;
+    if (!source->is_new && !(events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR))) return false;
+    if (!rt_list_is_empty(&poller->put_off)) return true;
+    const uint64_t now_ns = real_mono_ns();
+    if (!*end_ns) *end_ns = now_ns + CHURN_SLICE_NS;
+    return now_ns >= *end_ns;
+}
+
+static void event_handle(struct real_poller *poller, struct real_source *source, uint32_t events,
+                         uint64_t *end_ns) {
+    const bool is_put_off = event_is_put_off(poller, source, events, end_ns);
+    source->is_new = false;
+    if (!is_put_off) return source->ready(source, events);
+    if (!source->put_off_events) rt_list_push_back(&poller->put_off, &source->put_off);
+    source->put_off_events |= events;
+    churn_later(poller);
+}
+
 static void batch_run(struct rt_task *task) {
     struct batch *batch = rt_container_of(task, struct batch, task);
     struct real_poller *poller = batch->poller;
+    uint64_t slice_end_ns = 0;
     for (unsigned i = 0; i < batch->count; i++) {
         const struct epoll_event *event = &batch->events[i];
         if (event->data.u64 == WAKE_UP) continue;
         const struct slot *slot = &poller->slots[(uint32_t)event->data.u64];
         if (!slot->source || slot->generation != event->data.u64 >> 32) continue;
-        slot->source->ready(slot->source, event->events);
+        event_handle(poller, slot->source, event->events, &slice_end_ns);
     }
     atomic_store_explicit(&batch->waits, false, memory_order_release);
 }
@@ -180,6 +236,8 @@ struct real_poller *real_poller_new(struct rt_loop *loop) {
     struct real_poller *poller = RT_NEW(struct real_poller);
     poller->loop = loop;
     poller->first_free = NO_SLOT;
+    rt_list_init(&poller->put_off);
+    rt_task_init(&poller->churn, churn_run, "sockets that come or go");
     poller->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     poller->wake_fd = eventfd(0, EFD_CLOEXEC);
     struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.u64 = WAKE_UP};

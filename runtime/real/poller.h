@@ -8,6 +8,7 @@
 
 #include <sys/epoll.h>
 
+#include "runtime/list.h"
 #include "runtime/loop.h"
 
 struct real_poller;
@@ -16,7 +17,11 @@ struct real_poller;
 struct real_source {
     // Called in a turn of the loop with EPOLLIN, EPOLLOUT, ...
     void (*ready)(struct real_source *source, uint32_t events);
-    uint32_t slot;  // private
+    bool is_new;  // Set by the owner for a peer that has just connected. Its first event clears it.
+    // Private.
+    uint32_t slot;
+    uint32_t put_off_events;  // 0: it is not in the queue of its poller
+    struct rt_list put_off;
 };
 
 // ON THE LOOP

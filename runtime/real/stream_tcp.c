@@ -391,6 +391,7 @@ static void link_dial_refuse(struct rt_conn *conn, const char *address) {
 
 static void link_accept(struct rt_conn *conn, struct rt_incoming *incoming) {
     struct tcp_link *link = link_new(conn);
+    link->source.is_new = true;
     link_watch(link, (int)(intptr_t)incoming->transport_state);
     rt_free(incoming);
     step_later(link);

@@ -10,7 +10,7 @@ gem_unit_test(runtime
         test_cgroup.c config/test_config_memory.c
         test_stream_adopted.c test_stream_busy.c test_stream_inproc.c digest/test_sha256.c
         test_stream_listen.c test_stream_sim.c test_stream_tcp.c tls/test_stream_tls.c
-        test_heap.c test_ip.c test_login_budget.c test_proxy_header.c
+        test_heap.c test_ip.c test_login_budget.c test_stream_crowd.c test_proxy_header.c
         test_timer.c text/test_hex.c text/test_text_file.c tls/test_tls_store.c tls/test_tls_upgrade.c
     DEPENDS gem_example gem_sim gem_runtime
     TIMEOUT 400)
