@@ -4,19 +4,18 @@
 // anything. All later adds are parked behind it, so that adds keep their order. A parked add is
 // checked again from the beginning when it is retried, because the ledger may have been fenced
 // meanwhile. Adds above BOOKIE_LARGE_BYTES are parked in a list of their own, which delays no
-// others. A few adds above APART_BYTES wait there too, and delay only the adds of their ledger.
-// That list is the first to get new room: from the moment that there may be some until the list is
-// retried, which is at most one turn of the loop, new adds are parked.
+// others. A few adds above BOOKIE_BULK_BYTES wait there too, and delay only the adds of their
+// ledger. That list is the first to get new room: from the moment that there may be some until the
+// list is retried, which is at most one turn of the loop, new adds are parked.
 //
 // An entry is put into the write cache and then appended to the journal. Under load it is the other
 // way round, so that the write cache can reference the journal's copy (add_shared). Large entries
 // are written by the store instead of the journal (add_direct).
 #include <assert.h>
+#include <string.h>
 
 #include "bookie/server/core/core_internal.h"
 #include "proto/bookkeeper/ledger_entry.h"
-
-enum { APART_BYTES = 1 << 20 };
 
 struct bookie_add_entry bookie_add_entry_of(const struct bookie_call *call) {
     return (struct bookie_add_entry){{call->request.body, rt_slice_bytes(call->payload)},
@@ -95,7 +94,7 @@ static void entry_was_put(struct bookie_call *call, size_t size) {
 
 // Returns false if the entry was neither appended nor put.
 static bool add_shared(struct bookie_call *call, const struct proto_entry_ids *ids) {
-    if (needs_prefixes(call) || bookie_add_is_large(call)) return false;
+    if (needs_prefixes(call) || bookie_add_entry_of(call).size > BOOKIE_BULK_BYTES) return false;
     const struct rt_slice body = bookie_append_shared(call);
     if (!body.data) return false;
     bookie_store_put_shared(call->core->options.store, call->ledger, ids->entry, ids->lac, body);
@@ -103,13 +102,27 @@ static bool add_shared(struct bookie_call *call, const struct proto_entry_ids *i
     return true;
 }
 
-// RT_EAGAIN: the entry has to be journaled.
+// RT_EAGAIN: the entry has to be journaled. A ledger's first entry goes there with its key,
+// unless it would hold up the journal.
 static rt_err add_direct(struct bookie_call *call, const struct proto_entry_ids *ids) {
-    if (needs_prefixes(call)) return RT_EAGAIN;
-    size_t size = bookie_add_entry_of(call).size;
+    struct bookie_ledger *ledger = call->ledger;
+    const size_t size = bookie_add_entry_of(call).size;
+    const bool is_first = needs_prefixes(call);
+    uint8_t key[BOOKIE_KEY_MAX];
+    const size_t key_size = call->request.key.size;
+    if (is_first &&
+        (size <= BOOKIE_BULK_BYTES || ledger->exists || was_fenced_and_deleted(call->core, ledger)))
+        return RT_EAGAIN;
+    // The request is released with the put.
+    if (is_first && key_size) memcpy(key, call->request.key.data, key_size);
     rt_err err = bookie_append_direct(call, ids->entry, ids->lac);
-    if (!err) entry_was_put(call, size);
-    return err;
+    if (err) return err;
+    if (is_first) {
+        bookie_key_adopt(call->core, ledger, RT_BYTES(key, key_size), true);
+        bookie_append_key(call);
+    }
+    entry_was_put(call, size);
+    return RT_OK;
 }
 
 // Without journalWriteData only a fence record is journaled, which contains the key.
@@ -162,7 +175,7 @@ static bool has_parked_large(const struct bookie_core *core) {
 static struct rt_list *parking_of(const struct bookie_call *call) {
     struct bookie_core *core = call->core;
     size_t size = bookie_add_entry_of(call).size;
-    bool is_apart = size > APART_BYTES && rt_list_is_empty(&core->parked) &&
+    bool is_apart = size > BOOKIE_BULK_BYTES && rt_list_is_empty(&core->parked) &&
                     !has_parked_large(core) &&
                     core->stats.parked_bytes + size <= core->options.parked_bytes_max / 2;
     return is_apart || bookie_add_is_large(call) ? &core->parked_large : &core->parked;

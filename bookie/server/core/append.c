@@ -115,6 +115,8 @@ static void chain_join(struct bookie_call *call) {
     call->appended_ns = rt_loop_now(call->core->loop);
     call->next_append = NULL;
     call->is_append_ended = false;
+    call->append_err = RT_OK;
+    call->open_writes = 1;
     call->has_earlier_append = ledger && ledger->last_append;
     if (!ledger) return;
     call->append_bytes = call->request.kind == PROTO_BK_ADD ? bookie_add_entry_of(call).size : 0;
@@ -163,7 +165,8 @@ static uint64_t add_delay_ns(const struct bookie_call *call) {
 
 static void append_ended(struct bookie_journal_op *op, rt_err err) {
     struct bookie_call *call = rt_container_of(op, struct bookie_call, journal);
-    call->append_err = err;
+    if (!call->append_err) call->append_err = err;
+    if (--call->open_writes) return;
     uint64_t delay_ns = add_delay_ns(call);
     if (!delay_ns) return chain_answer(call);
     rt_timer_init(&call->timer, call->core->loop, delay_ended, "bookie.copy");
@@ -304,6 +307,38 @@ rt_err bookie_append_direct(struct bookie_call *call, int64_t entry, int64_t lac
         bookie_store_put_direct(options->store, ledger, entry, lac, add.parts, &call->journal);
     if (!err) append_accepted(call);
     return err;
+}
+
+struct key_write {
+    struct bookie_call *call;
+    struct bookie_journal_op op;
+};
+
+static void key_flushed(struct bookie_journal_op *op, rt_err err) {
+    struct key_write *write = rt_container_of(op, struct key_write, op);
+    struct bookie_call *call = write->call;
+    rt_free(write);
+    append_ended(&call->journal, err);
+}
+
+static void key_appended(struct bookie_journal_op *op, rt_err err) {
+    if (err) bookie_core_on_failed(rt_container_of(op, struct key_write, op)->call->core);
+    key_flushed(op, err);
+}
+
+// If the journal has no room, the next flush stores the key with the ledger's record.
+void bookie_append_key(struct bookie_call *call) {
+    assert(call->open_writes == 1);
+    struct key_write *write = RT_NEW(struct key_write);
+    *write = (struct key_write){call, {.done = key_appended}};
+    call->open_writes++;
+    rt_err err = meta_append(call->core, &write->op, BOOKIE_RECORD_KEY, call->request.ledger,
+                             key_of(call->ledger));
+    if (err == RT_EBUSY) {
+        write->op.done = key_flushed;
+        err = bookie_store_await_flush(call->core->options.store, &write->op);
+    }
+    if (err) key_appended(&write->op, err);
 }
 
 bool bookie_append_is_held_up(const struct bookie_core *core, int64_t ledger) {

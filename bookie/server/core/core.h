@@ -100,6 +100,7 @@ struct bookie_call {
     struct bookie_call *next_append;   // of the same ledger
     bool has_earlier_append, is_append_ended;
     rt_err append_err;
+    unsigned open_writes;  // its own record, and the key that goes with a direct one
     size_t append_bytes;
     size_t chain_bytes;  // in the last call of a ledger: append_bytes of all its calls
     uint64_t appended_ns;

@@ -148,6 +148,8 @@ struct rt_slice bookie_append_shared(struct bookie_call *call);
 // to be journaled. Other errors are those of bookie_store_put().
 RT_CHECK
 rt_err bookie_append_direct(struct bookie_call *call, int64_t entry, int64_t lac);
+// After a direct append: the call is answered only when the key of its ledger is durable too.
+void bookie_append_key(struct bookie_call *call);
 bool bookie_append_is_held_up(const struct bookie_core *core, int64_t ledger);
 void bookie_append_pump(struct bookie_core *core);
 

@@ -34,6 +34,8 @@ enum {
     // Of last - first; limits how far back an index lookup has to search.
     BOOKIE_EXTENT_SPAN_MAX = 16383,
     BOOKIE_BODY_MAX = 65 << 20,
+    // A larger entry leaves room in the write cache for the small ones, and waits apart from them.
+    BOOKIE_BULK_BYTES = 1 << 20,
     // A larger entry never passes the journal, where all others would wait behind it.
     BOOKIE_LARGE_BYTES = 6 << 20
 };

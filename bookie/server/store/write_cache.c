@@ -393,6 +393,7 @@ static bool has_room(const struct bookie_cache_half *half,
     } else if (ledger->run_count == ledger->run_capacity) {
         need += ledger->run_capacity * sizeof(*ledger->runs);
     }
+    if (body_size > BOOKIE_BULK_BYTES) need += half->limit_bytes / 4;
     return need <= half->limit_bytes &&
            half->used_bytes - half->large_bytes <= half->limit_bytes - need;
 }
@@ -435,7 +436,7 @@ bool bookie_cache_put(struct bookie_cache_half *half, int64_t ledger_id, int64_t
     for (unsigned i = 0; i < part_count; i++) size += parts[i].size;
     assert(!half->is_frozen && entry >= 0 && size <= UINT32_MAX);
     struct bookie_cached_ledger *ledger = ledger_find(half, ledger_id);
-    if (size > BOOKIE_LARGE_BYTES && !half->large_bytes)
+    if (size > BOOKIE_BULK_BYTES && !half->large_bytes)
         half->large_bytes = rt_slab_charge_size(size);
     else if (!bookie_cache_is_empty(half) && !has_room(half, ledger, size, false))
         return false;

@@ -38,8 +38,8 @@ struct bookie_cache_half {
     struct rt_slab_pool *pool;
     struct rt_budget *budget;  // charged for the segments
     size_t limit_bytes, used_bytes, segment_bytes;
-    // Part of used_bytes: the first entry above BOOKIE_LARGE_BYTES, which takes no room from
-    // others.
+    // Part of used_bytes: the first entry above BOOKIE_BULK_BYTES, which takes no room from others.
+    // Further ones leave a quarter of the limit.
     size_t large_bytes;
     struct rt_slab **segments;
     size_t segment_count, segment_capacity;

@@ -2,6 +2,7 @@
 // complete independently.
 #include <criterion/criterion.h>
 
+#include "bookie/server/store/extent.h"
 #include "tests/unit/bookie_core/fixture.h"
 
 enum { BODY = 26 };  // of the fixture's entries 0 to 9
@@ -38,6 +39,64 @@ Test(bookie_core_direct, a_direct_entry_is_answered_after_the_key_record_of_its_
     fixture_journals_release(fixture);
     fixture_expect(fixture, "1:EOK 2:EOK 3:EOK ");
     fixture_expect_journal(fixture, 1, "key 1, entry 1/0");
+    fixture_close(fixture);
+}
+
+static void bulk_add(struct fixture *fixture, unsigned number, int64_t ledger) {
+    struct rt_buf body = {0};
+    (void)fixture_body(ledger, 0, -1, &body);
+    while (body.size <= BOOKIE_BULK_BYTES) rt_buf_append(&body, fixture_key('x'));
+    fixture_ask(fixture, number,
+                &(struct proto_bk_request){.form = PROTO_BK_V2,
+                                           .kind = PROTO_BK_ADD,
+                                           .ledger = ledger,
+                                           .key = fixture_key('k'),
+                                           .body = rt_buf_bytes(&body)});
+    rt_buf_fini(&body);
+}
+
+Test(bookie_core_direct, a_bulky_first_entry_is_direct_and_is_answered_after_it_and_its_key) {
+    struct fixture *fixture = open_direct(1);
+    bulk_add(fixture, 1, 1);
+    fixture_expect(fixture, "");
+    direct_end(fixture, RT_OK);
+    fixture_expect(fixture, "1:EOK ");
+    fixture->journals[1].holds = true;
+    bulk_add(fixture, 2, 3);
+    fixture_add(fixture, 3, 3, 1, 0);
+    fixture_add_key(fixture, 4, 3, 2, fixture_key('z'));
+    direct_end(fixture, RT_OK);
+    fixture_expect(fixture, "4:EUA ");
+    fixture_journals_release(fixture);
+    fixture_expect(fixture, "2:EOK 3:EOK ");
+    fixture_expect_journal(fixture, 1, "key 1, key 3");
+    fixture_close(fixture);
+}
+
+static void first_direct_end_run(struct fixture *fixture) {
+    struct bookie_journal_op *op = fixture->store.direct_ops[0];
+    fixture->store.direct_ops[0] = fixture->store.direct_ops[--fixture->store.direct_count];
+    op->done(op, RT_OK);
+}
+
+Test(bookie_core_direct, a_key_without_room_in_the_journal_waits_for_a_flush) {
+    struct fixture *fixture = open_direct(1);
+    fixture->journals[1].room = 0;
+    bulk_add(fixture, 1, 1);
+    cr_assert_eq(fixture->store.direct_count, 2);
+    fixture_act(fixture, first_direct_end_run);
+    fixture_expect(fixture, "");
+    direct_end(fixture, RT_ENOSPACE);
+    fixture_expect(fixture, "1:EREADONLY ");
+    fixture_close(fixture);
+}
+
+Test(bookie_core_direct, a_key_that_the_journal_loses_fails_its_direct_add) {
+    struct fixture *fixture = open_direct(1);
+    fixture->journals[1].fails = true;
+    bulk_add(fixture, 1, 1);
+    direct_end(fixture, RT_OK);
+    fixture_expect(fixture, "1:EIO ");
     fixture_close(fixture);
 }
 

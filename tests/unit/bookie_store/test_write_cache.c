@@ -2,7 +2,9 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
+#include "bookie/server/store/extent.h"
 #include "bookie/server/store/write_cache.h"
+#include "runtime/mem.h"
 
 enum { LIMIT = 1 << 20, BODY = 8000, ENTRIES = 50 };
 
@@ -103,4 +105,20 @@ Test(write_cache, shared_bodies_count_towards_the_limit) {
     cr_assert(count * BODY <= LIMIT && count * BODY > LIMIT * 3 / 4, "%lld", (long long)count);
     rt_slab_drop(shared);
     half_end(&half);
+}
+
+Test(write_cache, bulky_entries_leave_room_for_small_ones) {
+    enum { BULKY = BOOKIE_BULK_BYTES + 1 };
+    uint8_t *body = rt_alloc_zero(1, BULKY);
+    for (size_t limit = LIMIT; limit <= 16 * LIMIT; limit *= 4) {
+        struct half half;
+        int64_t bulky = 0, small = 0;
+        half_begin(&half);
+        bookie_cache_init(&half.cache, half.pool, &half.budget, limit);
+        while (bookie_cache_put(&half.cache, 1, bulky, &RT_BYTES(body, BULKY), 1)) bulky++;
+        while (bookie_cache_put(&half.cache, 2, small, &RT_BYTES(body, BODY), 1)) small++;
+        cr_assert(bulky > 0 && (size_t)small * BODY > limit / 8, "%lld", (long long)small);
+        half_end(&half);
+    }
+    rt_free(body);
 }
