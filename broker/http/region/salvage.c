@@ -169,7 +169,6 @@ static void on_opened(struct managed_source_open *open, rt_err err) {
     const struct proto_ledger_metadata *metadata = offload_source_metadata(open->source);
     field_int(self->out, "entries", (uint64_t)metadata->last_entry + 1);
     field_int(self->out, "size", (uint64_t)metadata->length);
-    if (metadata->has_ctime) field_int(self->out, "createdMs", (uint64_t)metadata->ctime_ms);
     self->read = (struct ledger_read){.first = 0, .count_max = 1};
     self->kind->read(open->source, &self->read, on_entry);
 }

@@ -19,8 +19,7 @@
 #define UNFINISHED_MARK "geminga.restoring"
 #define SUBSCRIPTION "restored"
 
-// Transactions that were open at the end of the last ledger began at most this long before it.
-enum { TRANSACTION_MS = 15 * 60 * 1000, INSTANCE_MAX = 63 };
+enum { INSTANCE_MAX = 63 };
 
 struct topic_call {
     struct admin_call call;
@@ -32,7 +31,6 @@ struct topic_call {
     int64_t end_offset;  // of this partition; -1: it has no offsets
     struct proto_ml_ledger *ledgers;
     size_t count, numbered;
-    size_t replayed;  // the first ledger in which a transaction may have stayed open
     struct ledger_store_op id;
     struct meta_record_op fill;
     bool is_begun;  // an earlier request has created the empty record
@@ -91,12 +89,11 @@ static void log_fill(struct broker_steps *steps, rt_err err) {
                                  .property_count = 1};
     if (self->count) {
         struct rt_arena *arena = self->call.arena;
-        int64_t first = self->ledgers[self->replayed].ledger;
-        int64_t last = self->ledgers[self->count - 1].ledger;
+        const struct proto_ml_ledger *last = &self->ledgers[self->count - 1];
         properties[info.property_count++] =
-            property_of(BROKER_TXN_START_KEY, rt_arena_print(arena, "%" PRId64 ":-1", first));
+            property_of(BROKER_TXN_START_KEY, rt_arena_print(arena, "%" PRId64 ":%" PRId64, last->ledger, last->entries - 1));
         properties[info.property_count++] =
-            property_of(BROKER_TXN_RESTORED_KEY, rt_arena_print(arena, "%" PRId64, last));
+            property_of(BROKER_TXN_RESTORED_KEY, rt_arena_print(arena, "%" PRId64, last->ledger));
     }
     if (self->count && self->end_offset >= 0)
         properties[info.property_count++] = property_of(BROKER_OFFSETS_MARK, frontier_text(self));
@@ -263,8 +260,6 @@ static bool ledgers_take(struct topic_call *self, const struct offload_settings 
                          const json_t *list) {
     self->count = json_array_size(list);
     self->ledgers = rt_arena_zero(self->call.arena, self->count + 1, sizeof(*self->ledgers));
-    const json_t *last = json_array_get(list, self->count - 1);
-    int64_t last_ms = number_or(last, "createdMs", 0);
     self->end_offset = -1;
     for (size_t i = 0; i < self->count; i++) {
         const json_t *item = json_array_get(list, i);
@@ -280,8 +275,6 @@ static bool ledgers_take(struct topic_call *self, const struct offload_settings 
         ledger->has_entries = ledger->has_size = ledger->has_closed_ms = true;
         ledger->offload.has_time_ms = true;
         if (ledger->entries <= 0 || ledger->entries > UINT32_MAX || ledger->size < 0) return false;
-        if (last_ms > TRANSACTION_MS && number_or(item, "createdMs", 0) < last_ms - TRANSACTION_MS)
-            self->replayed = i;
     }
     return self->end_offset < INT64_C(1) << 60;
 }

@@ -1,9 +1,13 @@
 // Transactions whose outcome is unknown. Outside the part of the log that a load has read, a
 // transaction counts as committed unless it has an abort marker. That holds only if no entry behind
 // its first message is damaged or lost. Otherwise its marker has to be found, or readers wait.
+//
+// Ledgers that were restored from another installation may have gaps, and no coordinator ends their
+// transactions. Such a transaction counts as aborted unless its commit marker is found.
 #include <inttypes.h>
 
 #include "broker/parts/transactions/buffer.h"
+#include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
 
 struct broker_txn_unended {
@@ -46,15 +50,32 @@ void broker_txn_outcome_found(struct broker_txn_buffer *self, const struct broke
     drop(&self->unknown, find(self->unknown, id));
 }
 
+static bool is_foreign(const struct broker_txn_unended *item) {
+    return item->id.most & BROKER_TXN_FOREIGN;
+}
+
 void broker_txn_outcomes_narrow(struct broker_txn_buffer *self) {
     struct broker_txn_unended *item, *next;
     HASH_ITER (hh, self->sought, item, next) {
-        if (item->first > self->unread) drop(&self->sought, item);
+        if (item->first > self->unread && !is_foreign(item)) drop(&self->sought, item);
+    }
+}
+
+// The end of the log stands for the marker, so the outcome is kept for as long as the messages.
+static void foreign_abort(struct broker_txn_buffer *self) {
+    struct managed_ledger *log = self->part.topic->log;
+    uint64_t last = broker_ledger_list_last(managed_ledger_spans(log));
+    struct broker_txn_unended *item, *next;
+    HASH_ITER (hh, self->sought, item, next) {
+        if (!is_foreign(item) || item->first <= self->unread) continue;
+        managed_ledger_tie(log, item->first, last);
+        broker_txn_ended(self, broker_txn_add(self, &item->id), false, last);
     }
 }
 
 void broker_txn_outcomes_give_up(struct broker_txn_buffer *self) {
     const struct broker_topic *topic = self->part.topic;
+    foreign_abort(self);
     if (self->sought)
         rt_log_error("broker",
                      "the markers of transactions cannot be read topic=%s count=%u "

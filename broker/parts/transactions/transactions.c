@@ -49,18 +49,6 @@ static uint64_t age_ms(const struct broker_txn_buffer *self, const struct broker
     return (rt_loop_now(self->part.topic->loop) - txn->age.since_ns) / RT_NS_PER_MS;
 }
 
-static void on_foreign_aborted(struct broker_txn_end *end, rt_err err) {
-    (void)err;  // the next inquiry tries again
-    rt_free(end);
-}
-
-// No coordinator here knows a transaction of another installation, so it can never be committed.
-static void foreign_abort(struct broker_topic *topic, const struct broker_txn_id *id) {
-    struct broker_txn_end *end = RT_NEW(struct broker_txn_end);
-    *end = (struct broker_txn_end){.id = *id, .low_watermark = -1, .done = on_foreign_aborted};
-    broker_txn_end_on_topic(topic, end);
-}
-
 static void inquiry_fire(struct rt_timer *timer) {
     struct broker_txn_buffer *self = rt_container_of(timer, struct broker_txn_buffer, inquiry);
     struct broker_topic *topic = self->part.topic;
@@ -76,10 +64,7 @@ static void inquiry_fire(struct rt_timer *timer) {
         struct broker_txn *txn = rt_container_of(node, struct broker_txn, link);
         // A damaged entry may have been the marker of a commit, which an abort would undo.
         if (count++ == BROKER_TXN_INQUIRIES_MAX || txn->first < self->damaged) break;
-        if (!txn->marker && txn->id.most & BROKER_TXN_FOREIGN)
-            foreign_abort(topic, &txn->id);
-        else if (!txn->marker)
-            broker_txn_inquire(topic, NULL, &txn->id, &txn->age);
+        if (!txn->marker) broker_txn_inquire(topic, NULL, &txn->id, &txn->age);
     }
     if (self->reported == oldest->first || age_ms(self, oldest) < REPORT_MS) return;
     self->reported = oldest->first;

@@ -215,7 +215,7 @@ class RestoredTopics(StoreCase):
             for values in ("ab", "cde", "f"):
                 self.produce(lost, 0, values)
                 offload(lost, "log-partition-0")
-            self.transact(lost, "abort", "commit", "open")
+            self.transact(lost, "abort", "commit", "open")  # no ledger has the end of the last one
             offload(lost, "log-partition-2")
             for topic in ("plain ü", "taken"):
                 path = topic.replace(" ü", "%20%C3%BC")
@@ -250,7 +250,6 @@ class RestoredTopics(StoreCase):
         self.assertIn("0 restored, 4 restored before", geminga(new, *command, "log", "plain ü"))
         new.restart()
         self.assertEqual(self.records(new, 0), [(0, "a"), (1, "b"), (5, "f"), (2 ** 40 + 6, "g")])
-        wait_until("the open transaction is aborted", lambda: len(self.records(new, 2)) > 1)
         self.assertEqual([value for _, value in self.records(new, 2)], ["commit"] * 4)
         self.assertEqual(texts_of(new, "plain ü", 2), ["p", "q"])
         self.assertEqual(new.ask("GET", f"{TOPICS}/plain%20%C3%BC/stats")["subscriptions"]["restored"]["msgBacklog"], 2)
