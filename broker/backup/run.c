@@ -152,11 +152,12 @@ static void pin_confirm(struct backup_run *self, void (*confirmed)(struct backup
     if (self->err) backup_pin_cancel(&self->pin);
 }
 
-static void custody_ask(struct backup_run *self,
+static void custody_ask(struct backup_run *self, bool deletes,
                         void (*done)(struct offload_custody_ask *, rt_err)) {
     self->custody = (struct offload_custody_ask){.storage = self->host->storage->offload,
                                                  .store = self->place.store,
                                                  .prefix = self->place.prefix,
+.deletes = deletes,
                                                  .done = done};
     offload_custody_ask(&self->custody);
 }
@@ -187,7 +188,7 @@ static void on_prune_custody(struct offload_custody_ask *ask, rt_err err) {
 }
 
 static void prune_confirm(struct backup_prune *prune) {
-    custody_ask(rt_container_of(prune, struct backup_run, prune), on_prune_custody);
+    custody_ask(rt_container_of(prune, struct backup_run, prune), true, on_prune_custody);
 }
 
 static void prune(struct backup_run *self) {
@@ -424,7 +425,7 @@ static void on_instance(struct meta_record_op *op, rt_err err) {
     if (!err && !backup_instance_is_valid(self->manifest.instance)) err = RT_EINVAL;
     rt_why_set(&self->work_why, err, "the cluster's id at %s/INSTANCEID: %s",
                self->manifest.ledgers_root, rt_err_text(err));
-    if (!has_failed(self, err, &self->work_why)) custody_ask(self, on_custody);
+    if (!has_failed(self, err, &self->work_why)) custody_ask(self, false, on_custody);
 }
 
 static void on_pinned(struct backup_run *self, rt_err err) {

@@ -246,7 +246,8 @@ static bool is_due(const struct backup_service *self) {
     if (!interval_s(self) || !self->status || self->run || rt_loop_now(self->loop) < self->retry_ns)
         return false;
     if (!broker_peers_lead(self->options.peers) ||
-        offload_custody_state(self->options.storage->offload) != OFFLOAD_CUSTODY_HELD)
+        offload_custody_state(self->options.storage->offload) != OFFLOAD_CUSTODY_HELD ||
+        offload_custody_is_watching(self->options.storage->offload))
         return false;
     return strcmp(broker_json_text_of(self->status, "scheduledUrl"),
                   self->options.config->backup.url) != 0 ||

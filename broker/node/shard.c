@@ -73,7 +73,7 @@ static void offload_configure(struct broker_shard *shard, unsigned index) {
                          false);
     offload_custody_open(shard->storage.offload,
                          config->process.home ? config->process.home : config->metadata,
-                         index == 0);
+                         config->backup.claim_interval_s * 1000, index == 0);
 }
 
 // Configures on which bookies new ledgers are placed.

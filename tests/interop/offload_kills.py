@@ -96,7 +96,8 @@ CONFIG = ("managedLedgerDefaultEnsembleSize=1", "managedLedgerDefaultWriteQuorum
           "managedLedgerOffloadDeletionLagMs=0", "retentionCheckIntervalInSeconds=1",
           "defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1",
           "brokerServiceCompactionThresholdInBytes=1", "brokerServiceCompactionMonitorIntervalInSeconds=1",
-          "brokerDeleteInactiveTopicsEnabled=false", "metadataStoreSessionTimeoutMillis=4000")
+          "brokerDeleteInactiveTopicsEnabled=false", "metadataStoreSessionTimeoutMillis=4000",
+          "geminga.claimIntervalSeconds=1")
 
 
 def run(kills, seed):

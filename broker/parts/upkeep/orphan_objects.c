@@ -44,8 +44,9 @@ static void on_erased(struct managed_source_erase *erase, rt_err err) {
     if (!self) return;
     self->objects.erasure = NULL;
     // A deletion that is not permitted yet does not expire.
-    if (err == RT_ELOCKED) self->objects.is_pending = true;
-    self->objects.has_failed |= err && err != RT_ENOTFOUND && err != RT_ELOCKED;
+    bool is_deferred = err == RT_ELOCKED || err == RT_EBUSY;
+    self->objects.is_pending |= is_deferred;
+    self->objects.has_failed |= err && err != RT_ENOTFOUND && !is_deferred;
     // The credentials may have been deleted with the namespace.
     self->objects.is_hopeless |= err == RT_EACCESS && self->objects.lacks_namespace;
     erase_next(self);

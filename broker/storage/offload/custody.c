@@ -31,6 +31,13 @@ const char *offload_custody_reason(const struct offload_storage *storage) {
     return offload_custody_explain(storage->custody->record, storage->custody->home);
 }
 
+// A store that does not answer never gives the proof, so this ends after a time, too.
+bool offload_custody_is_watching(const struct offload_storage *storage) {
+    const struct offload_custody *self = storage->custody;
+    return self && !offload_custody_is_proven(self, self->record) &&
+           rt_loop_now(storage->loop) - self->opened_ns < 2 * offload_custody_watch_ns(self);
+}
+
 bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance) {
     const json_t *record = storage->custody ? storage->custody->record : NULL;
     const json_t *formers = json_object_get(record, "formers");
@@ -93,7 +100,7 @@ static rt_err adoption_check(const struct offload_custody *self, const json_t *r
                                 "it cannot be told whether the cluster that wrote the objects of "
                                 "the restored topics is running")
                    : RT_OK;
-    if (age_ms < (int64_t)RIVAL_PERIODS * OFFLOAD_CLAIM_PERIOD_MS)
+    if (age_ms < RIVAL_PERIODS * self->period_ms)
         return rt_why_set(why, RT_EBUSY,
                           "the original has used the object storage %" PRId64
                           " s ago and may be running",
@@ -167,6 +174,7 @@ static void record_take(struct offload_custody *self, const struct meta_record_o
     json_decref(self->record);
     self->record = err ? NULL : offload_custody_record_of(op->data);
     self->version = op->version;
+    offload_custody_record_seen(self, self->record);
     if (!self->is_read) {
         rt_timer_after(&self->patience, GREETING_MS * RT_NS_PER_MS);
         greeting_begin(self);
@@ -308,7 +316,7 @@ static void greeting_begin(struct offload_custody *self) {
 // The loops of a cluster look at different moments, so mostly one of them renews a claim.
 static void period_fire(struct rt_timer *timer) {
     struct offload_custody *self = rt_container_of(timer, struct offload_custody, period);
-    uint64_t half_ms = OFFLOAD_CLAIM_PERIOD_MS / 2;
+    uint64_t half_ms = (uint64_t)self->period_ms / 2;
     uint64_t pause_ms = half_ms + rt_random_below(rt_loop_random(self->storage->loop), half_ms);
     rt_timer_after(timer, pause_ms * RT_NS_PER_MS);
     followed_ask_all(self);
@@ -326,10 +334,12 @@ static void storage_closes(struct offload_leftover *leftover) {
     if (self->is_reading) meta_record_cancel(&self->op);
 }
 
-void offload_custody_open(struct offload_storage *storage, const char *home, bool logs) {
+void offload_custody_open(struct offload_storage *storage, const char *home, uint64_t period_ms, bool logs) {
     struct offload_custody *self = storage->custody = RT_NEW(struct offload_custody);
     *self = (struct offload_custody){.storage = storage,
-                                     .logs = logs,
+                                     .period_ms = (int64_t)period_ms,
+.opened_ns = rt_loop_now(storage->loop),
+.logs = logs,
                                      .watch.fired = on_changed,
                                      .leftover.stop = storage_closes};
     self->home = rt_arena_text(&self->lasting, rt_bytes_of(home));

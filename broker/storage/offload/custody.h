@@ -8,6 +8,11 @@
 // The holder renews its claims at each start and every minute, so that they soon differ from what
 // a snapshot of its disks knows (custody_record.h).
 //
+// A snapshot that starts before that renewal looks like the original after a restart. So a cluster
+// that has started deletes nothing until it is PROVEN: it has watched a store for two and a half
+// intervals without meeting a rival. A proven cluster overwrites the claim of a rival that is not,
+// and that rival becomes a copy. If neither is proven, both become copies.
+//
 // Loop: the storage's.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CUSTODY_H
 #define GEMINGA_BROKER_STORAGE_OFFLOAD_CUSTODY_H
@@ -30,6 +35,8 @@ enum offload_custody_state offload_custody_state(const struct offload_storage *s
 // Whether that state is DOUBT or COPY; then the reason is a clause for people, otherwise "".
 bool offload_custody_is_denied(const struct offload_storage *storage);
 const char *offload_custody_reason(const struct offload_storage *storage);
+// Whether the cluster has started a short time ago, and is not proven yet.
+bool offload_custody_is_watching(const struct offload_storage *storage);
 // Whether this cluster has taken the place of the one with this instance id.
 bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance);
 // Changes the record before the first ledger of that cluster is borrowed (routes.h). Pure.
@@ -43,12 +50,14 @@ struct offload_custody_watch {
 void offload_custody_watch(struct offload_storage *storage, struct offload_custody_watch *watch);
 
 // Asks whether objects in `store` may be written and deleted now. RT_OK: they may. RT_ELOCKED: the
-// cluster is a copy, or in doubt. After any other error the answer is not known. Holds the storage.
+// cluster is a copy, or in doubt. RT_EBUSY: it is not proven yet, and the caller `deletes`. After any
+// other error the answer is not known. Holds the storage.
 struct offload_custody_ask {
     // Set by the caller. The store stays open until done.
     struct offload_storage *storage;
     struct object_store *store;
     const char *prefix;  // of the claim's key, borrowed until done; NULL: none
+    bool deletes;
     void (*done)(struct offload_custody_ask *ask, rt_err err);
     // ----
     struct rt_why why;    // for people
@@ -74,8 +83,10 @@ rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *reco
 // Begins to follow the record and the store of broker.conf, once the storage is identified and
 // configured. Without this call the custody is always held. `home` says where the metadata is: the
 // list of its servers, or a word for the data directory of a standalone. Only a loop with `logs`
-// reports changes of the state. It ends when the storage is closed.
-void offload_custody_open(struct offload_storage *storage, const char *home, bool logs);
+// reports changes of the state. Claims are renewed within `period_ms`. It ends when the storage is
+// closed.
+void offload_custody_open(struct offload_storage *storage, const char *home, uint64_t period_ms,
+                          bool logs);
 
 // For `geminga restore`, which stores the result at OFFLOAD_CUSTODY_PATH before a broker can start.
 // `record` is what the backup has at that path, or empty; `instance` is the instance id of the

@@ -24,7 +24,9 @@ struct round {
     const char *key;
     struct offload_claim found, claim;  // in the store, and the next one
     bool has_claim;                     // `found` is set
-    bool is_judged;
+    bool is_judged, is_proven;
+    uint64_t began_ns;
+    rt_err verdict;    // while the claim is renewed
     rt_err store_err;  // why the claim is not known
     struct rt_why why;
     struct meta_record_op op;
@@ -45,7 +47,13 @@ static void round_end(struct round *self, rt_err err) {
             rt_container_of(rt_list_pop_front(&self->asks), struct offload_custody_ask, link);
         ask->why = self->why;
         ask->knows_claim = self->is_judged && !self->store_err;
-        ask->done(ask, err);
+        bool waits = !err && ask->deletes && !self->is_proven;
+        if (waits)
+            rt_why_set(&ask->why, RT_EBUSY,
+                       "a cluster deletes no objects in the first %" PRIu64
+                       " s after its start, in which it may turn out to be a copy",
+                       offload_custody_watch_ns(self->custody) / RT_NS_PER_S);
+        ask->done(ask, waits ? RT_EBUSY : err);
     }
     rt_arena_fini(&self->arena);
     self->arena = (struct rt_arena){0};
@@ -109,7 +117,7 @@ static void on_claim_put(struct object_put *put, rt_err err) {
     if (err && err != RT_ECANCELED && rt_log_allows(&self->custody->storage->log, "offload"))
         rt_log_warn("offload", "the claim of this cluster was not renewed err=%s: %s",
                     rt_err_name(err), put->why.text);
-    round_end(self, RT_OK);
+    round_end(self, self->verdict);
 }
 
 static void on_claim_taken(struct object_put *put, rt_err err) {
@@ -140,8 +148,18 @@ static bool is_due(const struct round *self, const json_t *record) {
     int64_t now_ms = offload_custody_now_ms(self->custody), time_ms = self->found.time_ms;
     int64_t age_ms = now_ms > time_ms ? now_ms - time_ms : time_ms - now_ms;
     return !self->has_claim || time_ms < self->custody->opened_ms ||
-           age_ms >= OFFLOAD_CLAIM_PERIOD_MS / 2 ||
+           age_ms >= self->custody->period_ms / 2 ||
            self->found.epoch != json_integer_value(json_object_get(record, "epoch"));
+}
+
+static void claim_renew(struct round *self, json_t *record, bool exists, rt_err verdict) {
+    const struct offload_custody *custody = self->custody;
+    self->verdict = verdict;
+    self->claim = (struct offload_claim){.time_ms = offload_custody_now_ms(custody)};
+    memcpy(self->claim.run, custody->run, OFFLOAD_RUN_SIZE);
+    offload_custody_note_claim(record, custody->lineage, custody->home, !verdict && self->is_proven,
+                               &self->claim);
+    record_write(self, record, exists, on_claim_noted);
 }
 
 // THE VERDICT
@@ -152,30 +170,52 @@ static void on_rival_noted(struct meta_record_op *op, rt_err err) {
     round_end(self, RT_ELOCKED);
 }
 
+// The original of a copy may not have renewed its claim since the copy was made, so each claim
+// counts as the rival's. In a tie the rival learns of this cluster only by its claim.
+static void custody_deny(struct round *self, json_t *record, bool exists, bool has_rival) {
+    struct offload_custody *custody = self->custody;
+    const struct offload_claim *found = &self->found;
+    enum offload_custody_state state = offload_custody_judge(record, custody->home);
+    bool is_news = has_rival && state != OFFLOAD_CUSTODY_COPY;
+    bool is_even = has_rival && offload_claim_is_unproven(record, found);
+    if (self->has_claim && found->time_ms > custody->rival_ms) custody->rival_ms = found->time_ms;
+    if (self->has_claim && found->epoch > custody->rival_epoch) custody->rival_epoch = found->epoch;
+    if (is_news)
+        offload_custody_note_rival(record, custody->lineage, found,
+                                   is_even && state == OFFLOAD_CUSTODY_HELD,
+                                   offload_custody_now_ms(custody));
+    rt_why_set(&self->why, RT_ELOCKED, "%s", offload_custody_explain(record, custody->home));
+    if (is_even && offload_custody_is_tied(record))
+        return claim_renew(self, record, exists, RT_ELOCKED);
+    if (is_news) return record_write(self, record, exists, on_rival_noted);
+    round_end(self, RT_ELOCKED);
+}
+
+// The claim was read after the round began.
+static bool has_watched(const struct round *self) {
+    struct offload_custody *custody = self->custody;
+    if (!custody->watched_ns) custody->watched_ns = rt_loop_now(custody->storage->loop);
+    return self->began_ns >= custody->watched_ns + offload_custody_watch_ns(custody);
+}
+
 static void verdict_make(struct round *self, json_t *record, bool exists) {
     struct offload_custody *custody = self->custody;
-    enum offload_custody_state state = offload_custody_judge(record, custody->home);
-    int64_t now_ms = offload_custody_now_ms(custody);
     bool has_rival = self->has_claim && offload_claim_is_of_rival(record, &self->found);
-    bool is_news = has_rival && state != OFFLOAD_CUSTODY_COPY;
+    offload_custody_record_seen(custody, record);
+    bool was_proven = self->is_proven = offload_custody_is_proven(custody, record);
+    bool overrules = has_rival && was_proven && offload_claim_is_unproven(record, &self->found);
     self->is_judged = true;
-    // The original of a copy may not have renewed its claim since the copy was made.
-    if (self->has_claim && (has_rival || state != OFFLOAD_CUSTODY_HELD)) {
-        if (self->found.time_ms > custody->rival_ms) custody->rival_ms = self->found.time_ms;
-        if (self->found.epoch > custody->rival_epoch) custody->rival_epoch = self->found.epoch;
-    }
-    if (is_news) offload_custody_note_rival(record, custody->lineage, &self->found, now_ms);
-    if (is_news || state != OFFLOAD_CUSTODY_HELD) {
-        rt_why_set(&self->why, RT_ELOCKED, "%s", offload_custody_explain(record, custody->home));
-        if (is_news) return record_write(self, record, exists, on_rival_noted);
-        return round_end(self, RT_ELOCKED);
-    }
-    if (self->store_err || !self->key || custody->storage->closed || !is_due(self, record))
+    if (offload_custody_judge(record, custody->home) != OFFLOAD_CUSTODY_HELD ||
+        (has_rival && !overrules))
+        return custody_deny(self, record, exists, has_rival);
+    if (self->store_err || !self->key || custody->storage->closed)
         return round_end(self, self->store_err);
-    self->claim = (struct offload_claim){.time_ms = now_ms};
-    memcpy(self->claim.run, custody->run, OFFLOAD_RUN_SIZE);
-    offload_custody_note_claim(record, custody->lineage, custody->home, &self->claim);
-    record_write(self, record, exists, on_claim_noted);
+    if (overrules && rt_log_allows(&custody->storage->log, "offload"))
+        rt_log_warn("offload", "a copy of this cluster has started, and is told that it is one");
+    self->is_proven = was_proven || has_watched(self);
+    if (overrules || self->is_proven != was_proven || is_due(self, record))
+        return claim_renew(self, record, exists, RT_OK);
+    round_end(self, RT_OK);
 }
 
 static void on_record(struct meta_record_op *op, rt_err err) {
@@ -248,6 +288,7 @@ static void round_begin(struct rt_task *task) {
     struct round *self = rt_container_of(task, struct round, task);
     assert(rt_list_is_empty(&self->asks));
     rt_list_splice(&self->asks, &self->later);
+    self->began_ns = rt_loop_now(self->custody->storage->loop);
     self->key = NULL;
     self->has_claim = self->is_judged = false;
     self->store_err = RT_OK;

@@ -5,14 +5,15 @@
 #include "broker/storage/offload/custody_record.h"
 #include "broker/storage/offload/identities.h"
 
-enum { OFFLOAD_CLAIM_PERIOD_MS = 60000 };
-
 struct offload_custody {
     struct offload_storage *storage;
     struct rt_arena lasting;  // has `home` and the items of `followed`
     const char *home;
     char run[OFFLOAD_RUN_SIZE];
-    int64_t opened_ms;                 // wall clock
+    int64_t period_ms, opened_ms;      // the latter by the wall clock
+    uint64_t opened_ns, watched_ns;    // of the first claim that was no rival's; 0: none was read
+    int64_t proof_before;              // offload_custody_proof at the start; -1: none is needed
+    bool knows_proof_before;
     char lineage[OFFLOAD_ID_SIZE];     // "": not known yet
     int64_t rival_ms, rival_epoch;     // of the latest claim of a rival that was seen; 0: none
     struct rt_list rounds;             // of custody_ask.c, one for each store that is being asked
@@ -34,6 +35,26 @@ struct offload_custody {
 
 static inline int64_t offload_custody_now_ms(const struct offload_custody *custody) {
     return (int64_t)(rt_machine_wall_ns(rt_loop_machine(custody->storage->loop)) / RT_NS_PER_MS);
+}
+
+// A living rival has renewed its claim twice in this time.
+static inline uint64_t offload_custody_watch_ns(const struct offload_custody *custody) {
+    return (uint64_t)custody->period_ms * 5 / 2 * RT_NS_PER_MS;
+}
+
+// Is called with each record that was read. A cluster that had never claimed a store at the start
+// has no past that it could share with a rival.
+static inline void offload_custody_record_seen(struct offload_custody *custody,
+                                               const json_t *record) {
+    if (custody->knows_proof_before) return;
+    custody->knows_proof_before = true;
+    custody->proof_before = json_object_get(record, "lineage") ? offload_custody_proof(record) : -1;
+}
+
+// Only the memory of a loop can renew the proof, so that of any loop counts for all.
+static inline bool offload_custody_is_proven(const struct offload_custody *custody,
+                                             const json_t *record) {
+    return custody->knows_proof_before && offload_custody_proof(record) > custody->proof_before;
 }
 
 static inline void offload_custody_free(struct offload_custody *custody) {

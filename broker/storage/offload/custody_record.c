@@ -45,6 +45,7 @@ rt_err offload_claim_decode(struct rt_bytes bytes, struct offload_claim *claim) 
     const json_t *run = json_object_get(value, "run");
     *claim = (struct offload_claim){.epoch = number_of(value, "epoch"),
                                     .number = number_of(value, "number"),
+                                    .proof = number_of(value, "proof"),
                                     .time_ms = number_of(value, "time")};
     bool is_valid = claim->number && json_string_length(run) == OFFLOAD_RUN_SIZE - 1;
     if (is_valid) memcpy(claim->run, json_string_value(run), OFFLOAD_RUN_SIZE);
@@ -56,6 +57,7 @@ void offload_claim_encode(const struct offload_claim *claim, struct rt_buf *out)
     json_t *value = json_object();
     number_set(value, "epoch", claim->epoch);
     number_set(value, "number", claim->number);
+    number_set(value, "proof", claim->proof);
     text_set(value, "run", claim->run);
     number_set(value, "time", claim->time_ms);
     broker_json_print(value, out);
@@ -69,7 +71,24 @@ bool offload_claim_is_of_rival(const json_t *record, const struct offload_claim 
            claim->number > number_of(json_object_get(record, "runs"), claim->run);
 }
 
+bool offload_claim_is_unproven(const json_t *record, const struct offload_claim *claim) {
+    return claim->epoch == number_of(record, "epoch") &&
+           claim->proof <= offload_custody_proof(record);
+}
+
 // THE STATE
+
+int64_t offload_custody_proof(const json_t *record) {
+    return number_of(record, "proof");
+}
+
+static bool is_copy_since(const json_t *record, const char *reason) {
+    return strcmp(broker_json_text_of(json_object_get(record, "copy"), "reason"), reason) == 0;
+}
+
+bool offload_custody_is_tied(const json_t *record) {
+    return is_copy_since(record, "tied");
+}
 
 // Takes the next word of a home, without the chroot that may follow the last server.
 static struct rt_bytes word_take(const char **at) {
@@ -99,14 +118,15 @@ enum offload_custody_state offload_custody_judge(const json_t *record, const cha
 }
 
 const char *offload_custody_explain(const json_t *record, const char *home) {
-    const char *reason =
-        json_string_value(json_object_get(json_object_get(record, "copy"), "reason"));
     enum offload_custody_state state = offload_custody_judge(record, home);
     if (state == OFFLOAD_CUSTODY_HELD) return "";
     if (state == OFFLOAD_CUSTODY_DOUBT)
         return "this cluster may be a copy: its data directory or its metadata servers have "
                "changed";
-    return reason && strcmp(reason, "restored") == 0
+    if (offload_custody_is_tied(record))
+        return "this cluster or another one is a copy: both have started from the same disks at "
+               "about the same time";
+    return is_copy_since(record, "restored")
                ? "this cluster is a copy: it was restored from a backup"
                : "this cluster is a copy: another one has used its object storage after their "
                  "common past";
@@ -125,10 +145,12 @@ void offload_custody_note_borrowing(json_t *record, const char *instance) {
 }
 
 void offload_custody_note_claim(json_t *record, const char *lineage, const char *home,
-                                struct offload_claim *claim) {
+                                bool is_proven, struct offload_claim *claim) {
     json_t *runs = member_need(record, "runs", json_object());
     claim->epoch = number_of(record, "epoch");
     claim->number = number_of(record, "number") + 1;
+    if (is_proven) number_set(record, "proof", claim->number);
+    claim->proof = offload_custody_proof(record);
     text_set(record, "lineage", lineage);
     if (*home) text_set(record, "home", home);
     number_set(record, "number", claim->number);
@@ -149,9 +171,9 @@ static json_t *copy_mark(json_t *record, const char *reason, int64_t now_ms) {
 }
 
 void offload_custody_note_rival(json_t *record, const char *lineage,
-                                const struct offload_claim *claim, int64_t now_ms) {
+                                const struct offload_claim *claim, bool is_tied, int64_t now_ms) {
     text_set(record, "lineage", lineage);
-    number_set(copy_mark(record, "claimed", now_ms), "epoch", claim->epoch);
+    number_set(copy_mark(record, is_tied ? "tied" : "claimed", now_ms), "epoch", claim->epoch);
 }
 
 // The clock orders adoptions that know nothing of each other.
@@ -160,6 +182,8 @@ void offload_custody_note_adoption(json_t *record, const char *home, int64_t now
     int64_t rival = number_of(json_object_get(record, "copy"), "epoch");
     int64_t known = own > rival ? own : rival;
     number_set(record, "epoch", now_ms > known ? now_ms : known + 1);
+    number_set(record, "number", number_of(record, "number") + 1);
+    number_set(record, "proof", number_of(record, "number"));
     text_set(record, "home", home);
     json_object_del(record, "copy");
     const json_t *lenders = json_object_get(record, "lenders");

@@ -2,7 +2,7 @@
 //
 // A CLAIM says which cluster has used a store last:
 //
-//   {"epoch":0,"number":7,"run":"5f1c…","time":1700000000000}
+//   {"epoch":0,"number":7,"proof":6,"run":"5f1c…","time":1700000000000}
 //
 // A run is the life of one loop of a broker. Its random id is only in that loop's memory, so a copy
 // of the cluster cannot continue it. The RECORD names each claim before it is written:
@@ -13,9 +13,11 @@
 //   epoch    raised by each adoption; a claim of a lower epoch is taken over
 //   home     where the metadata was last: words with commas between them
 //   number   of the last claim
+//   proof    number of the last claim of a proven run, or of an adoption; each claim repeats it
 //   runs     the number of the last claim of each recent run
 //   floor    claims up to this number belong to runs that are no longer listed
-//   copy     only in a copy: {"reason":"restored" or "claimed","since":MS,"epoch":that of a rival}
+//   copy     only in a copy: {"reason":R,"since":MS,"epoch":that of a rival}. R is "restored",
+//            "claimed", or "tied" if neither this cluster nor its rival was proven
 //
 // So a claim that the record does not name was written by a rival: a cluster that has gone on from
 // the same metadata.
@@ -27,7 +29,7 @@
 enum { OFFLOAD_RUN_SIZE = 17, OFFLOAD_CLAIM_SIZE_MAX = 1024 };
 
 struct offload_claim {
-    int64_t epoch, number, time_ms;
+    int64_t epoch, number, proof, time_ms;
     char run[OFFLOAD_RUN_SIZE];
 };
 // RT_ECORRUPT: it is no claim.
@@ -41,12 +43,16 @@ json_t *offload_custody_decode(struct rt_bytes bytes);
 enum offload_custody_state offload_custody_judge(const json_t *record, const char *home);
 const char *offload_custody_explain(const json_t *record, const char *home);  // "": it is held
 bool offload_claim_is_of_rival(const json_t *record, const struct offload_claim *claim);
+// Of a rival's claim: whether the rival was neither adopted nor proven later than this cluster.
+bool offload_claim_is_unproven(const json_t *record, const struct offload_claim *claim);
+int64_t offload_custody_proof(const json_t *record);
+bool offload_custody_is_tied(const json_t *record);
 
-// These change the record. The first fills epoch and number of the claim, whose run is set.
+// These change the record. The first fills the numbers of the claim, whose run and time are set.
 void offload_custody_note_claim(json_t *record, const char *lineage, const char *home,
-                                struct offload_claim *claim);
+                                bool is_proven, struct offload_claim *claim);
 void offload_custody_note_rival(json_t *record, const char *lineage,
-                                const struct offload_claim *claim, int64_t now_ms);
+                                const struct offload_claim *claim, bool is_tied, int64_t now_ms);
 void offload_custody_note_adoption(json_t *record, const char *home, int64_t now_ms);
 
 #endif

@@ -385,9 +385,9 @@ static void attempt_new(struct offload_run *run) {
 static void on_last_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
     if (!attempt->run) return attempt_free(attempt);
-    if (err == RT_ELOCKED)  // the record goes on naming them
+    if (err == RT_ELOCKED || err == RT_EBUSY)  // the record goes on naming them
         return ledger_failed(attempt->run, err,
-                             "the objects of the last attempt may not be deleted");
+                             "the objects of the last attempt may not be deleted yet");
     erase_repeat_if_failed(attempt, err);
     attempt_new(attempt->run);
 }

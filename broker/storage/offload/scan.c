@@ -218,7 +218,7 @@ static void on_identified(struct offload_identities *identities, rt_err err) {
         return scan_fail(scan, RT_EINVAL);
     if (!scan->deletes) return list(scan);
     scan->custody =
-        (struct offload_custody_ask){.storage = storage, .store = scan->store, .done = on_custody};
+        (struct offload_custody_ask){.storage = storage, .store = scan->store, .deletes = true, .done = on_custody};
     offload_custody_ask(&scan->custody);
 }
 

@@ -1,7 +1,8 @@
 // Deletes both objects of an offloaded ledger, and what an unfinished attempt has left.
 //
 // RT_ELOCKED means "not now": the cluster is a copy, or the ledger is borrowed. The intent
-// (broker/storage/log/intent.h) stays, and its sweep deletes the objects later.
+// (broker/storage/log/intent.h) stays, and its sweep deletes the objects later. RT_EBUSY: the
+// cluster has just started (custody.h), and another try is worth it.
 #include <inttypes.h>
 
 #include "broker/storage/log/managed.h"
@@ -65,6 +66,10 @@ static struct erasing *erasing_new(const struct managed_source_erase *erase) {
 
 // ONE TRY, on all routes
 
+static bool is_deferral(rt_err err) {
+    return err == RT_ELOCKED || err == RT_EBUSY;
+}
+
 // Returns the route whose error counts, or NULL. One success at the recorded place is enough. At
 // another place, only a store that is away is worth another try.
 static const struct offload_route *route_failed(const struct erasing *self) {
@@ -74,7 +79,7 @@ static const struct offload_route *route_failed(const struct erasing *self) {
     }
     for (unsigned i = 0; i < self->route_count && !failed; i++) {
         const struct offload_route *route = &self->routes[i].route;
-        if (!route->is_recorded && (route->err == RT_EUNREACHABLE || route->err == RT_ELOCKED))
+        if (!route->is_recorded && (route->err == RT_EUNREACHABLE || is_deferral(route->err)))
             failed = route;
     }
     return failed;
@@ -83,9 +88,9 @@ static const struct offload_route *route_failed(const struct erasing *self) {
 static void try_drop(struct erasing *self) {
     if (--self->pending) return;
     const struct offload_route *failed = route_failed(self);
-    if (failed && failed->err == RT_ELOCKED) {
+    if (failed && is_deferral(failed->err)) {
         self->storage->counts.deferred++;
-        return self->done(self, RT_ELOCKED);
+        return self->done(self, failed->err);
     }
     self->storage->counts.deleted += !failed;
     self->storage->counts.delete_errors += failed != NULL;
@@ -137,7 +142,7 @@ static void routes_delete(struct erasing *self, rt_err refusal) {
         if (own->is_done || !own->route.store || refusal) continue;
         self->pending++;
         own->ask = (struct offload_custody_ask){
-            .storage = self->storage, .store = own->route.store, .done = on_asked};
+            .storage = self->storage, .store = own->route.store, .deletes = true, .done = on_asked};
         offload_custody_ask(&own->ask);
     }
     rt_task_init(&self->task, try_begun, "offload.erase");
@@ -185,7 +190,7 @@ void offload_tiered_erase(struct managed_source_erase *erase) {
 
 static void leftover_end(struct erasing *self, bool is_settled) {
     struct offload_storage *storage = self->storage;
-    if (!is_settled)
+    if (!is_settled && !offload_custody_is_watching(storage))
         rt_log_warn("offload", "objects of a deleted ledger stay, delete them by hand key=%s",
                     self->keys.data);
     rt_timer_cancel(&self->again);

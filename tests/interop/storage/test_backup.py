@@ -136,7 +136,8 @@ class Scheduled(BackupCase):
     @classmethod
     def settings(cls):
         return (f"geminga.backupUrl={cls.place}", f"geminga.backupKeyFile={cls.key}",
-                "geminga.backupIntervalSeconds=1", "geminga.backupsKept=1", "geminga.backupDaysKept=0")
+                "geminga.backupIntervalSeconds=1", "geminga.backupsKept=1", "geminga.backupDaysKept=0",
+                "geminga.claimIntervalSeconds=1")
 
     def metric(self, name):
         with urllib.request.urlopen(f"http://127.0.0.1:{self.server.http_port}/metrics") as answer:
@@ -160,5 +161,6 @@ class Scheduled(BackupCase):
         self.place.mkdir()
         self.server.start()
         self.wait("the backup does not age", lambda: self.metric("age_seconds") >= 2)
+        self.wait("no backup begins", lambda: "running" in self.state())
         self.assertEqual(self.state()["running"]["phase"], "preparing")
         self.assertEqual(list(self.place.iterdir()), [])

@@ -115,6 +115,7 @@ static void config_load(struct broker *self, struct rt_machine *machine) {
                                         "--managedLedgerMinLedgerRolloverTimeMinutes=0",
                                         "--retentionCheckIntervalInSeconds=1",
                                         "--geminga.orphanSweepIntervalSeconds=2",
+                                        "--geminga.claimIntervalSeconds=4",
                                         "--geminga.orphanSweepDeletesRemoteLedgers=true",
                                         "--backlogQuotaCheckIntervalInSeconds=1",
                                         "--brokerDeleteInactiveTopicsFrequencySeconds=1",

@@ -6,13 +6,13 @@
 static struct offload_claim claim_of(json_t *record, unsigned run) {
     struct offload_claim claim = {.time_ms = 5};
     snprintf(claim.run, sizeof(claim.run), "%016x", run);
-    offload_custody_note_claim(record, "east-1", "a:2181,b:2181/pulsar", &claim);
+    offload_custody_note_claim(record, "east-1", "a:2181,b:2181/pulsar", true, &claim);
     return claim;
 }
 
 Test(offload_custody, a_claim_has_these_bytes_and_no_part_of_them_is_one) {
     static const char golden[] =
-        "{\"epoch\":0,\"number\":1,\"run\":\"00000000000000ab\",\"time\":5}";
+        "{\"epoch\":0,\"number\":1,\"proof\":1,\"run\":\"00000000000000ab\",\"time\":5}";
     json_t *record = json_object();
     struct offload_claim claim = claim_of(record, 0xab), read;
     struct rt_buf text = {0};
@@ -54,7 +54,7 @@ Test(offload_custody, the_later_adoption_wins_although_its_clock_is_behind) {
     offload_custody_note_adoption(first, "", 60000);
     const struct offload_claim ahead = claim_of(first, 1);
     cr_assert(offload_claim_is_of_rival(second, &ahead));
-    offload_custody_note_rival(second, "east-1", &ahead, 1);
+    offload_custody_note_rival(second, "east-1", &ahead, false, 1);
     cr_expect_eq(offload_custody_judge(second, ""), OFFLOAD_CUSTODY_COPY);
     offload_custody_note_adoption(second, "", 2);
     cr_expect_eq(offload_custody_judge(second, ""), OFFLOAD_CUSTODY_HELD);
