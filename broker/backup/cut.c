@@ -95,59 +95,76 @@ static void attempt_fail(struct backup_cut *cut) {
 
 // ANSWERS
 
-struct answer {
-    int stage, loops, parts;  // the stage is BACKUP_OFF unless the answer is for this attempt
+struct backup_answer {
+    json_int_t attempt;
+    int stage, loops, parts;
     char broker[BROKER_ID_SIZE];
 };
 
-static struct answer answer_of(const struct backup_cut *cut, const struct backup_node *node) {
-    struct answer answer = {0};
+// An invalid answer is for no attempt.
+static struct backup_answer *answer_parse(const struct backup_node *node) {
+    struct backup_answer *answer = RT_NEW(struct backup_answer);
     json_t *value = NULL;
-    json_int_t attempt;
     const char *broker;
-    if (!node || !is_below(node, BACKUP_ANSWERS) ||
-        broker_json_parse(rt_buf_bytes(&node->data), &value, NULL))
-        return answer;
-    if (json_unpack(value, "{s:I, s:i, s:s, s:i, s:i}", "attempt", &attempt, "stage", &answer.stage,
-                    "broker", &broker, "loops", &answer.loops, "parts", &answer.parts) ||
-        attempt != cut->attempt)
-        answer.stage = BACKUP_OFF;
+    if (broker_json_parse(rt_buf_bytes(&node->data), &value, NULL)) return answer;
+    if (json_unpack(value, "{s:I, s:i, s:s, s:i, s:i}", "attempt", &answer->attempt, "stage",
+                    &answer->stage, "broker", &broker, "loops", &answer->loops, "parts",
+                    &answer->parts))
+        answer->attempt = 0;
     else
-        snprintf(answer.broker, sizeof(answer.broker), "%s", broker);
+        snprintf(answer->broker, sizeof(answer->broker), "%s", broker);
     json_decref(value);
     return answer;
+}
+
+// The stage is BACKUP_OFF unless the node is an answer for this attempt.
+static const struct backup_answer *answer_of(const struct backup_cut *cut,
+                                             struct backup_node *node) {
+    static const struct backup_answer none = {.stage = BACKUP_OFF};
+    if (!node || !is_below(node, BACKUP_ANSWERS)) return &none;
+    if (!node->answer) node->answer = answer_parse(node);
+    return node->answer->attempt == cut->attempt ? node->answer : &none;
 }
 
 static bool has_answered(struct backup_cut *cut, const char *broker) {
     char path[sizeof(BACKUP_ANSWERS) + BROKER_ID_SIZE + 16];
     for (int i = 0, loops = 1; i < loops; i++) {
         snprintf(path, sizeof(path), BACKUP_ANSWERS "%s-%d", broker, i);
-        const struct answer answer = answer_of(cut, backup_tree_find(&cut->tree, path));
-        if (answer.stage == BACKUP_OFF) return false;
-        loops = answer.loops;
+        const struct backup_answer *answer = answer_of(cut, backup_tree_find(&cut->tree, path));
+        if (answer->stage == BACKUP_OFF) return false;
+        loops = answer->loops;
     }
     return true;
+}
+
+// Returns a broker that takes no part, or NULL.
+static const char *absentee_find(struct backup_cut *cut) {
+    rt_list_each (link, &cut->tree.noted) {
+        const struct backup_node *node = rt_container_of(link, struct backup_node, noted);
+        if (is_below(node, BACKUP_BROKERS) && node->stat.ctime_ms >= cut->alone_since_ms &&
+            !has_answered(cut, node->path + strlen(BACKUP_BROKERS)))
+            return node->path + strlen(BACKUP_BROKERS);
+    }
+    return has_answered(cut, cut->broker) ? NULL : cut->broker;
 }
 
 // RT_OK: each registered broker takes part, and each loop that takes part is at the stage of the
 // call. RT_EAGAIN: not yet. RT_EFAILED: a loop has gone on by itself. `why` names the broker.
 static rt_err answers_check(struct backup_cut *cut) {
-    const char *missing = has_answered(cut, cut->broker) ? NULL : cut->broker;
-    rt_err err = RT_OK;
+    const char *late = NULL;
     rt_list_each (link, &cut->tree.noted) {
-        const struct backup_node *node = rt_container_of(link, struct backup_node, noted);
-        const struct answer answer = answer_of(cut, node);
-        if (answer.stage == BACKUP_BROKEN)
+        const struct backup_answer *answer =
+            answer_of(cut, rt_container_of(link, struct backup_node, noted));
+        if (answer->stage == BACKUP_BROKEN)
             return rt_why_set(&cut->why, RT_EFAILED,
-                              "the broker %s could not pause for long enough", answer.broker);
-        if (answer.stage != BACKUP_OFF && answer.stage != (int)cut->stage)
-            err = rt_why_set(&cut->why, RT_EAGAIN, "the broker %s did not pause within %d ms",
-                             answer.broker, BACKUP_PAUSE_MAX_MS);
-        if (is_below(node, BACKUP_BROKERS) && node->stat.ctime_ms >= cut->alone_since_ms &&
-            !has_answered(cut, node->path + strlen(BACKUP_BROKERS)))
-            missing = node->path + strlen(BACKUP_BROKERS);
+                              "the broker %s could not pause for long enough", answer->broker);
+        if (answer->stage != BACKUP_OFF && answer->stage != (int)cut->stage) late = answer->broker;
     }
-    if (!missing) return err;
+    if (late)
+        return rt_why_set(&cut->why, RT_EAGAIN, "the broker %s did not pause within %d ms", late,
+                          BACKUP_PAUSE_MAX_MS);
+    const char *missing = absentee_find(cut);
+    if (!missing) return RT_OK;
     return rt_why_set(&cut->why, RT_EAGAIN,
                       "the broker %s is registered and takes no part in the backup: it has just "
                       "failed, or is older than Geminga 0.4, or is Apache Pulsar",
@@ -171,8 +188,8 @@ static bool part_take(struct backup_cut *cut, const struct backup_node *part) {
 }
 
 static bool ends_take(struct backup_cut *cut, const char *member) {
-    const struct answer answer = answer_of(cut, backup_tree_find(&cut->tree, member));
-    for (int i = 0; i < answer.parts; i++) {
+    int parts = answer_of(cut, backup_tree_find(&cut->tree, member))->parts;
+    for (int i = 0; i < parts; i++) {
         const char *path =
             rt_arena_print(&cut->arena, BACKUP_ENDS "%s-%d", member + strlen(BACKUP_ANSWERS), i);
         if (!part_take(cut, backup_tree_find(&cut->tree, path))) return false;
@@ -185,7 +202,7 @@ static void ends_check(struct backup_cut *cut) {
     const char *const *members = (const void *)cut->members.data;
     size_t count = cut->members.size / sizeof(*members);
     for (size_t i = 0; i < count; i++) {
-        int stage = answer_of(cut, backup_tree_find(&cut->tree, members[i])).stage;
+        int stage = answer_of(cut, backup_tree_find(&cut->tree, members[i]))->stage;
         if (stage == BACKUP_RESUME) continue;
         rt_why_set(&cut->why, RT_EFAILED, "the loop %s did not stay paused until the cut",
                    members[i] + strlen(BACKUP_ANSWERS));
@@ -221,8 +238,8 @@ static void freeze(struct backup_cut *cut, const struct backup_node *pause) {
     rt_buf_clear(&cut->members);
     rt_arena_clear(&cut->arena);
     rt_list_each (link, &cut->tree.noted) {
-        const struct backup_node *node = rt_container_of(link, struct backup_node, noted);
-        if (answer_of(cut, node).stage != BACKUP_PAUSE) continue;
+        struct backup_node *node = rt_container_of(link, struct backup_node, noted);
+        if (answer_of(cut, node)->stage != BACKUP_PAUSE) continue;
         const char *path = rt_arena_text(&cut->arena, rt_bytes_of(node->path));
         rt_buf_append(&cut->members, RT_BYTES(&path, sizeof(path)));
     }

@@ -45,7 +45,7 @@ static bool is_found(struct reading *reading, const struct meta_client_op *op, r
 
 // NODES
 
-const struct backup_node *backup_tree_find(const struct backup_tree *tree, const char *path) {
+struct backup_node *backup_tree_find(const struct backup_tree *tree, const char *path) {
     struct backup_node *node;
     HASH_FIND(hh, tree->nodes, path, strlen(path), node);
     return node && node->exists ? node : NULL;
@@ -84,6 +84,7 @@ static void node_free(struct backup_tree *tree, struct backup_node *node) {
     HASH_DEL(tree->nodes, node);
     rt_list_remove(&node->noted);
     rt_buf_fini(&node->data);
+    rt_free(node->answer);
     rt_free(node);
 }
 
@@ -167,6 +168,8 @@ static void on_data(struct meta_client_op *op, rt_err err, const struct proto_zk
     node->exists = is_found(reading, op, err);
     if (!node->exists) return reading_drop(reading);
     node->stat = reply->body.stat;
+    rt_free(node->answer);
+    node->answer = NULL;
     // A buffer that grows by itself would be much larger than most records.
     node->data.size = node->data.capacity = reply->body.data.size;
     node->data.data = rt_realloc(node->data.data, node->data.size + 1);
@@ -278,6 +281,7 @@ void backup_tree_fini(struct backup_tree *tree) {
     while (node) {
         struct backup_node *next = node->hh.next;
         rt_buf_fini(&node->data);
+        rt_free(node->answer);
         rt_free(node);
         node = next;
     }

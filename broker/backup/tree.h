@@ -22,6 +22,8 @@ struct backup_node {
     struct rt_buf data;
     const struct proto_zk_acls *acl;  // NULL below the ledgers' root
     struct rt_list noted;
+    // The owner's, from rt_alloc: what it has made of `data`. Is freed when the node is read again.
+    struct backup_answer *answer;
 
     struct rt_list wanted;  // private from here
     bool needs_list;
@@ -64,6 +66,6 @@ void backup_tree_thaw(struct backup_tree *tree);
 void backup_tree_close(struct backup_tree *tree, struct rt_task *closed);
 void backup_tree_fini(struct backup_tree *tree);
 
-const struct backup_node *backup_tree_find(const struct backup_tree *tree, const char *path);
+struct backup_node *backup_tree_find(const struct backup_tree *tree, const char *path);
 
 #endif
