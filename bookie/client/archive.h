@@ -39,12 +39,19 @@ struct ledger_archive *ledger_client_archive(const struct ledger_client *client)
 struct ledger_fill {
     // Set by the caller.
     int64_t ledger;
+    // The fill fails with RT_ENOSPACE if a bookie would be fuller than this with the whole ledger
+    // and the bytes that `booked` returns: those of other fills that it may not show yet.
+    unsigned disk_percent;
+    uint64_t (*booked)(struct ledger_fill *fill);
+    // Is told the bytes of each round, and returns how long the next round has to wait.
+    uint64_t (*pause_ns)(struct ledger_fill *fill, size_t bytes);
     struct ledger_shape shape;  // the least
     // Returns further replicas that the ledger gets if there are bookies for them.
     struct ledger_wish (*wish)(struct rt_bytes note);
     // RT_OK: the ledger is not archived any more, or does not exist. After an error, try again.
     void (*done)(struct ledger_fill *fill, rt_err err);
     // ----
+    int64_t length;  // of the ledger, once the bookies have had room for it; before that 0
     int64_t bytes;   // payload that has been copied so far
     bool is_unread;  // the error is the archive's
     struct rt_why why;

@@ -1,5 +1,5 @@
-// Copies an archived ledger to bookies: names them in the metadata, writes the entries in rounds,
-// and makes them the ensemble.
+// Copies an archived ledger to bookies: asks them for their room, names them in the metadata,
+// writes the entries in rounds, and makes them the ensemble.
 #include "bookie/client/archive.h"
 #include "bookie/client/ledger_internal.h"
 
@@ -25,7 +25,11 @@ struct ledger_filling {
     struct ledger_read read;
     struct fill_add *adds;
     unsigned unanswered;
-    rt_err err;  // of an add
+    rt_err err;        // of an add, or of a question for room
+    int64_t room;      // the least of the bookies
+    unsigned fullest;  // the slot with that room
+    int64_t next;      // the first entry of the next round
+    struct rt_timer pause;
 };
 
 static void filling_end(struct ledger_filling *self, rt_err err) {
@@ -68,7 +72,6 @@ static void ensemble_write(struct ledger_filling *self) {
 
 // THE ENTRIES
 
-static void round_read(struct ledger_filling *self, int64_t first);
 static void add_send(struct fill_add *add);
 
 static void round_end(struct ledger_filling *self) {
@@ -76,9 +79,10 @@ static void round_end(struct ledger_filling *self) {
     ledger_read_fini(&self->read);
     rt_free(self->adds);
     if (has_ended(self, self->err, "writing to a bookie")) return;
+    size_t bytes = (size_t)(last.length - self->fill->bytes);
     self->fill->bytes = last.length;
-    if (last.entry == self->named.last_entry) return ensemble_write(self);
-    round_read(self, last.entry + 1);
+    self->next = last.entry + 1;
+    rt_timer_after(&self->pause, self->fill->pause_ns(self->fill, bytes));
 }
 
 static void add_end(struct ledger_filling *self, enum bookies_result result) {
@@ -144,9 +148,12 @@ static void on_round_read(struct ledger_read *read, rt_err err) {
     }
 }
 
-static void round_read(struct ledger_filling *self, int64_t first) {
-    self->read =
-        (struct ledger_read){.first = first, .count_max = ROUND_ENTRIES, .size_max = ROUND_BYTES};
+static void round_begin(struct rt_timer *timer) {
+    struct ledger_filling *self = rt_container_of(timer, struct ledger_filling, pause);
+    if (!self->fill) return filling_end(self, RT_ECANCELED);
+    if (self->next > self->named.last_entry) return ensemble_write(self);
+    self->read = (struct ledger_read){
+        .first = self->next, .count_max = ROUND_ENTRIES, .size_max = ROUND_BYTES};
     ledger_read(self->ledger, &self->read, on_round_read);
 }
 
@@ -154,7 +161,50 @@ static void round_read(struct ledger_filling *self, int64_t first) {
 
 static void on_named(struct ledger_store_op *op, rt_err err) {
     struct ledger_filling *self = rt_container_of(op, struct ledger_filling, op);
-    if (!has_ended(self, err, "writing its metadata")) round_read(self, 0);
+    if (!has_ended(self, err, "writing its metadata")) round_begin(&self->pause);
+}
+
+static void room_judge(struct ledger_filling *self) {
+    struct ledger_fill *fill = self->fill;
+    rt_free(self->adds);
+    if (has_ended(self, self->err, "asking a bookie for its free space")) return;
+    if (self->room < self->named.length + (int64_t)fill->booked(fill)) {
+        const struct rt_bytes bookie = self->bookies[self->fullest];
+        return filling_end(
+            self,
+            rt_why_set(&fill->why, RT_ENOSPACE, "the disks of bookie %.*s would be over %u %% full",
+                       (int)bookie.size, (const char *)bookie.data, fill->disk_percent));
+    }
+    fill->length = self->named.length;
+    metadata_write(self, on_named);
+}
+
+// A bookie that is in doubt about its data tells of no disk.
+static void on_space(struct bookies_op *op, enum bookies_result result,
+                     const struct bookies_answer *answer) {
+    const struct fill_add *ask = rt_container_of(op, struct fill_add, op);
+    struct ledger_filling *self = ask->filling;
+    if (result || answer->total_bytes <= 0 || answer->free_bytes < 0) {
+        self->err = RT_EUNREACHABLE;
+    } else if (self->fill) {
+        int64_t room =
+            answer->free_bytes - answer->total_bytes / 100 * (100 - self->fill->disk_percent);
+        if (room < self->room) self->fullest = ask->slot;
+        if (room < self->room) self->room = room;
+    }
+    if (!--self->unanswered) room_judge(self);
+}
+
+static void room_ask(struct ledger_filling *self) {
+    const struct bookies_request request = {.kind = PROTO_BK_BOOKIE_INFO};
+    self->room = INT64_MAX;
+    self->unanswered = self->shape.ensemble_size;
+    self->adds = rt_alloc_zero(self->unanswered, sizeof(*self->adds));
+    for (unsigned slot = 0; slot < self->shape.ensemble_size; slot++) {
+        self->adds[slot] = (struct fill_add){.filling = self, .slot = slot};
+        bookies_send(self->client->options.bookies, &self->adds[slot].op, self->bookies[slot],
+                     &request, on_space);
+    }
 }
 
 static bool bookies_choose(struct ledger_filling *self) {
@@ -189,13 +239,14 @@ static void on_metadata(struct ledger_store_op *op, rt_err err) {
     proto_ledger_keys_of(&self->ledger->keys, op->metadata);
     if (!bookies_choose(self)) return filling_end(self, RT_EUNREACHABLE);
     if (self->named.last_entry < 0) return ensemble_write(self);
-    metadata_write(self, on_named);
+    room_ask(self);
 }
 
 void ledger_fill_start(struct ledger_client *client, struct ledger_fill *fill) {
     struct ledger_filling *self = fill->state = RT_NEW(struct ledger_filling);
     *self = (struct ledger_filling){.fill = fill, .client = client, .is_at_store = true};
-    fill->bytes = 0;
+    rt_timer_init(&self->pause, client->loop, round_begin, "ledger fill");
+    fill->bytes = fill->length = 0;
     fill->is_unread = false;
     ledger_client_hold(client);
     ledger_store_read(client->options.store, &self->op, fill->ledger, &self->arena, NULL,
@@ -204,5 +255,6 @@ void ledger_fill_start(struct ledger_client *client, struct ledger_fill *fill) {
 
 void ledger_fill_abandon(struct ledger_fill *fill) {
     fill->state->fill = NULL;
+    if (rt_timer_is_armed(&fill->state->pause)) rt_timer_after(&fill->state->pause, 0);
     if (fill->state->is_at_store) ledger_store_cancel(&fill->state->op);
 }

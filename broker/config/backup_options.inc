@@ -18,6 +18,12 @@
         "Number of days (UTC) whose first backup is kept, too. Days without a backup do not count."),
     SIZE_IN(1, "geminga.backupBytesPerSecond", backup.bytes_per_s, "104857600", 0, INT64_MAX, FIXED,
             "Rate at which a backup reads and uploads entries. 0 is no limit."),
+    SIZE_IN(1, "geminga.restoreBytesPerSecond", backup.restore_bytes_per_s, "104857600", 0,
+            INT64_MAX, FIXED,
+            "Rate at which a restored cluster copies its backup to the bookies. 0 is no limit."),
+    INT("geminga.restoreDiskUsagePercent", backup.restore_disk_percent, "85", 1, 100, FIXED,
+        "A restored cluster copies no ledger that would fill a bookie's disks beyond this, and "
+        "reads it from the backup instead. Keep it below the bookies' diskUsageWarnThreshold."),
     TIME_IN(S, "geminga.claimIntervalSeconds", backup.claim_interval_s, "60", 1, 3600, FIXED,
             "Interval at which the cluster renews its claim in object storage. After a start it "
             "deletes no object for 2.5 intervals, in which a running original can object."),

@@ -201,10 +201,13 @@ void broker_shard_collect(struct broker_shard *shard, unsigned index) {
                                 .deletes_remote = config->sweeps_remote_ledgers,
                                 .leads = orphans_lead};
     broker_orphans_open(&shard->orphans);
-    shard->refill = (struct backup_refill){.context = &shard->storage.context,
-                                           .shape = shard->topics.options.recipe.shape,
-                                           .login = backup_login_of(shard),
-                                           .leads = refill_leads};
+    shard->refill =
+        (struct backup_refill){.context = &shard->storage.context,
+                               .shape = shard->topics.options.recipe.shape,
+                               .bytes_per_s = (uint64_t)config->backup.restore_bytes_per_s,
+                               .disk_percent = (unsigned)config->backup.restore_disk_percent,
+                               .login = backup_login_of(shard),
+                               .leads = refill_leads};
     if (!index) backup_refill_open(&shard->refill);
 }
 

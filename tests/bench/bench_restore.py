@@ -40,7 +40,7 @@ def back_up(place, mib):
 
 def restore(place):
     began = time.monotonic()
-    with restored_standalone(place, []) as server, pulsar_client(server) as client:
+    with restored_standalone(place, ["geminga.restoreBytesPerSecond=0"]) as server, pulsar_client(server) as client:
         for topic in TOPICS:
             assert len(client.subscribe(topic, "s", receiver_queue_size=1).receive(60_000).data()) == SIZE
             client.create_producer(topic).send(b"new")

@@ -15,6 +15,7 @@ enum {
     TICK_MS = 1000,
     PAUSE_MAX_MS = 30000,
     LOG_MS = 10000,
+    SPACE_LAG_MS = 30000,  // until the free space that a bookie tells shows a write
     HOLD_MS = 3600000
 };
 
@@ -37,6 +38,9 @@ struct backup_refill_state {
     struct rt_buf left, failed;  // ids of ledgers; the next one is the last
     struct refill_slot slots[FILLS];
     uint64_t retry_ns, pause_ms, logged_ns, held_ns;
+    uint64_t due_ns;                // up to which the rate has been used
+    uint64_t recent[2], recent_ns;  // bytes of fills that ended in this SPACE_LAG_MS and the last
+    bool is_full;                   // no further fill begins before the next tick
     struct rt_why problem;
     bool is_at_record, is_listing, is_at_hold, has_news;
 
@@ -114,13 +118,42 @@ static void hold_release(struct backup_refill_state *self) {
 
 static void fills_start(struct backup_refill_state *self);
 
+static uint64_t booked(struct ledger_fill *fill) {
+    const struct backup_refill_state *self = rt_container_of(fill, struct refill_slot, fill)->state;
+    uint64_t bytes = self->recent[0] + self->recent[1];
+    for (const struct refill_slot *slot = self->slots; slot < self->slots + FILLS; slot++)
+        bytes += slot->is_busy ? (uint64_t)slot->fill.length : 0;
+    return bytes;
+}
+
+static void recent_age(struct backup_refill_state *self) {
+    if (now_ns(self) - self->recent_ns < SPACE_LAG_MS * RT_NS_PER_MS) return;
+    self->recent_ns = now_ns(self);
+    self->recent[1] = self->recent[0];
+    self->recent[0] = 0;
+}
+
+static uint64_t pause_ns(struct ledger_fill *fill, size_t bytes) {
+    struct backup_refill_state *self = rt_container_of(fill, struct refill_slot, fill)->state;
+    if (!self->refill->bytes_per_s) return 0;
+    if (self->due_ns < now_ns(self)) self->due_ns = now_ns(self);
+    self->due_ns += bytes * RT_NS_PER_S / self->refill->bytes_per_s;
+    return self->due_ns - now_ns(self);
+}
+
 static void on_filled(struct ledger_fill *fill, rt_err err) {
     struct refill_slot *slot = rt_container_of(fill, struct refill_slot, fill);
     struct backup_refill_state *self = slot->state;
     slot->is_busy = false;
     self->has_news = true;
+    self->recent[0] += (uint64_t)fill->bytes;
+    self->is_full |= err == RT_ENOSPACE;
     if (err) {
         self->problem = fill->why;
+        if (err == RT_ENOSPACE)
+            rt_why_set(&self->problem, err,
+                       "%s; add disks or bookies, or raise geminga.restoreDiskUsagePercent",
+                       fill->why.text);
         rt_why_prefix(&self->problem, err, "ledger %" PRId64, fill->ledger);
         if (fill->is_unread)
             rt_why_set(&self->problem, err, "%s", backup_source_problem(self->context->ledgers));
@@ -133,11 +166,15 @@ static void on_filled(struct ledger_fill *fill, rt_err err) {
 
 static void fills_start(struct backup_refill_state *self) {
     for (struct refill_slot *slot = self->slots; slot < self->slots + FILLS; slot++) {
-        if (slot->is_busy || !self->left.size) continue;
-        *slot = (struct refill_slot){
-            .fill = {.shape = self->refill->shape, .wish = backup_note_wish, .done = on_filled},
-            .state = self,
-            .is_busy = true};
+        if (slot->is_busy || !self->left.size || self->is_full) continue;
+        *slot = (struct refill_slot){.fill = {.disk_percent = self->refill->disk_percent,
+                                              .booked = booked,
+                                              .pause_ns = pause_ns,
+                                              .shape = self->refill->shape,
+                                              .wish = backup_note_wish,
+                                              .done = on_filled},
+                                     .state = self,
+                                     .is_busy = true};
         self->left.size -= sizeof(int64_t);
         memcpy(&slot->fill.ledger, self->left.data + self->left.size, sizeof(int64_t));
         ledger_fill_start(self->context->ledgers, &slot->fill);
@@ -162,7 +199,6 @@ static void failed_retry(struct backup_refill_state *self) {
     self->pause_ms = self->pause_ms * 2 + TICK_MS;
     if (self->pause_ms > PAUSE_MAX_MS) self->pause_ms = PAUSE_MAX_MS;
     self->retry_ns = now_ns(self) + self->pause_ms * RT_NS_PER_MS;
-    fills_start(self);
 }
 
 // PROGRESS
@@ -253,7 +289,10 @@ static void on_tick(struct rt_timer *timer) {
     if (self->step == READS) return record_read(self);
     if (!self->refill->leads(self->refill)) return round_abandon(self);
     hold_renew(self);
+    recent_age(self);
     failed_retry(self);
+    self->is_full = false;
+    fills_start(self);
     if (self->has_news) progress_write(self);
 }
 

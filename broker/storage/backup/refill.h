@@ -14,6 +14,8 @@ struct backup_refill {
     // Set by the caller, who zeroes the last member.
     const struct managed_context *context;
     struct ledger_shape shape;  // the least that a ledger gets
+    uint64_t bytes_per_s;       // 0: no limit
+    unsigned disk_percent;  // A ledger that would fill a bookie beyond this stays in the backup.
     struct backup_login login;
     bool (*leads)(struct backup_refill *refill);
     struct backup_refill_state *state;  // private
