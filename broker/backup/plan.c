@@ -114,6 +114,8 @@ static void open_end_find(struct planning *self, const struct mention *mention,
     if (end || mention->node->stat.czxid > plan->cut->pause_zxid) return;
     job->lacks_end = !mention->is_named &&
                      !managed_origin_read(metadata, plan->store_id, &self->scratch, &origin);
+    job->is_stray = !job->lacks_end && plan->takes_strays;
+    job->lacks_end |= job->is_stray;
     if (job->lacks_end) return;
     const struct backup_stray stray = {mention->id,
                                        rt_arena_copy(&plan->arena, metadata->password)};
@@ -140,6 +142,7 @@ static void base_take(const struct backup_plan *plan, const struct backup_job *j
     bool is_same = old->identity == job->ledger->identity ||
                    (!job->metadata.size && more == 0 && old->length == job->end.length);
     if (is_same && (more >= 0 || job->lacks_end)) *job->ledger = *old;
+    job->ledger->is_cut_short = false;
 }
 
 static rt_err ledger_add(struct planning *self, const struct mention *mention) {

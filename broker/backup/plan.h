@@ -16,6 +16,7 @@ struct backup_job {
     // The ledger is open, and no broker of this cluster writes it or will recover it. The backup
     // takes what the bookies confirm.
     bool lacks_end;
+    bool is_stray;             // then later entries may have been confirmed, too
     struct rt_bytes metadata;  // encoded; empty: the ledger is only offloaded
     int32_t version;
     const struct proto_ml_ledger *offloaded;  // NULL: there is no complete copy in object storage
@@ -39,6 +40,7 @@ struct backup_plan {
     uint8_t salt[BACKUP_SALT_SIZE];
     const char *instance;
     uint64_t id;
+    bool takes_strays;  // their recovery has failed, so they are taken as they are and cut short
     // ----
     // struct backup_stray. If there are any, the rest is missing, and another cut is needed.
     struct rt_buf strays;

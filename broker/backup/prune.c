@@ -7,7 +7,7 @@
 #define DAY_MS (24 * 3600 * 1000ULL)
 
 // Packs come first: the manifest of a backup that ends meanwhile is then listed, too.
-enum { UPLOADS, PACKS, SNAPSHOTS, MANIFESTS, HOLDS, LISTS };
+enum { UPLOADS, PACKS, SNAPSHOTS, CHECKPOINTS, MANIFESTS, HOLDS, LISTS };
 static_assert(LISTS == sizeof(((struct backup_prune *)0)->lists) / sizeof(struct backup_listing),
               "one for each");
 
@@ -32,7 +32,8 @@ static void finish(struct backup_prune *self, rt_err err, const struct rt_why *w
 
 static void list(struct backup_prune *self, unsigned which,
                  void (*done)(struct backup_listing *, rt_err)) {
-    static const enum backup_kind kinds[LISTS] = {BACKUP_PACKS, BACKUP_PACKS, BACKUP_SNAPSHOTS,
+    static const enum backup_kind kinds[LISTS] = {BACKUP_PACKS,     BACKUP_PACKS,
+                                                  BACKUP_SNAPSHOTS, BACKUP_CHECKPOINTS,
                                                   BACKUP_MANIFESTS, BACKUP_HOLDS};
     self->lists[which] = (struct backup_listing){.kind = kinds[which],
                                                  .instance = self->instance,
@@ -90,8 +91,14 @@ static void uploads_delete(struct backup_prune *self) {
 
 static void unnamed_delete(struct backup_prune *self) {
     const struct backup_listing *packs = &self->lists[PACKS], *snapshots = &self->lists[SNAPSHOTS];
+    const struct backup_listing *checkpoints = &self->lists[CHECKPOINTS];
     for (size_t i = 0; i < snapshots->count; i++) {
         if (!is_kept(self, snapshots->objects[i].number)) doom(self, &snapshots->objects[i]);
+    }
+    for (size_t i = 0; i < checkpoints->count; i++) {
+        uint64_t id = checkpoints->objects[i].number;
+        if (!self->newest || id != self->newest->id || is_kept(self, id))
+            doom(self, &checkpoints->objects[i]);
     }
     for (size_t i = 0; i < packs->count; i++) {
         if (!self->is_named[i]) doom(self, &packs->objects[i]);
@@ -103,9 +110,7 @@ static void unnamed_delete(struct backup_prune *self) {
 
 static void manifest_next(struct backup_prune *self);
 
-static void names_note(struct rt_work *work) {
-    struct backup_prune *self = rt_container_of(work, struct backup_prune, work);
-    const struct backup_manifest *manifest = &self->fetch.manifest;
+static void names_note(struct backup_prune *self, const struct backup_manifest *manifest) {
     const struct backup_listing *packs = &self->lists[PACKS];
     for (size_t i = 0; i < manifest->ledger_count; i++) {
         for (size_t k = 0; k < manifest->ledgers[i].piece_count; k++) {
@@ -117,6 +122,23 @@ static void names_note(struct rt_work *work) {
     }
 }
 
+static void fetched_note(struct rt_work *work) {
+    struct backup_prune *self = rt_container_of(work, struct backup_prune, work);
+    names_note(self, &self->fetch.manifest);
+}
+
+static void newest_note(struct rt_work *work) {
+    struct backup_prune *self = rt_container_of(work, struct backup_prune, work);
+    const struct backup_listing *packs = &self->lists[PACKS];
+    uint64_t begun = backup_listing_last(packs) >> BACKUP_PACK_NUMBER_BITS;
+    bool has_failed = begun > backup_listing_last(&self->lists[MANIFESTS]);
+    for (size_t i = 0; has_failed && i < packs->count; i++) {
+        self->is_named[i] = packs->objects[i].number >> BACKUP_PACK_NUMBER_BITS == begun;
+        self->unnamed -= self->is_named[i];
+    }
+    if (self->newest) names_note(self, self->newest);
+}
+
 static void on_noted(struct rt_work *work) {
     manifest_next(rt_container_of(work, struct backup_prune, work));
 }
@@ -124,10 +146,10 @@ static void on_noted(struct rt_work *work) {
 static void on_fetched(struct backup_fetch *fetch, rt_err err) {
     struct backup_prune *self = rt_container_of(fetch, struct backup_prune, fetch);
     if (err) return finish(self, err, &fetch->why);
-    rt_work_submit(&self->work, rt_loop_current(), names_note, on_noted, "backup.prune");
+    rt_work_submit(&self->work, rt_loop_current(), fetched_note, on_noted, "backup.prune");
 }
 
-// The newest manifest usually names most packs.
+// The newer manifests usually name most packs.
 static void manifest_next(struct backup_prune *self) {
     while (self->next > 0 && !self->is_kept[self->next - 1]) self->next--;
     if (self->next == 0 || self->unnamed == 0) return unnamed_delete(self);
@@ -155,7 +177,9 @@ static void on_holds_again(struct backup_listing *listing, rt_err err) {
     self->unnamed = self->lists[PACKS].count;
     self->is_named = rt_arena_zero(&self->arena, self->unnamed + 1, sizeof(bool));
     self->next = self->lists[MANIFESTS].count;
-    manifest_next(self);
+    if (self->newest && self->newest->id == backup_listing_last(&self->lists[MANIFESTS]))
+        self->next -= self->next > 0;
+    rt_work_submit(&self->work, rt_loop_current(), newest_note, on_noted, "backup.prune");
 }
 
 static void manifests_deleted(struct backup_prune *self) {
@@ -172,6 +196,8 @@ void backup_prune_go_on(struct backup_prune *self, rt_err err) {
         if (at < manifests->count && holds(self, &held->objects[i])) self->is_kept[at] = true;
     }
     for (size_t i = 0; i < manifests->count; i++) {
+        self->is_kept[i] |=
+            self->newest && manifests->objects[i].number == self->newest->last_whole;
         if (!self->is_kept[i]) doom(self, &manifests->objects[i]);
         self->deleted_backups += !self->is_kept[i];
     }

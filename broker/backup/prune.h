@@ -2,7 +2,8 @@
 //
 // An object is deleted only if no kept manifest names it, every kept manifest could be read, and it
 // was listed while the caller had the pin. So a run that has lost its pin deletes nothing that a
-// later run has written.
+// later run has written. The packs of the last failed backup stay, too, since it may still write a
+// checkpoint that names them.
 //
 // Loop: that of the place's store.
 #ifndef GEMINGA_BROKER_BACKUP_PRUNE_H
@@ -23,6 +24,8 @@ struct backup_prune {
     const struct backup_place *place;
     const char *instance;
     struct backup_keeping keeping;
+    // The newest manifest or checkpoint, or NULL. It stays with its packs and its `last_whole`.
+    const struct backup_manifest *newest;
     uint64_t now_ms;
     // Asks the caller whether it may still delete. It answers with backup_prune_go_on.
     void (*confirm)(struct backup_prune *prune);
@@ -32,7 +35,7 @@ struct backup_prune {
     struct rt_why why;
 
     struct rt_arena arena;  // private from here
-    struct backup_listing lists[5];
+    struct backup_listing lists[6];
     unsigned list_count;
     bool *is_kept, *is_named;  // for each manifest; for each pack
     size_t unnamed, next;

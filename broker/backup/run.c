@@ -24,20 +24,21 @@ struct backup_run {
     const char *phase;
     enum waiting waiting;
     rt_err err;
-    struct rt_why why, warning;
+    struct rt_why why, warning, gaps;
     struct rt_timer tick;
 
     struct backup_pin pin;
     void (*confirmed)(struct backup_run *run, rt_err err);
     struct meta_record_op record;
     struct offload_custody_ask custody;
-    struct backup_listing manifests, packs;
+    struct backup_listing manifests, packs, checkpoints;
     struct backup_fetch base;
     struct backup_cut cut;
     unsigned cuts;
     struct backup_plan plan;
     size_t recovered;
     struct ledger_open recovery;
+    struct rt_why unrecovered;  // why a stray stays open; "": none does
     struct ledger_store_op counter;
     struct backup_upload upload;
     struct backup_manifest manifest;
@@ -77,7 +78,9 @@ json_t *backup_run_describe(const struct backup_run *self) {
                       (json_int_t)uploaded, "deletedBackups", (json_int_t)self->deleted_backups));
     if (self->err && !self->is_stored)
         json_object_set_new(value, "error", broker_json_text(rt_bytes_of(self->why.text)));
-    else if (self->warning.text[0])
+    else if (self->is_stored && self->gaps.text[0])
+        json_object_set_new(value, "error", broker_json_text(rt_bytes_of(self->gaps.text)));
+    if (self->is_stored && self->warning.text[0])
         json_object_set_new(value, "warning", broker_json_text(rt_bytes_of(self->warning.text)));
     return value;
 }
@@ -87,9 +90,10 @@ json_t *backup_run_describe(const struct backup_run *self) {
 static void finish(struct backup_run *self) {
     rt_timer_cancel(&self->tick);
     self->waiting = AT_OTHER;
-    self->phase = self->is_stored ? "done" : "failed";
+    rt_err err = !self->is_stored ? self->err : self->gaps.text[0] ? RT_ENOTFOUND : RT_OK;
+    self->phase = err ? "failed" : "done";
     json_t *result = backup_run_describe(self);
-    self->host->ended(self->host, self->is_stored ? RT_OK : self->err, result);
+    self->host->ended(self->host, err, result);
     json_decref(result);
 }
 
@@ -157,14 +161,14 @@ static void custody_ask(struct backup_run *self, bool deletes,
     self->custody = (struct offload_custody_ask){.storage = self->host->storage->offload,
                                                  .store = self->place.store,
                                                  .prefix = self->place.prefix,
-.deletes = deletes,
+                                                 .deletes = deletes,
                                                  .done = done};
     offload_custody_ask(&self->custody);
 }
 
 // PRUNING. Its failure is only a warning.
 
-static void base_fetch(struct backup_run *self);
+static void cut(struct backup_run *self);
 
 static void on_pruned(struct backup_prune *prune, rt_err err) {
     struct backup_run *self = rt_container_of(prune, struct backup_run, prune);
@@ -172,7 +176,7 @@ static void on_pruned(struct backup_prune *prune, rt_err err) {
     self->warning.text[0] = '\0';
     if (err) rt_why_set(&self->warning, err, "old backups were not deleted: %s", prune->why.text);
     if (self->is_stored || self->err) return finish(self);
-    base_fetch(self);
+    cut(self);
 }
 
 static void on_prune_pinned(struct backup_run *self, rt_err err) {
@@ -191,11 +195,12 @@ static void prune_confirm(struct backup_prune *prune) {
     custody_ask(rt_container_of(prune, struct backup_run, prune), true, on_prune_custody);
 }
 
-static void prune(struct backup_run *self) {
+static void prune(struct backup_run *self, const struct backup_manifest *newest) {
     self->phase = "pruning";
     self->prune = (struct backup_prune){.place = &self->place,
                                         .instance = self->manifest.instance,
                                         .keeping = self->options.keeping,
+                                        .newest = newest,
                                         .now_ms = wall_ms(self),
                                         .confirm = prune_confirm,
                                         .done = on_pruned};
@@ -228,7 +233,7 @@ static void on_still_pinned(struct backup_run *self, rt_err err) {
     }
     if (has_failed(self, err, &self->pin.why)) return;
     self->is_stored = true;
-    prune(self);
+    prune(self, &self->manifest);
 }
 
 static void on_manifest_saved(struct backup_save *done, rt_err err) {
@@ -259,6 +264,19 @@ static void on_encoded(struct rt_work *work) {
     save(self, BACKUP_SNAPSHOTS, rt_buf_bytes(&self->plan.snapshot.out), on_snapshot_saved);
 }
 
+static void gaps_note(struct backup_run *self) {
+    struct backup_manifest *manifest = &self->manifest;
+    const struct rt_why *cause = self->upload.gap.text[0] ? &self->upload.gap : &self->unrecovered;
+    size_t count = backup_manifest_gaps(manifest, NULL);
+    manifest->last_whole = !count           ? manifest->id
+                           : self->has_base ? self->base.manifest.last_whole
+                                            : 0;
+    if (count)
+        rt_why_set(&self->gaps, RT_ENOTFOUND,
+                   "the backup is stored, but %zu of its ledgers lack entries: %s", count,
+                   cause->text);
+}
+
 static void on_uploaded(struct backup_upload *upload, rt_err err) {
     struct backup_run *self = rt_container_of(upload, struct backup_run, upload);
     struct backup_manifest *manifest = &self->manifest;
@@ -270,6 +288,7 @@ static void on_uploaded(struct backup_upload *upload, rt_err err) {
     manifest->ledger_count = plan->ledger_count;
     manifest->snapshot_size = plan->snapshot.out.size;
     manifest->uploaded_bytes = upload->uploaded_bytes;
+    gaps_note(self);
     rt_work_submit(&self->work, self->loop, manifest_encode, on_encoded, "backup.manifest");
 }
 
@@ -298,14 +317,15 @@ static void counter_read(struct backup_run *self) {
 
 // THE CUT AND THE PLAN
 
-static void cut(struct backup_run *self);
 static void stray_recover(struct backup_run *self);
 
 static void on_recovered(struct ledger_open *open, rt_err err) {
     struct backup_run *self = rt_container_of(open, struct backup_run, recovery);
     if (!err) ledger_free(open->ledger);
-    if (err) rt_why_prefix(&open->why, err, "recovering a ledger that no broker writes");
-    if (!has_failed(self, err == RT_ENOTFOUND ? RT_OK : err, &open->why)) stray_recover(self);
+    if (err && err != RT_ENOTFOUND)
+        rt_why_set(&self->unrecovered, err, "recovering a ledger that no broker writes: %s",
+                   open->why.text);
+    if (!has_failed(self, RT_OK, NULL)) stray_recover(self);
 }
 
 static void stray_recover(struct backup_run *self) {
@@ -347,7 +367,8 @@ static void on_cut(struct backup_cut *done, rt_err err) {
                              .packs = &self->packs,
                              .key = &self->options.key,
                              .instance = self->manifest.instance,
-                             .id = self->manifest.id};
+                             .id = self->manifest.id,
+                             .takes_strays = self->unrecovered.text[0] != '\0'};
     rt_machine_entropy(rt_loop_machine(self->loop), self->plan.salt, sizeof(self->plan.salt));
     rt_work_submit(&self->work, self->loop, plan_make, on_planned, "backup.plan");
 }
@@ -367,37 +388,43 @@ static void cut(struct backup_run *self) {
 
 // WHAT THE PLACE HAS
 
+static uint64_t last_begun(const struct backup_run *self) {
+    return backup_listing_last(&self->packs) >> BACKUP_PACK_NUMBER_BITS;
+}
+
+static bool has_leftovers(const struct backup_run *self) {
+    return last_begun(self) > backup_listing_last(&self->manifests);
+}
+
+// Runs that keep failing must not fill the place with packs.
+static void base_found(struct backup_run *self) {
+    if (has_leftovers(self)) return prune(self, self->has_base ? &self->base.manifest : NULL);
+    cut(self);
+}
+
+static void base_fetch(struct backup_run *self);
+
 static void on_base(struct backup_fetch *fetch, rt_err err) {
     struct backup_run *self = rt_container_of(fetch, struct backup_run, base);
     bool is_useless = err == RT_ECORRUPT || err == RT_EUNSUPPORTED || err == RT_ENOTFOUND;
     if (is_useless)
-        rt_log_warn("backup", "the last manifest cannot be used, so all is uploaded: %s",
+        rt_log_warn("backup", "entries may be uploaded again, since this cannot be used: %s",
                     fetch->why.text);
     self->has_base = !err;
-    if (!has_failed(self, is_useless ? RT_OK : err, &fetch->why)) cut(self);
+    if (has_failed(self, is_useless ? RT_OK : err, &fetch->why)) return;
+    if (!is_useless || !self->checkpoints.count) return base_found(self);
+    self->checkpoints.count = 0;
+    base_fetch(self);
 }
 
+// A checkpoint has all pieces of the backup before it that are still needed.
 static void base_fetch(struct backup_run *self) {
-    if (!self->manifests.count) return cut(self);
-    self->base.object = &self->manifests.objects[self->manifests.count - 1];
+    const struct backup_listing *from =
+        self->checkpoints.count ? &self->checkpoints : &self->manifests;
+    if (!from->count) return base_found(self);
+    self->base.object = &from->objects[from->count - 1];
     self->base.done = on_base;
     backup_fetch(&self->place, &self->base);
-}
-
-static uint64_t last_number(const struct backup_listing *listing) {
-    return listing->count ? listing->objects[listing->count - 1].number : 0;
-}
-
-// The id is the time of the cut, or more if clocks differ. Runs that keep failing must not fill the
-// place with packs.
-static void on_packs(struct backup_listing *listing, rt_err err) {
-    struct backup_run *self = rt_container_of(listing, struct backup_run, packs);
-    if (has_failed(self, err, &listing->list.why)) return;
-    uint64_t stored = last_number(&self->manifests);
-    uint64_t begun = last_number(listing) >> BACKUP_PACK_NUMBER_BITS;
-    self->manifest.id = (stored > begun ? stored : begun) + 1;
-    if (begun > stored) return prune(self);
-    base_fetch(self);
 }
 
 static void list(struct backup_run *self, struct backup_listing *listing, enum backup_kind kind,
@@ -405,6 +432,23 @@ static void list(struct backup_run *self, struct backup_listing *listing, enum b
     *listing = (struct backup_listing){
         .kind = kind, .instance = self->manifest.instance, .arena = &self->arena, .done = done};
     backup_list(&self->place, listing);
+}
+
+static void on_checkpoints(struct backup_listing *listing, rt_err err) {
+    struct backup_run *self = rt_container_of(listing, struct backup_run, checkpoints);
+    if (has_failed(self, err, &listing->list.why)) return;
+    if (backup_listing_last(listing) <= backup_listing_last(&self->manifests)) listing->count = 0;
+    base_fetch(self);
+}
+
+// The id is the time of the cut, or more if clocks differ.
+static void on_packs(struct backup_listing *listing, rt_err err) {
+    struct backup_run *self = rt_container_of(listing, struct backup_run, packs);
+    if (has_failed(self, err, &listing->list.why)) return;
+    self->manifest.id =
+        (has_leftovers(self) ? last_begun(self) : backup_listing_last(&self->manifests)) + 1;
+    if (!has_leftovers(self)) return base_fetch(self);
+    list(self, &self->checkpoints, BACKUP_CHECKPOINTS, on_checkpoints);
 }
 
 static void on_manifests(struct backup_listing *listing, rt_err err) {

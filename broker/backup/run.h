@@ -1,7 +1,7 @@
 // One backup, from its pin to the pruning after its manifest.
 //
-//   pin, custody, list the place, [prune what a failed run has left], read the last manifest,
-//   cut, plan, [recover strays and cut again], upload, snapshot, manifest, prune
+//   pin, custody, list the place, read the last manifest or checkpoint, [prune what failed runs
+//   have left], cut, plan, [recover strays and cut again], upload, snapshot, manifest, prune
 //
 // Loop: the context's.
 #ifndef GEMINGA_BROKER_BACKUP_RUN_H
@@ -26,6 +26,7 @@ struct backup_host {
     // The run has the pin, and its progress can be seen.
     void (*pinned)(struct backup_host *host);
     // The run is over but for its pin. `result` is as backup_run_describe gives it, and borrowed.
+    // RT_ENOTFOUND with an id in the result: the backup is stored, but incomplete.
     void (*ended)(struct backup_host *host, rt_err err, json_t *result);
 };
 

@@ -94,17 +94,17 @@ static void run_close(struct backup_service *self) {
 
 static void status_change(const struct backup_service *self, json_t *status) {
     json_t *result = self->result, *runs = json_object_get(status, "runs");
-    bool is_stored = number_of(result, "id") != 0;
+    bool is_whole = !json_object_get(result, "error");
     if (!json_is_array(runs)) json_object_set_new(status, "runs", runs = json_array());
     json_array_insert(runs, 0, result);
     while (json_array_size(runs) > RESULTS_KEPT) json_array_remove(runs, RESULTS_KEPT);
     if (!number_of(status, "sinceMs"))
         json_object_set(status, "sinceMs", json_object_get(result, "beganMs"));
-    json_int_t failures = is_stored ? 0 : (json_int_t)number_of(status, "failures") + 1;
+    json_int_t failures = is_whole ? 0 : (json_int_t)number_of(status, "failures") + 1;
     json_object_set_new(status, "failures", json_integer(failures));
-    if (is_stored) json_object_set(status, "lastMs", json_object_get(result, "cutMs"));
-    if (!is_stored || !self->is_at_own_place) return;
-    json_object_set(status, "scheduledMs", json_object_get(result, "beganMs"));
+    if (is_whole) json_object_set(status, "lastMs", json_object_get(result, "cutMs"));
+    if (!number_of(result, "id") || !self->is_at_own_place) return;
+    if (is_whole) json_object_set(status, "scheduledMs", json_object_get(result, "beganMs"));
     json_object_set(status, "scheduledUrl", json_object_get(result, "to"));
 }
 

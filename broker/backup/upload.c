@@ -5,6 +5,8 @@
 #include "runtime/backoff.h"
 
 enum { SAVES_MAX = 2, READ_ENTRIES = 4096, READ_FAILURES_MAX = 6 };
+// Checkpoints are at least this far apart, and add at most this part to the upload.
+enum { CHECKPOINT_MS = 10000, CHECKPOINT_SHARE = 20 };
 
 static void pump(struct backup_upload *self);
 
@@ -19,10 +21,62 @@ static void fail(struct backup_upload *self, rt_err err, const struct rt_why *wh
     for (unsigned i = 0; i < BACKUP_LANES; i++) backup_reader_cancel(&self->lanes[i].reader);
 }
 
+// CHECKPOINTS
+
+static const struct backup_piece *pieces_copy(const struct rt_buf *pieces, struct rt_arena *arena) {
+    void *copy = rt_arena_alloc(arena, pieces->size + 1);
+    return pieces->size ? memcpy(copy, pieces->data, pieces->size) : copy;
+}
+
+static void lane_describe(const struct backup_lane *lane, struct backup_ledger *ledger,
+                          struct rt_arena *arena) {
+    ledger->pieces = pieces_copy(&lane->pieces, arena);
+    ledger->piece_count = lane->pieces.size / sizeof(struct backup_piece);
+    ledger->length = lane->pieces_length;
+}
+
+static void on_checkpoint(struct backup_checkpoint *checkpoint) {
+    struct backup_upload *self = rt_container_of(checkpoint, struct backup_upload, checkpoint);
+    self->is_at_checkpoint = false;
+    self->checkpoint_ns = now_ns(self);
+    rt_timer_after(&self->timer, 0);
+}
+
+static bool is_checkpoint_due(const struct backup_upload *self) {
+    uint64_t packed = (uint64_t)(self->pack_number - self->checkpoint_packs) * self->pack_bytes;
+    return !self->is_at_checkpoint && packed / CHECKPOINT_SHARE >= self->checkpoint.size &&
+           now_ns(self) - self->checkpoint_ns >= CHECKPOINT_MS * RT_NS_PER_MS;
+}
+
+// Each piece so far is in a pack that is stored or being sent.
+static void checkpoint_begin(struct backup_upload *self) {
+    const struct backup_plan *plan = self->plan;
+    struct backup_checkpoint *checkpoint = &self->checkpoint;
+    *checkpoint = (struct backup_checkpoint){
+        .place = self->place,
+        .manifest = {.id = plan->id,
+                     .last_whole = plan->base ? plan->base->last_whole : 0,
+                     .instance = plan->instance,
+                     .ledger_count = plan->ledger_count},
+        .waits = self->saves,
+        .done = on_checkpoint};
+    size_t size = plan->ledger_count * sizeof(*plan->ledgers);
+    struct backup_ledger *ledgers = rt_arena_alloc(&checkpoint->arena, size);
+    checkpoint->manifest.ledgers = memcpy(ledgers, plan->ledgers, size);
+    for (const struct backup_lane *lane = self->lanes; lane < self->lanes + BACKUP_LANES; lane++) {
+        if (lane->job && lane->taken == lane->job->ledger->piece_count)
+            lane_describe(lane, &ledgers[lane->job->ledger - plan->ledgers], &checkpoint->arena);
+    }
+    self->is_at_checkpoint = true;
+    self->checkpoint_packs = self->pack_number;
+    backup_checkpoint_start(checkpoint);
+}
+
 // PACKS
 
 struct pack_save {
     struct backup_upload *upload;
+    unsigned number;
     struct backup_save save;
     struct rt_buf bytes;
     struct rt_arena key;
@@ -34,6 +88,7 @@ static void on_saved(struct backup_save *save, rt_err err) {
     if (err) fail(self, err, &save->why);
     self->uploaded_bytes += err ? 0 : pack->bytes.size;
     self->saves--;
+    if (pack->number < self->checkpoint_packs) backup_checkpoint_pack_ended(&self->checkpoint, err);
     rt_buf_fini(&pack->bytes);
     rt_arena_fini(&pack->key);
     rt_free(pack);
@@ -42,8 +97,8 @@ static void on_saved(struct backup_save *save, rt_err err) {
 
 static void pack_save(struct backup_upload *self) {
     struct pack_save *pack = RT_NEW(struct pack_save);
-    uint64_t id = BACKUP_PACK(self->plan->id, self->pack_number++);
-    *pack = (struct pack_save){.upload = self, .bytes = self->pack};
+    uint64_t id = BACKUP_PACK(self->plan->id, self->pack_number);
+    *pack = (struct pack_save){.upload = self, .number = self->pack_number++, .bytes = self->pack};
     pack->save = (struct backup_save){
         .key = backup_object_key(self->place, BACKUP_PACKS, self->plan->instance, id, &pack->key),
         .bytes = rt_buf_bytes(&pack->bytes),
@@ -53,6 +108,8 @@ static void pack_save(struct backup_upload *self) {
     backup_save(self->place, &pack->save);
     if (self->pack_number >> BACKUP_PACK_NUMBER_BITS)
         fail(self, RT_ETOOBIG, &(struct rt_why){"the backup has too many packs"});
+    else if (self->pack_bytes <= pack->bytes.size && is_checkpoint_due(self))
+        checkpoint_begin(self);
 }
 
 static void piece_store(struct backup_lane *lane, struct backup_piece piece,
@@ -88,7 +145,7 @@ static void on_piece(struct object_get *get, rt_err err) {
     if (backup_piece_open(rt_slice_bytes(get->data), ledger->id, piece, &reader)) {
         rt_buf_clear(&lane->pieces);
         lane->taken = ledger->piece_count;
-        lane->next = lane->length = 0;
+        lane->next = lane->length = lane->pieces_length = 0;
     } else {
         piece_store(lane, *piece, rt_slice_bytes(get->data));
     }
@@ -123,23 +180,43 @@ static void writer_end(struct backup_lane *lane) {
     backup_piece_end(&lane->writer);
     piece_store(lane, piece, rt_buf_bytes(&lane->writer.bytes));
     lane->writer.entries = 0;
+    lane->pieces_length = lane->length;
 }
 
-// A bookie that restarts is worth some patience, since the backup would begin anew.
+static void job_end(struct backup_lane *lane, bool is_cut_short) {
+    struct backup_ledger *ledger = lane->job->ledger;
+    if (lane->writer.entries) writer_end(lane);
+    lane_describe(lane, ledger, &lane->upload->plan->arena);
+    ledger->is_cut_short = is_cut_short || lane->job->is_stray;
+    backup_reader_close(&lane->reader);
+    lane->is_open = false;
+    lane->failures = 0;
+    lane->job = NULL;
+}
+
+static void job_cut_short(struct backup_lane *lane, rt_err err) {
+    struct backup_upload *self = lane->upload;
+    if (!self->gap.text[0])
+        rt_why_set(&self->gap, err, "ledger %" PRId64 " cannot be read from %s: %s",
+                   lane->job->end.id, lane->reader.is_tiered ? "object storage" : "the bookies",
+                   rt_err_text(err));
+    self->is_impatient |= lane->has_doubt;
+    job_end(lane, true);
+}
+
+// A bookie that restarts is worth some patience, but one that is gone may have many ledgers.
 static void read_failed(struct backup_lane *lane, rt_err err) {
     const struct rt_backoff pauses = {500, 8000};
     struct backup_upload *self = lane->upload;
-    const struct backup_job *job = lane->job;
-    struct rt_why why;
+    lane->has_doubt |= err != RT_ENOTFOUND && err != RT_ECORRUPT;
     lane->is_busy = backup_reader_fall_back(&lane->reader);
     if (lane->is_busy) return;
-    rt_why_set(&why, err, "entry %" PRId64 " of ledger %" PRId64 " cannot be read from %s: %s",
-               lane->next, job->end.id, lane->reader.is_tiered ? "object storage" : "the bookies",
-               rt_err_text(err));
+    if (!lane->has_doubt || self->is_impatient || ++lane->failures == READ_FAILURES_MAX) {
+        job_cut_short(lane, err);
+        return pump(self);
+    }
     backup_reader_close(&lane->reader);
     lane->is_open = false;
-    if (err == RT_ENOTFOUND || err == RT_ECORRUPT || ++lane->failures == READ_FAILURES_MAX)
-        fail(self, err, &why);
     lane->due_ns =
         now_ns(self) + rt_backoff_ns(pauses, lane->failures, rt_loop_random(self->context->loop));
     pump(self);
@@ -194,21 +271,8 @@ static void job_begin(struct backup_lane *lane) {
     lane->job = (struct backup_job *)(void *)self->plan->jobs.data + self->next_job++;
     lane->taken = 0;
     lane->next = backup_ledger_entries(lane->job->ledger);
-    lane->length = lane->job->ledger->length;
+    lane->length = lane->pieces_length = lane->job->ledger->length;
     rt_buf_clear(&lane->pieces);
-}
-
-static void job_end(struct backup_lane *lane) {
-    struct backup_ledger *ledger = lane->job->ledger;
-    if (lane->writer.entries) writer_end(lane);
-    void *pieces = rt_arena_alloc(&lane->upload->plan->arena, lane->pieces.size + 1);
-    if (lane->pieces.size) memcpy(pieces, lane->pieces.data, lane->pieces.size);
-    ledger->pieces = pieces;
-    ledger->piece_count = lane->pieces.size / sizeof(struct backup_piece);
-    ledger->length = lane->length;
-    backup_reader_close(&lane->reader);
-    lane->is_open = false;
-    lane->job = NULL;
 }
 
 static bool has_jobs(const struct backup_upload *self) {
@@ -221,10 +285,11 @@ static void lane_step(struct backup_lane *lane) {
     bool lacks_entries = lane->next <= lane->job->end.last_entry;
     if (!lane->is_open && (lacks_entries || lane->job->lacks_end)) {
         lane->is_busy = true;
+        lane->has_doubt = false;
         return backup_reader_open(&lane->reader, lane->job);
     }
     if (lacks_entries) return entries_read(lane);
-    job_end(lane);
+    job_end(lane, false);
 }
 
 // Returns false while the pack is full and cannot be sent.
@@ -268,7 +333,7 @@ static void pump(struct backup_upload *self) {
     if (due_ns != UINT64_MAX) rt_timer_at(&self->timer, due_ns);
     if (is_busy || (!self->err && (has_job || has_jobs(self)))) return;
     if (!self->err && self->pack.size && self->saves < SAVES_MAX) pack_save(self);
-    if (!self->saves) finish(self);
+    if (!self->saves && !self->is_at_checkpoint) finish(self);
 }
 
 static void timer_fire(struct rt_timer *timer) {
@@ -278,6 +343,8 @@ static void timer_fire(struct rt_timer *timer) {
 void backup_upload_start(struct backup_upload *self) {
     uint64_t least = self->plan->new_bytes >> (BACKUP_PACK_NUMBER_BITS - 1);
     self->pack_bytes = least > BACKUP_PACK_BYTES ? (size_t)least : BACKUP_PACK_BYTES;
+    self->checkpoint_ns = now_ns(self);
+    self->checkpoint.size = self->plan->ledger_count * sizeof(uint64_t);  // their identities alone
     for (unsigned i = 0; i < BACKUP_LANES; i++) {
         self->lanes[i].upload = self;
         self->lanes[i].reader = (struct backup_reader){

@@ -1,10 +1,12 @@
 // Carries out the jobs of a plan: reads the entries that the place lacks, and writes them in packs.
 // A few ledgers are read at a time, and a few packs are in memory, at any size of the cluster.
+// A ledger that cannot be read is cut short, so that it does not keep the others from being saved.
 //
 // Loop: the context's.
 #ifndef GEMINGA_BROKER_BACKUP_UPLOAD_H
 #define GEMINGA_BROKER_BACKUP_UPLOAD_H
 
+#include "broker/backup/checkpoint.h"
 #include "broker/backup/reader.h"
 
 // A pack ends with the pieces that reach this size. It is larger in a backup of many terabytes.
@@ -17,6 +19,7 @@ struct backup_lane {
     size_t taken;            // of the pieces that the job's ledger had
     struct rt_buf pieces;    // struct backup_piece: the ledger's new list
     int64_t next, length;    // the entry behind these pieces and `writer`; the bytes before it
+    int64_t pieces_length;   // the bytes of these pieces alone
     struct backup_piece_writer writer;
     struct backup_reader reader;
     struct ledger_read read;
@@ -25,6 +28,7 @@ struct backup_lane {
     unsigned failures;
     uint64_t due_ns;  // of the next attempt
     bool is_open, is_busy;
+    bool has_doubt;  // a copy of the ledger has failed in a way that may pass
 };
 
 struct backup_upload {
@@ -39,6 +43,7 @@ struct backup_upload {
     // ----
     uint64_t read_bytes, uploaded_bytes;  // payload so far; packs that are stored
     struct rt_why why;
+    struct rt_why gap;  // why the first ledger was cut short; "": none was
 
     struct backup_lane lanes[BACKUP_LANES];  // private from here
     size_t next_job;
@@ -46,6 +51,11 @@ struct backup_upload {
     size_t pack_bytes;   // at which a pack is full
     unsigned pack_number, saves;
     uint64_t due_ns;  // of the next read, by the limit of the rate
+    struct backup_checkpoint checkpoint;
+    bool is_at_checkpoint;
+    unsigned checkpoint_packs;  // that the last checkpoint has covered
+    uint64_t checkpoint_ns;
+    bool is_impatient;  // the attempts for a ledger were in vain
     struct rt_timer timer;
     rt_err err;
 };

@@ -17,6 +17,7 @@ static void finish(struct backup_verify *self, rt_err err, const struct rt_why *
     if (!err && self->damaged_objects)
         err = rt_why_set(&self->why, RT_ECORRUPT, "missing or damaged objects: %zu",
                          self->damaged_objects);
+    if (!err && backup_manifest_gaps(self->manifest, &self->why)) err = RT_ECORRUPT;
     rt_arena_fini(&self->arena);
     rt_buf_fini(&self->snapshot.bytes);
     rt_buf_fini(&self->pieces);

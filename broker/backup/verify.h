@@ -15,8 +15,8 @@ struct backup_verify {
     const struct backup_key *key;
     // Called at most once for each object that is missing or damaged.
     void (*damaged)(struct backup_verify *verify, const char *key, const char *reason);
-    // RT_ECORRUPT: there was damage. RT_EACCESS: the key is wrong. After this and other errors
-    // the check is incomplete.
+    // RT_ECORRUPT: there was damage, or the backup is incomplete. RT_EACCESS: the key is wrong.
+    // After this and other errors the check is incomplete.
     void (*done)(struct backup_verify *verify, rt_err err);
     // ----
     uint64_t total_bytes, checked_bytes, entries, nodes;

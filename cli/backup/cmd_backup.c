@@ -64,7 +64,7 @@ static void progress_print(const json_t *run) {
 static int result_print(const json_t *run, bool is_json) {
     struct rt_buf line = {0};
     char time[RT_TIME_TEXT_SIZE];
-    if (!number_of(run, "id")) {
+    if (json_object_get(run, "error") || !number_of(run, "id")) {
         pulsar_complain("backup", "%s", cli_text_of(run, "error"));
         return CLI_FAILED;
     }

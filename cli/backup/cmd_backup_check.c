@@ -138,10 +138,10 @@ static void row_print(struct check *self) {
     uint64_t bytes = 0;
     for (size_t i = 0; i < manifest->ledger_count; i++)
         bytes += (uint64_t)manifest->ledgers[i].length;
-    printf("%-24s  %8zu  %10s  %10s  %-36s  %s\n", rt_time_print(manifest->cut_ms, time),
+    printf("%-24s  %8zu  %10s  %10s  %-36s  %s%s\n", rt_time_print(manifest->cut_ms, time),
            manifest->ledger_count, size_text(self, bytes),
            size_text(self, manifest->uploaded_bytes + manifest->snapshot_size), manifest->instance,
-           manifest->cluster);
+           manifest->cluster, manifest->last_whole == manifest->id ? "" : "  (incomplete)");
 }
 
 // A manifest that has vanished was pruned meanwhile.

@@ -36,7 +36,7 @@ static const struct rt_option options[] = {
     FLAG("metaConfig", RT_OPTION_TEXT, meta_config, "",
          "For a cluster: the zoo.cfg of one new metadata server, whose dataDir is empty."),
     FLAG("allowMissing", RT_OPTION_BOOL, accepts_missing, "false",
-         "Restore although objects with entries are missing. Their readers wait."),
+         "Restore although entries are missing in the backup. Their readers wait."),
     FLAG("ifEmpty", RT_OPTION_BOOL, only_if_empty, "false",
          "If the directory has data, do nothing and exit with status 0."),
 };

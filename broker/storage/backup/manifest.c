@@ -1,11 +1,12 @@
 #include "broker/storage/backup/manifest.h"
 
 #include <assert.h>
+#include <inttypes.h>
 
 #include "broker/storage/backup/fields.h"
 
 #define MAGIC RT_BYTES_LITERAL("GBKM")
-enum { VERSION = 1, LISTED_LEDGER_SIZE_MIN = 11 };
+enum { VERSION = 1, LISTED_LEDGER_SIZE_MIN = 12 };
 
 int64_t backup_ledger_entries(const struct backup_ledger *ledger) {
     if (!ledger->piece_count) return 0;
@@ -16,7 +17,8 @@ int64_t backup_ledger_entries(const struct backup_ledger *ledger) {
 static void body_write(const struct backup_manifest *manifest, struct rt_writer *w) {
     const uint64_t numbers[] = {
         manifest->id,          manifest->cut_ms,        manifest->zxid,
-        manifest->next_ledger, manifest->snapshot_size, manifest->uploaded_bytes};
+        manifest->next_ledger, manifest->snapshot_size, manifest->uploaded_bytes,
+        manifest->last_whole};
     const char *const texts[] = {manifest->instance, manifest->cluster, manifest->release,
                                  manifest->chroot, manifest->ledgers_root};
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
@@ -30,6 +32,7 @@ static void body_write(const struct backup_manifest *manifest, struct rt_writer 
         rt_write_varint(w, (uint64_t)(ledger->id - (i ? ledger[-1].id : 0)));
         rt_write_be64(w, ledger->identity);
         rt_write_varint(w, (uint64_t)ledger->length);
+        rt_write_u8(w, ledger->is_cut_short);
         backup_pieces_write(w, ledger->pieces, ledger->piece_count);
     }
 }
@@ -56,7 +59,8 @@ static bool body_read(struct rt_bytes body, struct rt_arena *arena,
     struct rt_reader r = rt_reader_over(body);
     uint64_t *const numbers[] = {
         &manifest->id,          &manifest->cut_ms,        &manifest->zxid,
-        &manifest->next_ledger, &manifest->snapshot_size, &manifest->uploaded_bytes};
+        &manifest->next_ledger, &manifest->snapshot_size, &manifest->uploaded_bytes,
+        &manifest->last_whole};
     const char **const texts[] = {&manifest->instance, &manifest->cluster, &manifest->release,
                                   &manifest->chroot, &manifest->ledgers_root};
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
@@ -72,6 +76,7 @@ static bool body_read(struct rt_bytes body, struct rt_arena *arena,
         ledgers[i].id = id += (int64_t)step;
         ledgers[i].identity = rt_read_be64(&r);
         ledgers[i].length = (int64_t)backup_read_up_to(&r, INT64_MAX);
+        ledgers[i].is_cut_short = rt_read_u8(&r) != 0;
         ledgers[i].pieces = backup_pieces_read(&r, arena, &ledgers[i].piece_count);
     }
     manifest->ledgers = ledgers;
@@ -93,6 +98,20 @@ rt_err backup_manifest_decode(struct rt_bytes bytes, struct rt_arena *arena,
                     body_read(rt_buf_bytes(&body), arena, manifest);
     rt_buf_fini(&body);
     return is_whole ? RT_OK : rt_why_set(why, RT_ECORRUPT, "it is malformed");
+}
+
+size_t backup_manifest_gaps(const struct backup_manifest *manifest, struct rt_why *why) {
+    const struct backup_ledger *first = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < manifest->ledger_count; i++) {
+        if (manifest->ledgers[i].is_cut_short && !count++) first = &manifest->ledgers[i];
+    }
+    if (first)
+        rt_why_set(why, RT_ENOTFOUND,
+                   "ledgers that could not be read to their end: %zu, such as ledger %" PRId64
+                   " from entry %" PRId64,
+                   count, first->id, backup_ledger_entries(first));
+    return count;
 }
 
 const struct backup_ledger *backup_manifest_find(const struct backup_manifest *manifest,

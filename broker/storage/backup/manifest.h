@@ -8,7 +8,7 @@
 //
 // The body has the members of struct backup_manifest in their order: numbers as varints, texts
 // behind their size. Of each ledger follow the difference to the id before, the identity (be64),
-// the length and the pieces (piece.h).
+// the length, `is_cut_short` (u8) and the pieces (piece.h).
 #ifndef GEMINGA_BROKER_STORAGE_BACKUP_MANIFEST_H
 #define GEMINGA_BROKER_STORAGE_BACKUP_MANIFEST_H
 
@@ -23,16 +23,19 @@ struct backup_ledger {
     int64_t length;  // payload bytes of all entries
     const struct backup_piece *pieces;
     size_t piece_count;
+    bool is_cut_short;  // the entries behind its pieces could not be read
 };
 int64_t backup_ledger_entries(const struct backup_ledger *ledger);
 
 struct backup_manifest {
-    uint64_t id;               // its time in ms since 1970, or more, so that ids only rise
-    uint64_t cut_ms;           // wall clock of the cut
-    uint64_t zxid;             // of the metadata at the cut
-    uint64_t next_ledger;      // no id from this one on was given out before the cut
-    uint64_t snapshot_size;    // of the object
-    uint64_t uploaded_bytes;   // of the packs that this backup has added
+    uint64_t id;              // its time in ms since 1970, or more, so that ids only rise
+    uint64_t cut_ms;          // wall clock of the cut
+    uint64_t zxid;            // of the metadata at the cut
+    uint64_t next_ledger;     // no id from this one on was given out before the cut
+    uint64_t snapshot_size;   // of the object
+    uint64_t uploaded_bytes;  // of the packs that this backup has added
+    uint64_t
+        last_whole;  // id of the last backup, up to this one, with no ledger cut short; 0: none
     const char *instance;      // INSTANCEID of the cluster
     const char *cluster;       // its name
     const char *release;       // of the program that wrote the backup
@@ -49,6 +52,8 @@ rt_err backup_manifest_encode(const struct backup_manifest *manifest, struct rt_
 RT_CHECK
 rt_err backup_manifest_decode(struct rt_bytes bytes, struct rt_arena *arena,
                               struct backup_manifest *manifest, struct rt_why *why);
+// Returns the number of ledgers that are cut short, and describes them if there are any.
+size_t backup_manifest_gaps(const struct backup_manifest *manifest, struct rt_why *why);
 // NULL: the backup has no such ledger.
 const struct backup_ledger *backup_manifest_find(const struct backup_manifest *manifest,
                                                  int64_t id);

@@ -90,6 +90,7 @@ rt_err backup_place_parse(const char *url, struct rt_arena *arena, struct backup
 static const char *const folders[] = {[BACKUP_MANIFESTS] = "manifests",
                                       [BACKUP_SNAPSHOTS] = "snapshots",
                                       [BACKUP_PACKS] = "packs",
+                                      [BACKUP_CHECKPOINTS] = "checkpoints",
                                       [BACKUP_HOLDS] = "holds"};
 
 bool backup_instance_is_valid(const char *instance) {
@@ -155,6 +156,10 @@ size_t backup_listing_find(const struct backup_listing *listing, uint64_t number
             high = middle;
     }
     return low < listing->count && listing->objects[low].number == number ? low : listing->count;
+}
+
+uint64_t backup_listing_last(const struct backup_listing *listing) {
+    return listing->count ? listing->objects[listing->count - 1].number : 0;
 }
 
 // WHOLE OBJECTS

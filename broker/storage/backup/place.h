@@ -3,6 +3,7 @@
 //   PREFIX/manifests/INSTANCE/ID        manifest.h
 //   PREFIX/snapshots/INSTANCE/ID        snapshot.h
 //   PREFIX/packs/INSTANCE/PACK          piece.h
+//   PREFIX/checkpoints/INSTANCE/ID      manifest.h: what an unfinished backup has uploaded
 //   PREFIX/holds/INSTANCE/ID-RESTORED   empty: the cluster RESTORED still reads backup ID
 //
 // INSTANCE is the instance id of the cluster that was backed up. A manifest names only packs of its
@@ -34,7 +35,13 @@ RT_CHECK
 rt_err backup_place_parse(const char *url, struct rt_arena *arena, struct backup_place *place,
                           struct rt_why *why);
 
-enum backup_kind { BACKUP_MANIFESTS, BACKUP_SNAPSHOTS, BACKUP_PACKS, BACKUP_HOLDS };
+enum backup_kind {
+    BACKUP_MANIFESTS,
+    BACKUP_SNAPSHOTS,
+    BACKUP_PACKS,
+    BACKUP_CHECKPOINTS,
+    BACKUP_HOLDS
+};
 
 // Whether the text can be an instance id in a name: 1 to 64 letters, digits and hyphens.
 bool backup_instance_is_valid(const char *instance);
@@ -64,6 +71,7 @@ struct backup_listing {
 void backup_list(const struct backup_place *place, struct backup_listing *listing);
 // Returns the index of the object with this number in a listing of one instance, or `count`.
 size_t backup_listing_find(const struct backup_listing *listing, uint64_t number);
+uint64_t backup_listing_last(const struct backup_listing *listing);  // the highest number, or 0
 
 // READS a whole object, in steps. RT_ETOOBIG: it has more than 4 GiB.
 struct backup_load {

@@ -25,12 +25,12 @@ struct backup_restore {
     uint64_t at_ms;        // the newest backup that began no later; 0: the newest
     struct backup_key key;
     struct backup_login login;  // none: the credentials of the environment
-    bool accepts_missing;       // packs are no error
+    bool accepts_missing;       // missing packs, and ledgers that are cut short, are no error
     void (*done)(struct backup_restore *restore, rt_err err);
     // ----
     struct backup_manifest manifest;
     struct backup_restored restored;  // its counts are set by backup_restore_tree
-    size_t incomplete_ledgers;        // lack packs
+    size_t incomplete_ledgers;        // lack entries
     struct rt_why why;
     struct rt_why unheld;  // why the backup has no hold; "": it has one
 

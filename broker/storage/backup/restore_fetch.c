@@ -49,7 +49,7 @@ static void on_packs(struct backup_listing *packs, rt_err err) {
     if (err) return fetch_end(self, err, &packs->list.why);
     for (size_t i = 0; i < self->manifest.ledger_count; i++) {
         const struct backup_ledger *ledger = &self->manifest.ledgers[i];
-        bool is_whole = true;
+        bool is_whole = !ledger->is_cut_short;
         for (size_t k = 0; k < ledger->piece_count; k++) {
             const struct backup_piece *piece = &ledger->pieces[k];
             size_t at = backup_listing_find(packs, piece->pack);
@@ -94,6 +94,12 @@ static void on_manifest(struct backup_load *load, rt_err err) {
     if (err) return fetch_end(self, err, &load->get.why);
     err = backup_manifest_take(load, &self->chosen, &self->arena, &self->manifest, &self->why);
     if (err) return fetch_end(self, err, NULL);
+    if (!self->accepts_missing && backup_manifest_gaps(&self->manifest, &self->why))
+        return fetch_end(self,
+                         rt_why_prefix(&self->why, RT_ENOTFOUND,
+                                       "the backup is incomplete; choose an earlier one with --at, "
+                                       "or give --allow-missing"),
+                         NULL);
     self->restored.cut_ms = self->manifest.cut_ms;
     load->key = backup_object_key(&self->place, BACKUP_SNAPSHOTS, self->chosen.instance,
                                   self->chosen.number, &self->arena);

@@ -206,7 +206,9 @@ static void manifest_check(struct checking *self, const struct object *object, u
         EXPECT(!step->is_done || step->is_left ||
                    step->ledger < (int64_t)self->manifest.next_ledger,
                "the id %lld would be used again", (long long)step->ledger);
-        EXPECT(self->has[i] || !step->is_done || step->is_left || step->is_deleted,
+        const struct backup_ledger *ledger = backup_manifest_find(&self->manifest, step->ledger);
+        EXPECT(self->has[i] || !step->is_done || step->is_left || step->is_deleted ||
+                   (ledger && ledger->is_cut_short),
                "a backup up to step %u lacks step %u (ledger %lld)", end - 1, i,
                (long long)step->ledger);
     }
@@ -219,7 +221,9 @@ unsigned bucket_check(unsigned steps_min) {
         manifest_check(self, bucket_object("manifests", i), i + 1 == count ? steps_min : 0);
     for (unsigned i = 0; i < OBJECTS_MAX; i++) {
         const char *key = stage.objects[i].key;
-        unnamed += (strstr(key, "packs/") || strstr(key, "snapshots/")) && !self->is_named[i];
+        unnamed +=
+            (strstr(key, "packs/") || strstr(key, "snapshots/") || strstr(key, "checkpoints/")) &&
+            !self->is_named[i];
     }
     rt_arena_fini(&self->arena);
     rt_free(self);

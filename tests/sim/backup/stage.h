@@ -78,8 +78,9 @@ struct object *bucket_object(const char *kind, unsigned index);
 unsigned bucket_count(const char *kind);
 void bucket_put(const char *key, struct rt_bytes data);
 void bucket_delete(struct object *object);
-// Asserts that each backup is whole and has a prefix of the steps, and the newest one at least the
-// first `steps_min`. Returns the number of snapshots and packs that no manifest names.
+// Asserts that each backup has a prefix of the steps, but for ledgers that it calls cut short, and
+// the newest one at least the first `steps_min`. Returns the number of checkpoints, and of
+// snapshots and packs that no manifest names.
 unsigned bucket_check(unsigned steps_min);
 
 #endif

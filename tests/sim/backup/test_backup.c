@@ -248,7 +248,71 @@ Test(backup, a_backup_that_wakes_up_without_its_pin_destroys_nothing) {
     each_request_fail(false);
 }
 
+// LEDGERS THAT CANNOT BE READ
+
+static void incomplete_backup_expect(void) {
+    cr_assert_eq(backup_take(first), RT_ENOTFOUND, "%s", first->why.text);
+    cr_assert(strstr(first->why.text, "the backup is stored, but"), "%s", first->why.text);
+    cr_assert_eq(bucket_check(stage.step_count), 0);
+}
+
+// Returns the number of ledgers of the newest backup that are cut short, or that are not.
+static size_t ledgers_count(bool are_cut_short) {
+    const struct object *newest = bucket_object("manifests", bucket_count("manifests") - 1);
+    struct rt_arena arena = {0};
+    struct backup_manifest manifest;
+    cr_assert(!backup_manifest_decode(rt_buf_bytes(&newest->data), &arena, &manifest, NULL));
+    size_t gaps = backup_manifest_gaps(&manifest, NULL);
+    rt_arena_fini(&arena);
+    return are_cut_short ? gaps : manifest.ledger_count - gaps;
+}
+
+Test(backup, ledgers_of_bookies_that_are_gone_keep_no_other_from_being_saved) {
+    char whole[KEY_SIZE];
+    stage_begin(1);
+    stage.options.keeping.newest = 1;
+    stage.ledger_entries = 4;
+    backup_expect(first);
+    memcpy(whole, bucket_object("manifests", 0)->key, KEY_SIZE);
+    stage_steps_take(200);
+    for (unsigned i = 0; i < 2; i++) rt_sim_crash(stage.world.sim_nodes[i], RT_SIM_KILL);
+    incomplete_backup_expect();
+    cr_expect(ledgers_count(true) > 0 && ledgers_count(false) > ledgers_count(true));
+    // Now there are also open ledgers that cannot be recovered.
+    for (unsigned i = 0; i < HOSTS; i++) host_restart(&stage.hosts[i]);
+    stage_pass_ms(EXPIRY_MS);
+    incomplete_backup_expect();
+    cr_expect_eq(bucket_count("manifests"), 2);
+    cr_expect_str_eq(bucket_object("manifests", 0)->key, whole);
+    for (unsigned i = 0; i < 2; i++) rt_sim_start(stage.world.sim_nodes[i]);
+    stage_pass_ms(EXPIRY_MS);
+    backup_expect(first);
+    cr_expect(ledgers_count(true) == 0 && bucket_count("manifests") == 1);
+    stage_end();
+}
+
 // WHAT IS UPLOADED AND KEPT
+
+// The ledgers are larger than a pack, so each checkpoint is amid them.
+Test(backup, a_backup_goes_on_from_the_checkpoint_of_one_that_was_killed) {
+    enum { STEPS = 9000, BYTES = STEPS / 4 * 3 * 4096 };
+    stage_begin(1);
+    stage.entry_size = 4096;
+    stage.ledger_entries = STEPS;
+    stage_steps_take(STEPS);
+    stage.options.bytes_per_s = 500000;
+    for (unsigned kills = 0; kills < 2; kills++) {
+        upload_await(first);
+        while (first->is_running && bucket_count("packs") == kills) stage_pass_ms(100);
+        stage_pass_ms(500);
+        cr_assert(first->is_uploading);
+        host_restart(first);
+        stage_pass_ms(EXPIRY_MS);
+    }
+    backup_expect(second);
+    cr_expect_lt(second->uploaded_bytes, BYTES + BYTES / 100 - 2 * (8 << 20));
+    stage_end();
+}
 
 Test(backup, the_second_backup_uploads_little_more_than_the_new_entries) {
     stage_begin(1);

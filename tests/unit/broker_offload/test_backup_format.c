@@ -79,14 +79,14 @@ Test(backup_format, piece_that_is_damaged_or_another_one_is_refused) {
 // MANIFESTS. Releases of Zstandard compress differently, so the golden bytes are only decoded.
 
 #define MANIFEST                                                                               \
-    "47424b4d014228b52ffd2042ed0100440305048407ad023c2303616263016303302e3400082f6c6564676572" \
-    "730200090000ac02ff2c028280800500140381808001460f020200201733e004a4e9e041"
+    "47424b4d014528b52ffd2045050200740305048407ad023c230303616263016303302e3400082f6c65646765" \
+    "7273020009000000ac02ff2c01028280800500140381808001460f020200209b33e004dd211d4f"
 static const struct backup_piece pieces[] = {{BACKUP_PACK(5, 1), 0, 20, 3, 0},
                                              {BACKUP_PACK(4, 0), 70, 15, 2, 3}};
 static const struct backup_ledger ledgers[] = {{.id = 0, .identity = 9},
-                                               {300, UINT64_MAX, 44, pieces, 2}};
-static const struct backup_manifest example = {5,   4,     900, 301,        60,      35, "abc",
-                                               "c", "0.4", "",  "/ledgers", ledgers, 2};
+                                               {300, UINT64_MAX, 44, pieces, 2, true}};
+static const struct backup_manifest example = {5,     4,   900,   301, 60,         35,      3,
+                                               "abc", "c", "0.4", "",  "/ledgers", ledgers, 2};
 
 static rt_err manifest_check(struct rt_bytes bytes) {
     struct backup_manifest found;
@@ -101,6 +101,8 @@ static rt_err manifest_check(struct rt_bytes bytes) {
               memcmp(ledger->pieces, pieces, sizeof(pieces)) == 0);
     cr_assert(!backup_ledger_entries(backup_manifest_find(&found, 0)));
     cr_assert(!backup_manifest_find(&found, 1));
+    cr_assert(ledger->is_cut_short && backup_manifest_gaps(&found, NULL) == 1 &&
+              found.last_whole == 3);
     return RT_OK;
 }
 

@@ -59,7 +59,7 @@ static void node_give(const char *path, const struct proto_ml_info *info) {
 // Ledger 5 of the topic is only in tiered storage.
 static void tree_make(uint64_t age_s, const char *chroot) {
     static const struct backup_piece piece = {.size = 20, .entries = 2};
-    static const struct backup_ledger saved = {5, 1, 10, &piece, 1};
+    static const struct backup_ledger saved = {5, 1, 10, &piece, 1, false};
     static const struct proto_ml_ledger ledger = {.ledger = 5,
                                                   .has_offload = true,
                                                   .offload = {.complete = true,
