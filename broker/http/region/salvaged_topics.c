@@ -91,7 +91,8 @@ static void log_fill(struct broker_steps *steps, rt_err err) {
         struct rt_arena *arena = self->call.arena;
         const struct proto_ml_ledger *last = &self->ledgers[self->count - 1];
         properties[info.property_count++] =
-            property_of(BROKER_TXN_START_KEY, rt_arena_print(arena, "%" PRId64 ":%" PRId64, last->ledger, last->entries - 1));
+            property_of(BROKER_TXN_START_KEY, rt_arena_print(arena, "%" PRId64 ":%" PRId64,
+                                                             last->ledger, last->entries - 1));
         properties[info.property_count++] =
             property_of(BROKER_TXN_RESTORED_KEY, rt_arena_print(arena, "%" PRId64, last->ledger));
     }

@@ -334,12 +334,13 @@ static void storage_closes(struct offload_leftover *leftover) {
     if (self->is_reading) meta_record_cancel(&self->op);
 }
 
-void offload_custody_open(struct offload_storage *storage, const char *home, uint64_t period_ms, bool logs) {
+void offload_custody_open(struct offload_storage *storage, const char *home, uint64_t period_ms,
+                          bool logs) {
     struct offload_custody *self = storage->custody = RT_NEW(struct offload_custody);
     *self = (struct offload_custody){.storage = storage,
                                      .period_ms = (int64_t)period_ms,
-.opened_ns = rt_loop_now(storage->loop),
-.logs = logs,
+                                     .opened_ns = rt_loop_now(storage->loop),
+                                     .logs = logs,
                                      .watch.fired = on_changed,
                                      .leftover.stop = storage_closes};
     self->home = rt_arena_text(&self->lasting, rt_bytes_of(home));

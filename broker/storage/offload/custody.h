@@ -50,8 +50,8 @@ struct offload_custody_watch {
 void offload_custody_watch(struct offload_storage *storage, struct offload_custody_watch *watch);
 
 // Asks whether objects in `store` may be written and deleted now. RT_OK: they may. RT_ELOCKED: the
-// cluster is a copy, or in doubt. RT_EBUSY: it is not proven yet, and the caller `deletes`. After any
-// other error the answer is not known. Holds the storage.
+// cluster is a copy, or in doubt. RT_EBUSY: it is not proven yet, and the caller `deletes`. After
+// any other error the answer is not known. Holds the storage.
 struct offload_custody_ask {
     // Set by the caller. The store stays open until done.
     struct offload_storage *storage;

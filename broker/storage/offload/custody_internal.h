@@ -10,9 +10,9 @@ struct offload_custody {
     struct rt_arena lasting;  // has `home` and the items of `followed`
     const char *home;
     char run[OFFLOAD_RUN_SIZE];
-    int64_t period_ms, opened_ms;      // the latter by the wall clock
-    uint64_t opened_ns, watched_ns;    // of the first claim that was no rival's; 0: none was read
-    int64_t proof_before;              // offload_custody_proof at the start; -1: none is needed
+    int64_t period_ms, opened_ms;    // the latter by the wall clock
+    uint64_t opened_ns, watched_ns;  // of the first claim that was no rival's; 0: none was read
+    int64_t proof_before;            // offload_custody_proof at the start; -1: none is needed
     bool knows_proof_before;
     char lineage[OFFLOAD_ID_SIZE];     // "": not known yet
     int64_t rival_ms, rival_epoch;     // of the latest claim of a rival that was seen; 0: none

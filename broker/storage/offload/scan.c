@@ -217,8 +217,8 @@ static void on_identified(struct offload_identities *identities, rt_err err) {
                          &scan->why))
         return scan_fail(scan, RT_EINVAL);
     if (!scan->deletes) return list(scan);
-    scan->custody =
-        (struct offload_custody_ask){.storage = storage, .store = scan->store, .deletes = true, .done = on_custody};
+    scan->custody = (struct offload_custody_ask){
+        .storage = storage, .store = scan->store, .deletes = true, .done = on_custody};
     offload_custody_ask(&scan->custody);
 }
 
