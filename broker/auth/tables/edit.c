@@ -71,8 +71,10 @@ struct table_editor {
 
 // ENDING
 
-static bool have_same_tenant(const struct table_editor *a, const struct table_editor *b) {
-    return rt_bytes_equal(broker_tenant_of(a->edit->space), broker_tenant_of(b->edit->space));
+// An edit without items waits for no other one.
+static bool take_turns(const struct table_editor *a, const struct table_editor *b) {
+    return a->batch_count && b->batch_count &&
+           rt_bytes_equal(broker_tenant_of(a->edit->space), broker_tenant_of(b->edit->space));
 }
 
 static void editor_end(struct table_editor *self) {
@@ -81,7 +83,7 @@ static void editor_end(struct table_editor *self) {
     rt_list_remove(&self->link);
     rt_list_each (link, &self->tables->editors) {
         struct table_editor *other = rt_container_of(link, struct table_editor, link);
-        if (!have_same_tenant(self, other)) continue;
+        if (!take_turns(self, other)) continue;
         if (!other->has_begun) rt_timer_after(&other->step, 0);
         break;
     }
@@ -505,7 +507,7 @@ void broker_table_edit_start(struct broker_table_edit *edit, struct broker_table
     *self = (struct table_editor){.edit = edit, .tables = tables, .loop = tables->loops[0].loop};
     batches_make(self);
     rt_list_each (link, &tables->editors)
-        waits |= have_same_tenant(self, rt_container_of(link, struct table_editor, link));
+        waits |= take_turns(self, rt_container_of(link, struct table_editor, link));
     rt_list_push_back(&tables->editors, &self->link);
     rt_timer_init(&self->step, self->loop, on_step, "tables.edit");
     rt_timer_init(&self->check, self->loop, on_check, "tables.edit_check");

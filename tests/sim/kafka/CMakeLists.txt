@@ -5,5 +5,6 @@ gem_sim_test(kafka
     DEPENDS gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)
 if(TARGET sim_kafka)
-    target_link_options(sim_kafka PRIVATE -Wl,--wrap=managed_ledger_read -Wl,--wrap=broker_permit_ask)
+    target_link_options(sim_kafka PRIVATE -Wl,--wrap=managed_ledger_read -Wl,--wrap=broker_permit_ask
+        -Wl,--wrap=tables_publish)
 endif()

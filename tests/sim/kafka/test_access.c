@@ -1,6 +1,7 @@
 // What the permissions of a request with many topics cost, and the end of groups and transactional
 // ids with their namespace.
 #include "broker/auth/auth.h"
+#include "broker/auth/tables/tables_private.h"
 #include "proto/kafka/configs.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/groups.h"
@@ -266,5 +267,47 @@ Test(sim_kafka_access, an_id_ends_only_with_a_later_deletion_while_the_clocks_ar
     space_renew();
     cr_assert_eq(step_run(transaction_describe, SIM_KAFKA_OF_TRANSACTION, "later"),
                  PROTO_KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
+    end();
+}
+
+// The copy of the tables reaches the loops of one broker late.
+static struct {
+    const struct rt_loop *loop;  // its first
+    struct broker_tables *tables;
+    struct rt_task *published;
+    struct rt_timer timer;
+} lag;
+
+__typeof__(tables_publish) __real_tables_publish, __wrap_tables_publish;
+
+static void lag_end(struct rt_timer *timer) {
+    (void)timer;
+    __real_tables_publish(lag.tables, lag.published);
+}
+
+void __wrap_tables_publish(struct broker_tables *tables, struct rt_task *published) {
+    if (lag.loop != rt_loop_current()) return __real_tables_publish(tables, published);
+    lag.loop = NULL;
+    lag.tables = tables;
+    lag.published = published;
+    rt_timer_init(&lag.timer, rt_loop_current(), lag_end, "test.lag");
+    rt_timer_after(&lag.timer, 1900 * RT_NS_PER_MS);
+}
+
+Test(sim_kafka_access, an_id_stays_if_its_broker_learns_late_of_an_earlier_deletion) {
+    cluster_open(
+        2, (const char *const[]){SIM_KAFKA_FLAGS, "--forceDeleteNamespaceAllowed=true", NULL});
+    cr_assert_eq(step_run(producer_init, SIM_KAFKA_OF_TRANSACTION, "late"), 0);
+    const unsigned coordinator = client.broker;
+    rt_sim_clock_jump(cluster.brokers[coordinator].sim_node, -600 * (int64_t)RT_NS_PER_S);
+    cluster_pass_ms(3000);
+    lag.loop = cluster_service(coordinator, 0)->loop;
+    cr_assert_eq(cluster_admin(!coordinator, "DELETE", SPACE "?force=true", NULL), 204);
+    cr_assert_eq(cluster_admin(!coordinator, "PUT", SPACE, NULL), 204);
+    cluster_pass_ms(200);
+    cr_assert(!lag.loop && rt_timer_is_armed(&lag.timer));
+    cr_assert_eq(step_run(producer_init, SIM_KAFKA_OF_TRANSACTION, "late"), 0);
+    cluster_pass_ms(20000);
+    cr_expect_eq(step_run(transaction_describe, SIM_KAFKA_OF_TRANSACTION, "late"), 0);
     end();
 }

@@ -5,10 +5,12 @@
 #include "broker/listeners/kafka/core/space_end.h"
 #include "broker/service/audit.h"
 #include "broker/service/identity/further.h"
+#include "broker/service/manage/manage.h"
 #include "broker/service/survey.h"
 #include "broker/service/tenants/connections.h"
 #include "broker/tenant_name.h"
 #include "proto/kafka/errors.h"
+#include "proto/kafka/transactions.h"
 #include "runtime/hash.h"
 
 enum {
@@ -212,6 +214,7 @@ struct access_check {
     size_t at, count;       // of the verdicts
     bool lists_operations;  // each access has OPERATIONS verdicts
     struct broker_defaults_query space;
+    struct broker_manage_request tables;
     uint64_t deadline_ns;
     bool has_failed;  // the records could not be read, and are not asked for again
     kafka_verdicts_fn *done;
@@ -303,14 +306,35 @@ static void check_begin(struct access_check *check) {
 }
 
 // THE NAMESPACE of groups and transactional ids. Coordinators go on serving while it cannot be
-// read, and a connection waits for that only once.
+// read, and a connection waits for that only once and for each InitProducerId.
+
+static void on_tables(struct broker_manage_request *tables) {
+    broker_manage_fini(tables);
+    check_begin(rt_container_of(tables, struct access_check, tables));
+}
+
+// The namespace may be newer than this broker's copy of the deletions. With a clock that is behind,
+// its first records would then count as those of the deleted one. An empty edit updates the copy.
+static void tables_await(struct access_check *check) {
+    const struct kafka_conn *conn = check->request->conn;
+    const char *tenant =
+        rt_arena_text(&check->request->arena, broker_tenant_of(rt_bytes_of(conn->space)));
+    check->tables = (struct broker_manage_request){.action = BROKER_MANAGE_EDIT_RULES,
+                                                   .tenant = tenant,
+                                                   .space = conn->space + strlen(tenant) + 1,
+                                                   .value = json_array(),
+                                                   .is_dry_run = true,
+                                                   .is_permitted = true,
+                                                   .done = on_tables};
+    broker_manage_start(&check->tables, &conn->principal);
+}
 
 static void on_space(struct broker_defaults_query *query, rt_err err) {
     struct access_check *check = rt_container_of(query, struct access_check, space);
     struct kafka_conn *conn = check->request->conn;
     bool is_missing = err ? err == RT_ENOTFOUND : query->is_deleted;
     known_accesses_of(conn)->has_found_space = !is_missing;
-    if (!is_missing) return check_begin(check);
+    if (!is_missing) return err ? check_begin(check) : tables_await(check);
     if (rt_log_allows(&conn->server->log_limit, KAFKA_LISTENER))
         rt_log_warn(KAFKA_LISTENER,
                     "refused a group or a transactional id, because the namespace does not exist "
@@ -331,7 +355,9 @@ static void space_find(struct access_check *check) {
         all->space_end_ms = end_ms;
         all->generation = generation;
     }
-    if (all->has_found_space || conn->server->is_stopping ||
+    // A connection may be older than a deletion that this broker has not learnt of.
+    const bool makes_id = check->request->handler->api == &proto_kafka_init_producer_id_api;
+    if ((all->has_found_space && !makes_id) || conn->server->is_stopping ||
         broker_service_lacks_metadata(conn->server->service) ||
         !kafka_topic_name_resolve(conn->space, RT_BYTES_LITERAL("any"), &check->request->arena,
                                   &name))
