@@ -7,6 +7,8 @@
 #include "broker/auth/grant_records.h"
 #include "broker/auth/known_users.h"
 #include "broker/auth/openid.h"
+#include "broker/auth/origin_notes.h"
+#include "broker/auth/origins.h"
 #include "broker/auth/own_login.h"
 #include "broker/auth/password_file.h"
 #include "broker/auth/rule_index.h"
@@ -21,6 +23,7 @@ struct broker_auth {
     const struct broker_config *config;
     struct audit_log *audit;  // may be NULL
     struct broker_tables *tables;
+    struct origin_notes *origin_notes;
     struct rt_task tables_stopped, *stopped;
     struct broker_tokens tokens;
     struct broker_password_file *password_file;
@@ -58,7 +61,9 @@ static size_t rules_outside_bytes(const void *value) {
 static const struct broker_table_form rules_form = {rules_parse, rules_release,
                                                     rules_outside_bytes};
 static const struct broker_table_form *const forms[BROKER_TABLE_KINDS] = {
-    [BROKER_TABLE_USERS] = &broker_user_form, [BROKER_TABLE_RULES] = &rules_form};
+    [BROKER_TABLE_USERS] = &broker_user_form,
+    [BROKER_TABLE_RULES] = &rules_form,
+    [BROKER_TABLE_ORIGINS] = &broker_origins_form};
 
 static rt_err providers_take(struct broker_auth *auth, struct rt_why *why) {
     const char *list = auth->config->auth_providers;
@@ -135,6 +140,7 @@ rt_err broker_auth_open(struct rt_machine *machine, const struct broker_config *
     auth->machine = machine;
     auth->config = config;
     auth->tables = broker_tables_new(machine, forms);
+    auth->origin_notes = origin_notes_new(machine, auth->tables);
     auth->loop_count = machine ? machine->loop_count : 1;
     auth->records = rt_alloc_zero(auth->loop_count, sizeof(*auth->records));
     auth->indexes = rt_alloc_zero(auth->loop_count, sizeof(*auth->indexes));
@@ -173,10 +179,19 @@ static void on_tables_stopped(struct rt_task *task) {
     rt_defer(rt_loop_current(), stopped);
 }
 
+static void on_notes_stopped(struct rt_task *task) {
+    rt_task_init(task, on_tables_stopped, "auth.tables_stopped");
+    broker_tables_stop(rt_container_of(task, struct broker_auth, tables_stopped)->tables, task);
+}
+
 void broker_auth_stop(struct broker_auth *auth, struct rt_task *stopped) {
     auth->stopped = stopped;
-    rt_task_init(&auth->tables_stopped, on_tables_stopped, "auth.tables_stopped");
-    broker_tables_stop(auth->tables, &auth->tables_stopped);
+    rt_task_init(&auth->tables_stopped, on_notes_stopped, "auth.notes_stopped");
+    origin_notes_stop(auth->origin_notes, &auth->tables_stopped);
+}
+
+struct origin_notes *broker_auth_origin_notes(const struct broker_auth *auth) {
+    return auth->origin_notes;
 }
 
 struct broker_tables *broker_auth_tables(const struct broker_auth *auth) {
@@ -193,6 +208,7 @@ void broker_auth_close(struct broker_auth *auth) {
     broker_password_file_close(auth->password_file);
     for (unsigned i = 0; i < auth->loop_count; i++) broker_grant_records_fini(&auth->records[i]);
     rt_free(auth->records);
+    rt_free(auth->origin_notes);
     broker_tables_free(auth->tables);
     rt_free(auth);
 }

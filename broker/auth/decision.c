@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/auth/origins.h"
 #include "broker/auth/own_login.h"
 #include "broker/auth/rule_index.h"
 #include "broker/auth/user.h"
@@ -93,6 +94,41 @@ static struct rt_bytes space_of(const struct broker_access_request *wish) {
     return wish->topic ? broker_name_namespace(wish->topic) : wish->space;
 }
 
+static bool reads_topic(const struct broker_access_request *wish) {
+    const enum broker_operation operation = wish->question.operation;
+    return wish->topic && wish->topic->is_persistent &&
+           (operation ? operation == BROKER_OP_READ : wish->action == BROKER_CONSUME);
+}
+
+// AMQP asks only for the denials on the topic of a queue, and checks each of its own letters.
+struct broker_ruling broker_origins_ruling(const struct broker_authority *by, struct rt_bytes role,
+                                           const struct broker_subject *client,
+                                           const struct broker_access_request *wish) {
+    const struct broker_ruling silent = {0}, unknown = {.verdict = BROKER_RULES_UNKNOWN};
+    const bool sees_letters = wish->asks_only_denials && wish->question.resource == BROKER_ON_TOPIC;
+    const struct broker_origins *origins = NULL;
+    struct broker_subject subject;
+    char room[BROKER_PRINCIPAL_SIZE_MAX];
+    if (!reads_topic(wish) || wish->question.resource > BROKER_ON_TOPIC) return silent;
+    const rt_err err = broker_origins_find(by->tables, wish->topic, &origins);
+    if ((!err && !origins) || !(broker_rule_index_may_deny(by->index, principal_of(role, room)) ||
+                                broker_rule_index_may_deny(by->index, wish->topic->tenant)))
+        return silent;
+    if (err) return unknown;
+    for (size_t i = 0; i < origins->count; i++) {
+        const struct broker_origin *origin = &origins->items[i];
+        const struct broker_access_request reading = {
+            .action = BROKER_CONSUME, .topic = origin->topic.full.size ? &origin->topic : NULL};
+        if (sees_letters && origin->is_in_letters) continue;
+        if (broker_subject_find(by, origin->space, role, &subject)) return unknown;
+        subject.host = client->host;
+        subject.takes_any_host = client->takes_any_host;
+        const struct broker_ruling ruling = broker_rules_ask(&subject, &reading);
+        if (ruling.verdict == BROKER_RULES_DENY) return ruling;
+    }
+    return silent;
+}
+
 static struct broker_ruling role_ruling(const struct broker_authority *by, struct rt_bytes role,
                                         struct rt_ip host,
                                         const struct broker_access_request *wish) {
@@ -100,20 +136,15 @@ static struct broker_ruling role_ruling(const struct broker_authority *by, struc
     if (!space_of(wish).size) return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
     if (broker_subject_find(by, space_of(wish), role, &subject))
         return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
-    if (!subject.own && !subject.anonymous && !subject.everybody)
-        return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
     subject.host = host;
+    const struct broker_ruling inherited = broker_origins_ruling(by, role, &subject, wish);
+    if (inherited.verdict || (!subject.own && !subject.anonymous && !subject.everybody))
+        return inherited;
     return broker_rules_ask(&subject, wish);
 }
 
 static bool has_rules(const struct broker_authority *by) {
     return by->config->authorizes && broker_tables_space(by->tables, BROKER_TABLE_RULES, 0).size;
-}
-
-static bool reads_topic(const struct broker_access_request *wish) {
-    const enum broker_operation operation = wish->question.operation;
-    return wish->topic && wish->topic->is_persistent &&
-           (operation ? operation == BROKER_OP_READ : wish->action == BROKER_CONSUME);
 }
 
 bool broker_may_be_denied(const struct broker_authority *by, const struct broker_asking *asking) {

@@ -65,6 +65,11 @@ rt_err broker_superuser_find(const struct broker_authority *by, const char *role
 RT_CHECK
 rt_err broker_subject_find(const struct broker_authority *by, struct rt_bytes space,
                            struct rt_bytes role, struct broker_subject *subject);
+// Whether the wish is to read a topic with dead letters of one that the role is denied (origins.h).
+// Of `client` only the host counts. The verdict is BROKER_RULES_SILENT, _DENY or _UNKNOWN.
+struct broker_ruling broker_origins_ruling(const struct broker_authority *by, struct rt_bytes role,
+                                           const struct broker_subject *client,
+                                           const struct broker_access_request *wish);
 // Whether the wish is to read a topic, and an ACL of any namespace may deny the client one. Then
 // the topic must not be a shadow of a denied one.
 bool broker_may_be_denied(const struct broker_authority *by, const struct broker_asking *asking);

@@ -1,12 +1,14 @@
 // Data that the broker reads to authenticate and authorize clients. The first input byte selects
-// it: 'p' for a password file, 'g' for the permissions of a namespace, 'r' for rules, any other for
-// the identity of a client that a front forwards (broker/listeners/pulsar/forwarded_client.h).
+// it: 'p' for a password file, 'g' for the permissions of a namespace, 'r' for rules, 'o' for the
+// origins of a topic, any other for the identity of a client that a front forwards
+// (broker/listeners/pulsar/forwarded_client.h).
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "broker/auth/grants.h"
 #include "broker/auth/hashes.h"
+#include "broker/auth/origins.h"
 #include "broker/auth/passwords.h"
 #include "broker/auth/rules/ruling.h"
 #include "broker/listeners/pulsar/forwarded_client.h"
@@ -93,6 +95,20 @@ static void rules_check(struct rt_bytes bytes) {
     rt_arena_fini(&arena);
 }
 
+static void origins_check(struct rt_bytes bytes) {
+    struct rt_arena arena = {0};
+    json_t *value = NULL;
+    void *parsed = NULL;
+    if (!broker_json_parse(bytes, &value, NULL) && json_is_object(value) &&
+        !broker_origins_form.parse(RT_BYTES_LITERAL("k"), value, &arena, &parsed, NULL)) {
+        const struct broker_origins *origins = parsed;
+        for (size_t i = 0; i < origins->count; i++)
+            assert(broker_origins_cover(origins, &origins->items[i]));
+    }
+    json_decref(value);
+    rt_arena_fini(&arena);
+}
+
 static void forwarded_client_check(struct rt_bytes bytes) {
     struct broker_forwarded_client forwarded_client, again;
     struct rt_buf frame = {0};
@@ -113,6 +129,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     case 'p': passwords_check(bytes); break;
     case 'g': grants_check(bytes); break;
     case 'r': rules_check(bytes); break;
+    case 'o': origins_check(bytes); break;
     default: forwarded_client_check(bytes);
     }
     free(copy);

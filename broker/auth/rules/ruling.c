@@ -3,6 +3,7 @@
 #include "broker/auth/rules/mosquitto.h"
 #include "broker/auth/rules/rabbitmq.h"
 #include "broker/half_names.h"
+#include "broker/own_names.h"
 #include "broker/partitions.h"
 #include "runtime/text/suffix.h"
 
@@ -83,13 +84,23 @@ static struct broker_ruling acls_ask(const struct query *query) {
 // TOPICS
 
 // Clients and the broker name the topics of dead letters and retries TOPIC-SUBSCRIPTION-DLQ and
-// TOPIC-SUBSCRIPTION-RETRY. Both parts may have hyphens, so each possible origin counts.
+// TOPIC-SUBSCRIPTION-RETRY. Both parts may have hyphens, so each possible origin counts. After a
+// forced promotion any of these topics may get a TOPIC-unsent.
+bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source) {
+    static const char unsent[] = "-unsent";
+    if (!rt_bytes_starts_with(name, source)) return false;
+    struct rt_bytes rest = rt_bytes_skip(name, source.size);
+    if (rt_bytes_ends_with(rest, unsent)) rest.size -= strlen(unsent);
+    return !rest.size || (rest.data[0] == '-' &&
+                          (rt_bytes_ends_with(rest, "-DLQ") || rt_bytes_ends_with(rest, "-RETRY")));
+}
+
+// The copies of MQTT's sessions have messages of any topic.
 static bool names_origin(const struct broker_acl *acl, const struct query *query) {
-    const struct rt_bytes name = query->name;
-    if (acl_names(acl, name)) return true;
-    return query->operation == BROKER_OP_READ && name.size > acl->name.size &&
-           name.data[acl->name.size] == '-' && rt_bytes_starts_with(name, acl->name) &&
-           (rt_bytes_ends_with(name, "-DLQ") || rt_bytes_ends_with(name, "-RETRY"));
+    if (acl_names(acl, query->name)) return true;
+    return query->operation == BROKER_OP_READ &&
+           (broker_rules_name_copy(query->name, acl->name) ||
+            rt_bytes_equal(query->name, RT_BYTES_LITERAL(BROKER_SESSIONS_TOPIC)));
 }
 
 static struct broker_ruling topic_denial(struct query query, struct rt_bytes name) {

@@ -34,5 +34,8 @@ struct broker_subject {
 // Also for the questions of RabbitMQ and Mosquitto a Deny of Kafka holds on `request->topic`.
 struct broker_ruling broker_rules_ask(const struct broker_subject *subject,
                                       const struct broker_access_request *request);
+// Whether a Deny of Read on the topic `source` holds for `name` by that name alone: it is the same
+// topic, or that of its dead letters, retries or unsent messages. Both are local names.
+bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source);
 
 #endif

@@ -15,7 +15,8 @@ enum { NUMBER_DIGITS = 3 };
 static const char *const kind_prefixes[BROKER_TABLE_KINDS] = {[BROKER_TABLE_USERS] = "users.",
                                                               [BROKER_TABLE_RULES] = "rules.",
                                                               [BROKER_TABLE_QUOTAS] = "quotas.",
-                                                              [BROKER_TABLE_ENDS] = "ends."};
+                                                              [BROKER_TABLE_ENDS] = "ends.",
+                                                              [BROKER_TABLE_ORIGINS] = "origins."};
 
 unsigned bucket_count(enum broker_table_kind kind) {
     return kind == BROKER_TABLE_USERS ? BUCKETS_OF_USERS : BUCKETS_OF_OTHERS;
@@ -26,7 +27,8 @@ unsigned bucket_number(enum broker_table_kind kind, struct rt_bytes key) {
 }
 
 bool bucket_kind_has_spaces(enum broker_table_kind kind) {
-    return kind == BROKER_TABLE_RULES || kind == BROKER_TABLE_QUOTAS;
+    return kind == BROKER_TABLE_RULES || kind == BROKER_TABLE_QUOTAS ||
+           kind == BROKER_TABLE_ORIGINS;
 }
 
 void bucket_folder_path(struct rt_bytes space, struct rt_buf *path) {

@@ -96,12 +96,16 @@ static enum broker_verdict role_ask(const struct broker_document_snapshot *snaps
         if (is_kept) standing->subject = subject;
         if (is_kept) standing->generation = generation;
     }
-    if (!subject.own && !subject.anonymous && !subject.everybody) return BROKER_RULES_SILENT;
     if (subject.role.size) subject.role = role;  // the kept text may have moved
     subject.host = standing->host;
     subject.takes_any_host = standing->is_absent;
     const struct broker_access_request request = request_of(snapshot, access);
-    const struct broker_ruling ruling = broker_rules_ask(&subject, &request);
+    const struct broker_authority by = broker_auth_authority(snapshot->service->auth);
+    struct broker_ruling ruling = broker_origins_ruling(&by, role, &subject, &request);
+    if (!ruling.verdict) {
+        if (!subject.own && !subject.anonymous && !subject.everybody) return BROKER_RULES_SILENT;
+        ruling = broker_rules_ask(&subject, &request);
+    }
     if (ruling.verdict == BROKER_RULES_DENY ||
         (!standing->ruling.rule && !access->asks_only_denials))
         standing->ruling = ruling;

@@ -13,5 +13,8 @@ rt_err broker_permission_decide_further(const struct broker_permission *permissi
 // See broker/auth/copies.h. It holds until broker_rules_generation changes.
 bool broker_rules_permit_copy(const struct broker_service *service, struct rt_bytes source,
                               struct rt_bytes target);
+// For AMQP's dead letters; see broker_origin_note. True holds until the generation changes.
+bool broker_letter_origin_note(const struct broker_service *service, struct rt_bytes source,
+                               struct rt_bytes target);
 
 #endif

@@ -199,7 +199,8 @@ static void on_table_change(struct broker_tables_watch *watch, enum broker_table
     struct broker_rule_changes *changes = rt_container_of(watch, struct broker_rule_changes, watch);
     struct change_set *set = &changes->noted;
     struct rt_bytes name = key;
-    if (kind != BROKER_TABLE_USERS && kind != BROKER_TABLE_RULES) return;
+    if (kind == BROKER_TABLE_QUOTAS || kind == BROKER_TABLE_ENDS) return;
+    if (kind == BROKER_TABLE_ORIGINS) name = broker_tenant_of(space);
     if (kind == BROKER_TABLE_RULES) {
         const bool is_for_many =
             !key.size || rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY)) ||

@@ -5,6 +5,7 @@
 #include "broker/auth/auth.h"
 #include "broker/auth/copies.h"
 #include "broker/auth/known_users.h"
+#include "broker/auth/origin_notes.h"
 #include "broker/auth/tables/tables.h"
 #include "broker/service/identity/asking.h"
 #include "broker/service/identity/further.h"
@@ -208,6 +209,11 @@ bool broker_role_is_superuser(const struct broker_service *service, const char *
 bool broker_rules_permit_copy(const struct broker_service *service, struct rt_bytes source,
                               struct rt_bytes target) {
     return broker_copy_keeps_denials(service->auth, source, target);
+}
+
+bool broker_letter_origin_note(const struct broker_service *service, struct rt_bytes source,
+                               struct rt_bytes target) {
+    return broker_origin_note(service->auth, source, target, true);
 }
 
 uint64_t broker_rules_generation(const struct broker_service *service) {

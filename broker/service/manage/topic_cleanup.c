@@ -1,5 +1,6 @@
 #include "broker/service/manage/topic_cleanup.h"
 
+#include "broker/auth/origin_notes.h"
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/service/manage/stored_policies.h"
 #include "runtime/log.h"
@@ -68,6 +69,7 @@ void topic_cleanup_run(struct manage_job *job) {
     if (job->name.partition >= 0) return manage_finish(job);
     struct cleanup *cleanup = RT_NEW(struct cleanup);
     cleanup->job = job;
+    broker_origins_forget(job->service->auth, &job->name);
     job->then = manage_finish;
     broker_schema_erase_of(&job->service->topics->storage->context, &cleanup->op, &job->name,
                            on_schema);

@@ -17,8 +17,10 @@ static const struct amqp_message *entry_read(struct amqp_converter *converter,
 
 static void message_try(struct amqp_converter *converter, const struct amqp_message *message) {
     if (!message) return;
-    const struct amqp_death death = {
-        .reason = AMQP_DEATH_EXPIRED, .queue = QUEUE, .has_routing_key = message->published_ms % 2};
+    const struct amqp_death death = {.reason = AMQP_DEATH_EXPIRED,
+                                     .queue = QUEUE,
+                                     .has_routing_key = message->published_ms % 2,
+                                     .topic = RT_BYTES("topic", message->published_ms % 3)};
     const struct amqp_entry_options options = {.producer_name =
                                                    RT_BYTES_LITERAL(AMQP_PRODUCER_PREFIX)};
     const struct amqp_message *letter = amqp_message_dead_letter(converter->pool, message, &death);

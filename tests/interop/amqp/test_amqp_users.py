@@ -180,6 +180,30 @@ class UsersTest(AmqpCase):
         wait_until("the letter is back", lambda: self.owner.count("loot") == 1)
         self.assertEqual([message.body for message in self.owner.drain("loot")], [b"secret"])
 
+    def test_a_later_denial_holds_for_other_protocols_and_for_the_topic_of_a_deleted_queue(self):
+        client = self.member()
+        self.administer("POST", f"namespaces/public/{self.vhost}/permissions/{self.name}", ["consume"])
+        self.administer("PUT", f"persistent/public/{self.vhost}/orders")
+        self.owner.declare("loot")
+        self.owner.call("queue.declare", queue="passing", durable=False, auto_delete=True)
+        for queue, target in (("tied", "loot"), ("tied-too", "passing")):
+            self.owner.declare(queue, {"x-message-ttl": 0, DEAD_LETTERS: "", "x-dead-letter-routing-key": target,
+                                       "x-pulsar-topic": "orders"})
+        self.owner.publish("", "tied", b"order")
+        for queue, target in (("tied", "loot"), ("tied-too", "passing")):
+            wait_until("the letter arrives", lambda target=target: self.owner.count(target))
+            self.owner.call("queue.delete", queue=queue)
+
+        def may_consume():
+            path = f"namespaces/public/{self.vhost}/can?role={self.name}&action=consume&resource=topic&name=amqp.loot"
+            return json.loads(self.administer("GET", path))["allowed"]
+        self.assertTrue(may_consume())
+        self.deny("Read", "orders")
+        self.assertFalse(may_consume())
+        for target in ("loot", "passing"):
+            with self.refused(403, "orders"):
+                client.channel().get(target)
+
     def test_a_commit_needs_the_rights_to_its_queues_and_keys(self):
         client = self.member()
         by_queue, by_key = client.channel(), client.channel()

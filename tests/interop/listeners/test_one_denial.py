@@ -100,6 +100,29 @@ class OneDenial(unittest.TestCase):
             {"permission": "Deny", "operation": "Read", "resourceType": "Topic", "name": "graves"}]}}])
         self.assertEqual(letter("public/elsewhere/graves"), b"dying")
 
+    def test_a_later_denial_holds_for_stored_dead_letters_by_each_protocol(self):
+        self.grant("late")
+        self.server.open_topic(f"{SPACE}/tombs")
+        self.server.ask("PUT", f"persistent/{SPACE}/tombs/subscription/RestClient")
+        self.server.ask("PUT", f"persistent/{SPACE}/fading",
+                        {"queue.expired": "deadLetter", "queue.deadLetterTopic": "tombs"})
+        self.server.ask("PUT", f"persistent/{SPACE}/fading/subscription/s")
+        readers = {name: self.client(name, "tombs", "late") for name in CLIENTS}
+        for reader in readers.values():
+            reader.subscribe()
+        witness = self.client("pulsar", "tombs", "root")
+        witness.client.create_producer("fading").send(b"letter", properties={"queue.expiresAt": "1"},
+                                                      partition_key="tombs/a")
+        self.assertEqual([reader.receive().payload for reader in readers.values()], [b"letter"] * len(readers))
+        self.acl("late", "Deny", "Read", "fading")
+        self.assertEqual(self.can("late", "consume", "topic", "tombs"),
+                         (False, 'Kafka ACL: Deny User:late Read on Topic LITERAL "fading"'))
+        self.assertTrue(self.can("late", "produce", "topic", "tombs")[0])
+        witness.send(Message(b"after", b"tombs/a"))
+        for name, reader in readers.items():
+            with self.subTest(name), contextlib.suppress(Refused):
+                self.assertIsNone(reader.receive(0.1))
+
     def test_lists_and_patterns_leave_a_denied_topic_out(self):
         self.grant("lister")
         self.acl("lister", "Deny", "All", "secret")

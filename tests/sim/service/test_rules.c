@@ -1,5 +1,7 @@
 // How rules combine with grants and superusers, and what a change of them does to running clients.
+#include "broker/auth/tables/tables_private.h"
 #include "broker/service/identity.h"
+#include "broker/service/manage/table_edits.h"
 #include "tests/sim/service/cluster.h"
 #include "tests/sim/service/tokens.h"
 
@@ -214,6 +216,70 @@ Test(rules, a_denial_holds_for_shadows_also_in_other_namespaces) {
     admin("POST", SPACE "/permissions/other", "[\"consume\"]");
     cr_expect(reads(&clients[0], "other", FULL("a"), "s") &&
               !reads(&clients[1], "other", part, "s"));
+    end();
+}
+
+Test(rules, a_denial_holds_for_unsent_messages_and_for_the_copies_of_sessions) {
+    static const char *const copies[] = {FULL("a-unsent"), FULL("a-s-DLQ-unsent"),
+                                         FULL("__mqtt_standby")};
+    begin();
+    admin("POST", TOPICS "/__mqtt_standby/permissions/old", "[\"consume\"]");
+    for (size_t i = 0; i < 3; i++) cr_assert(reads(&clients[i], "old", copies[i], "s"));
+    cr_assert(reads(&clients[3], "old", FULL("a-b-unsent"), "s"));
+    acl_add("old", "Deny Read Topic a");
+    expect_revoked("xxx.");
+    end();
+}
+
+static void route_load(const char *source, const char *target) {
+    char path[TEXT_SIZE], body[TEXT_SIZE];
+    snprintf(path, sizeof(path), TOPICS "/%s", source);
+    snprintf(body, sizeof(body), "{\"queue.deadLetterTopic\":\"%s\"}", target);
+    admin("PUT", path, body);
+    snprintf(path, sizeof(path), TOPICS "/%s/stats?authoritative=true", source);
+    int status = cluster_admin(0, "GET", path, NULL);
+    cr_assert_eq(status == 307 ? cluster_admin(1, "GET", path, NULL) : status, 200, "%d", status);
+}
+
+static void letters_route(const char *source, const char *target) {
+    route_load(source, target);
+    cluster_pass_ms(1000);
+}
+
+Test(rules, a_denial_holds_for_a_dead_letter_topic_until_that_is_deleted) {
+    static const char far[] = "persistent://public/far/graves-partition-1";
+    begin();
+    admin("PUT", "/admin/v2/namespaces/public/far", NULL);
+    admin("POST", "/admin/v2/namespaces/public/far/permissions/old", "[\"consume\"]");
+    letters_route("a", "between");
+    letters_route("between", "public/far/graves");
+    cr_assert(reads(&clients[0], "old", FULL("between"), "s") &&
+              reads(&clients[1], "old", far, "s") && reads(&clients[2], "old", FULL("b"), "s"));
+    acl_add("other", "Deny Read Topic a");
+    acl_add("old", "Deny Write Topic a");
+    expect_revoked("....");
+    acl_add("old", "Deny Read Topic a");
+    expect_revoked("xx..");
+    letters_route("a-s-DLQ", "b");
+    expect_revoked("xxx.");
+    cr_assert_eq(cluster_admin(cluster_owner(FULL("a")), "DELETE", TOPICS "/a", NULL), 204);
+    cluster_pass_ms(1000);
+    cr_expect(!reads(&clients[0], "old", FULL("between"), "s"));
+    cr_assert_eq(cluster_admin(cluster_owner(FULL("between")), "DELETE", TOPICS "/between", NULL),
+                 204);
+    cluster_pass_ms(1000);
+    cr_expect(reads(&clients[0], "old", FULL("between"), "s"));
+    cr_expect(!reads(&clients[1], "old", far, "s"));
+    end();
+}
+
+Test(rules, a_broker_stops_while_it_stores_an_origin) {
+    begin();
+    route_load("a", "graves");
+    const unsigned owner = cluster_owner(FULL("a"));
+    cr_assert(!rt_list_is_empty(&broker_service_tables(cluster_service(owner, 0))->editors));
+    cluster_stop(owner);
+    cluster_start(owner);
     end();
 }
 

@@ -50,9 +50,9 @@ static bool publish(struct rt_bytes headers, const char *expiration) {
 
 // Each death is one second later than the one before.
 static void die(const char *queue, enum amqp_death_reason reason, const char *key) {
-    const struct amqp_death death = {reason,      rt_bytes_of(queue),
-                                     B("dlx"),    rt_bytes_of(key ? key : ""),
-                                     key != NULL, message->published_ms + 1000};
+    const struct amqp_death death = {
+        reason,      rt_bytes_of(queue),           B("dlx"),       rt_bytes_of(key ? key : ""),
+        key != NULL, message->published_ms + 1000, RT_BYTES("", 0)};
     message_replace(amqp_message_dead_letter(pool, message, &death));
 }
 

@@ -36,15 +36,50 @@ static void letter_history_write(struct rt_buf *out, const struct amqp_message *
     rt_buf_fini(&keys);
 }
 
+static const char *const topics_header = "x-death-topics";
+
+static struct rt_bytes topics_of(const struct amqp_message *message) {
+    struct proto_amqp_value value;
+    const bool has = proto_amqp_table_find(message->headers, rt_bytes_of(topics_header), &value);
+    return has && value.kind == PROTO_AMQP_ARRAY ? value.bytes : RT_BYTES("", 0);
+}
+
+bool amqp_message_topics_pass(const struct amqp_message *message,
+                              bool (*accepts)(void *context, struct rt_bytes topic),
+                              void *context) {
+    struct rt_reader r = rt_reader_over(topics_of(message));
+    for (struct proto_amqp_value value; proto_amqp_array_next(&r, &value);) {
+        if (value.kind == PROTO_AMQP_STRING && !accepts(context, value.bytes)) return false;
+    }
+    return true;
+}
+
+static bool differs(void *topic, struct rt_bytes other) {
+    return !rt_bytes_equal(*(const struct rt_bytes *)topic, other);
+}
+
+static void topic_add(struct proto_amqp_properties *properties, const struct amqp_message *message,
+                      struct rt_bytes topic, struct rt_buf *headers) {
+    if (!topic.size || !amqp_message_topics_pass(message, differs, &topic)) return;
+    amqp_headers_copy_without(headers, message->headers, &topics_header, 1);
+    const size_t begun = proto_amqp_put_begin(headers, topics_header, PROTO_AMQP_ARRAY);
+    rt_buf_append(headers, topics_of(message));
+    proto_amqp_put_string(headers, NULL, topic);
+    proto_amqp_put_end(headers, begun);
+    properties->flags |= PROTO_AMQP_HAS_HEADERS;
+    properties->headers = rt_buf_bytes(headers);
+}
+
 const struct amqp_message *amqp_message_dead_letter(struct rt_slab_pool *pool,
                                                     const struct amqp_message *message,
                                                     const struct amqp_death *death) {
     struct proto_amqp_properties properties;
-    struct rt_buf history = {0}, encoded = {0};
+    struct rt_buf history = {0}, headers = {0}, encoded = {0};
     struct rt_writer w = rt_writer_into(&encoded);
     proto_amqp_properties_read(message->properties, &properties);
     letter_history_write(&history, message, death, properties.expiration);
     properties.flags &= (uint16_t)~PROTO_AMQP_HAS_EXPIRATION;
+    topic_add(&properties, message, death->topic, &headers);
     proto_amqp_properties_encode(&w, &properties);
     const struct amqp_message draft = {
         .exchange = death->exchange,
@@ -56,6 +91,7 @@ const struct amqp_message *amqp_message_dead_letter(struct rt_slab_pool *pool,
         .published_ms = death->now_ms};
     const struct amqp_message *letter = amqp_message_new(pool, &draft);
     rt_buf_fini(&history);
+    rt_buf_fini(&headers);
     rt_buf_fini(&encoded);
     return letter;
 }

@@ -16,6 +16,7 @@ enum {
     // Refused publishes cannot wait in the backlog, so they may exceed the limits above.
     REFUSED_BYTES_MAX = 16 << 20,
     RETRY_MS = 1000,
+    ORIGIN_WAIT_MS = 20,
     // So many failed messages are tried in each round, and two more for each success among them.
     RETRY_PROBES = 32,
     WARNING_INTERVAL_S = 60,
@@ -55,7 +56,7 @@ struct amqp_dead_letters {
     uint64_t sync_retry_ns, retry_ns, warning_ns;
     struct known_target {
         uint64_t id, generation;  // of the queue, and of the rules
-        bool keeps_denials;
+        bool keeps_denials, has_origins;
     } targets[KNOWN_TARGETS];
 };
 
@@ -98,8 +99,14 @@ static bool letters_may_begin(const struct amqp_queue *queue) {
 
 // DENIALS. A Deny on a topic of the queue holds for its dead letters.
 
-// With no target, whether the queue's messages are under no Deny at all. A tied target also writes
-// to the topic of x-pulsar-topic, and a Deny on that topic closes the target's own topic too.
+// A tied target also writes to the topic of x-pulsar-topic, and a Deny on that topic closes the
+// target's own topic too.
+static struct rt_bytes topic_of(const struct amqp_queue_definition *target) {
+    if (!target) return RT_BYTES_LITERAL("");
+    return target->terms.pulsar_topic.size ? target->terms.pulsar_topic : target->topic;
+}
+
+// With no target, whether the queue's messages are under no Deny at all.
 static bool keeps_denials(struct amqp_dead_letters *letters,
                           const struct amqp_queue_definition *target) {
     const struct amqp_queue *queue = letters->queue;
@@ -108,15 +115,33 @@ static bool keeps_denials(struct amqp_dead_letters *letters,
     const uint64_t id = target ? target->address.id : UINT64_MAX;
     const uint64_t generation = broker_rules_generation(service);
     struct known_target *known = &letters->targets[id % KNOWN_TARGETS];
-    struct rt_bytes topic = RT_BYTES_LITERAL("");
+    const struct rt_bytes topic = topic_of(target);
     if (known->id == id && known->generation == generation) return known->keeps_denials;
-    if (target)
-        topic = target->terms.pulsar_topic.size ? target->terms.pulsar_topic : target->topic;
     *known = (struct known_target){
         id, generation,
         broker_rules_permit_copy(service, queue->definition->topic, topic) &&
-            broker_rules_permit_copy(service, queue->terms->pulsar_topic, topic)};
+            broker_rules_permit_copy(service, queue->terms->pulsar_topic, topic),
+        false};
     return known->keeps_denials;
+}
+
+// Other protocols do not look at the history of a letter. So the topic of each target gets those of
+// the queue as its origins first. Returns whether all have them.
+static bool origins_note(struct amqp_dead_letters *letters, const struct amqp_route *route) {
+    const struct amqp_queue *queue = letters->queue;
+    const struct broker_service *service = queue->server->service;
+    bool have_all = true;
+    for (size_t i = 0; service->config->authorizes && i < route->count; i++) {
+        const struct amqp_queue_definition *target = route->targets[i].queue;
+        struct known_target *known = &letters->targets[target->address.id % KNOWN_TARGETS];
+        if (!keeps_denials(letters, target) || known->has_origins) continue;
+        known->has_origins =
+            broker_letter_origin_note(service, queue->definition->topic, topic_of(target));
+        known->has_origins &=
+            broker_letter_origin_note(service, queue->terms->pulsar_topic, topic_of(target));
+        have_all &= known->has_origins;
+    }
+    return have_all;
 }
 
 // COPIES
@@ -281,6 +306,7 @@ static const struct amqp_message *letter_compose(const struct letter *letter) {
     const struct amqp_death death = {.reason =
                                          letter->taken ? letter->taken->reason : AMQP_DEATH_MAXLEN,
                                      .queue = queue->definition->address.name,
+                                     .topic = queue->terms->pulsar_topic,
                                      .exchange = queue->terms->dead_letter_exchange,
                                      .routing_key = queue->terms->dead_letter_key,
                                      .has_routing_key = queue->terms->has_dead_letter_key,
@@ -308,6 +334,8 @@ static bool letter_route(struct letter *letter) {
 
     const struct amqp_message *message = letter_compose(letter);
     struct amqp_route route = amqp_route_dead_letter(letters->queue->hold.vhost, message);
+    if (!route.due_ns && !origins_note(letters, &route))
+        route.due_ns = amqp_queue_now_ns(letters->queue) + ORIGIN_WAIT_MS * RT_NS_PER_MS;
     if (route.due_ns) {
         (void)amqp_queue_await(letters->queue, route.due_ns);  // that time is in the future
         amqp_message_drop(message);

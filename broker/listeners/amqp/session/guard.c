@@ -183,9 +183,14 @@ static bool origin_check(void *context, struct rt_bytes name) {
            topic_check(guard, BROKER_OP_READ, queue->terms.pulsar_topic);
 }
 
+static bool tie_origin_check(void *guard, struct rt_bytes topic) {
+    return topic_check(guard, BROKER_OP_READ, topic);
+}
+
 bool amqp_guard_origins(struct amqp_guard *guard, const struct amqp_message *message) {
     return !message->deaths.size || !amqp_guard_limits_topics(guard, BROKER_OP_READ) ||
-           amqp_message_origins_pass(message, origin_check, guard);
+           (amqp_message_origins_pass(message, origin_check, guard) &&
+            amqp_message_topics_pass(message, tie_origin_check, guard));
 }
 
 // THE WAYS OF DEAD LETTERS

@@ -5,6 +5,7 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/mover_dead_letters.h"
 #include "broker/parts/queues/shared/mover_plan.h"
+#include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/replication/replication.h"
 
 #define MARK RT_BYTES_LITERAL("geminga.holdsDeadLetters")
@@ -72,8 +73,22 @@ static void holders_arrives(struct broker_topic *topic, const struct broker_prod
     if (topic->settings.replicates) broker_subscription_replicate(holder);
 }
 
+// The target may hold letters that no mover of this cluster has noted: from another region, or from
+// before authorization was on.
+static void route_note(const struct broker_topic *topic) {
+    struct rt_buf target = {0};
+    if (!topic->name.is_persistent ||
+        !broker_queue_text(topic, NULL, BROKER_QUEUE_DEAD_LETTER_TOPIC).size ||
+        broker_name_is_system(&topic->name))
+        return;
+    if (!queue_dead_letters_name(topic, NULL, RT_BYTES_LITERAL(""), &target))
+        (void)queue_origins_note(topic, rt_buf_bytes(&target));
+    rt_buf_fini(&target);
+}
+
 // Other clusters get the letters, and would not keep them without the subscription.
 static void holders_configure(struct broker_topic *topic) {
+    route_note(topic);
     struct broker_subscription *each = topic->settings.replicates ? topic->subscriptions : NULL;
     for (; each; each = each->hh.next) {
         if (each->cursor && is_marked(each->cursor)) broker_subscription_replicate(each);

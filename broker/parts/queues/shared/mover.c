@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "broker/auth/copies.h"
+#include "broker/auth/origin_notes.h"
 #include "broker/auth/tables/tables.h"
 #include "broker/parts/queues/shared/mover_link.h"
 #include "broker/parts/replication/shadow_access.h"
@@ -25,6 +26,7 @@ enum {
     READ_BYTES = 1 << 20,
     READ_AGAIN_MS = 1000,
     MEMORY_WAIT_MS = 20,
+    ORIGIN_WAIT_MS = 20,
     IDLE_S = 60,
     PATIENCE_S = 10  // without an answer of the target, then it counts as trouble
 };
@@ -288,27 +290,56 @@ static void unsendable_report(struct queue_mover *self, const struct flight *fli
     mover_link_fail(&self->link, text);
 }
 
-// Whether each client that a Deny keeps from reading the topic, or the topic whose messages it
-// shows, is also kept from reading its dead letters.
-static bool target_keeps_denials(struct queue_mover *self) {
-    static const char *const origins[] = {BROKER_SHADOW_SOURCE, BROKER_QUEUE_SOURCE_PROPERTY};
-    const struct broker_topic *topic = self->link.topic;
+static bool origin_note(const struct broker_auth *auth, struct rt_bytes source,
+                        struct rt_bytes target) {
+    return broker_origin_note(auth, source, target, false);
+}
+
+// Whether `holds` is true for the topic, and for the topic whose messages it shows.
+static bool holds_for_sources(const struct broker_topic *topic, struct rt_bytes target,
+                              bool (*holds)(const struct broker_auth *auth, struct rt_bytes source,
+                                            struct rt_bytes target)) {
+    static const char *const keys[] = {BROKER_SHADOW_SOURCE, BROKER_QUEUE_SOURCE_PROPERTY};
     const struct broker_auth *auth = broker_topics_auth(topic->topics);
-    if (!auth || (strcmp(self->link.purpose, QUEUE_MOVER_OF_LETTERS) != 0 && !is_of_unsent(self)))
-        return true;
-    const uint64_t generation = *broker_tables_generation(broker_auth_tables(auth));
-    if (generation && generation == self->cleared_generation) return true;
-    const struct rt_bytes target = rt_bytes_of(self->link.target);
-    bool keeps = broker_copy_keeps_denials(auth, topic->name.full, target);
-    for (size_t i = 0; keeps && i < sizeof(origins) / sizeof(origins[0]); i++) {
-        const struct rt_bytes origin = managed_ledger_property(topic->log, origins[i]);
+    if (!auth) return true;
+    bool result = holds(auth, topic->name.full, target);
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        const struct rt_bytes source = managed_ledger_property(topic->log, keys[i]);
         struct rt_buf full = {0};
-        if (origin.size) broker_name_complete(origin, &full);
-        keeps = broker_copy_keeps_denials(auth, rt_buf_bytes(&full), target);
+        if (source.size) broker_name_complete(source, &full);
+        result &= holds(auth, rt_buf_bytes(&full), target);
         rt_buf_fini(&full);
     }
-    if (keeps) self->cleared_generation = generation;
-    return keeps;
+    return result;
+}
+
+bool queue_origins_note(const struct broker_topic *topic, struct rt_bytes target) {
+    return holds_for_sources(topic, target, origin_note);
+}
+
+static bool target_needs_denials(const struct queue_mover *self) {
+    return strcmp(self->link.purpose, QUEUE_MOVER_OF_LETTERS) == 0 || is_of_unsent(self);
+}
+
+// Returns whether each Deny of Read on the topic, also a later one, holds for the target.
+static bool target_clear(struct queue_mover *self, const struct flight *flight) {
+    const struct broker_topic *topic = self->link.topic;
+    const struct broker_auth *auth = broker_topics_auth(topic->topics);
+    const struct rt_bytes target = rt_bytes_of(self->link.target);
+    if (!auth || !target_needs_denials(self)) return true;
+    const uint64_t generation = *broker_tables_generation(broker_auth_tables(auth));
+    if (generation && generation == self->cleared_generation) return true;
+    if (!holds_for_sources(topic, target, broker_copy_keeps_denials)) {
+        unsendable_report(self, flight, "the target lacks a Deny of Read that this topic has");
+    } else if (queue_origins_note(topic, target)) {
+        self->cleared_generation = generation;
+        return true;
+    } else if (rt_loop_now(self->loop) - self->progress_ns > PATIENCE_S * RT_NS_PER_S) {
+        unsendable_report(self, flight, "its origin is not stored in the metadata yet");
+    } else {
+        rt_timer_after(&self->read_again, ORIGIN_WAIT_MS * RT_NS_PER_MS);
+    }
+    return false;
 }
 
 // Returns why the copy was not sent, or NULL.
@@ -354,11 +385,9 @@ static bool flight_send(struct queue_mover *self, struct flight *flight) {
         mover_link_open(link, series);
         return false;
     }
-    if (!routing_check(self, flight)) return false;
+    if (!routing_check(self, flight) || !target_clear(self, flight)) return false;
     const char *why = "it cannot be decoded";
-    if (!target_keeps_denials(self)) {
-        why = "the target lacks a Deny of Read that this topic has";
-    } else if (!broker_entry_facts(rt_slice_bytes(flight->entry.payload), &facts)) {
+    if (!broker_entry_facts(rt_slice_bytes(flight->entry.payload), &facts)) {
         struct rt_bytes own = queue_entry_field(&facts, PROTO_METADATA_SCHEMA_VERSION);
         if (!replication_schemas_find(&link->schemas, own, &schema)) {
             if (!self->in_flight) replication_schemas_copy(&link->schemas, link->producer, own);
@@ -418,9 +447,13 @@ static void read_again_fire(struct rt_timer *timer) {
     wake(rt_container_of(timer, struct queue_mover, read_again));
 }
 
+// The last letters may have created a deleted target again, just before its origins were removed.
 static void idle_fire(struct rt_timer *timer) {
     struct queue_mover *self = rt_container_of(timer, struct queue_mover, idle);
-    if (!has_moves(self)) mover_link_close(&self->link);
+    if (has_moves(self)) return;
+    if (target_needs_denials(self) && self->link.state == MOVER_OPEN)
+        (void)queue_origins_note(self->link.topic, rt_bytes_of(self->link.target));
+    mover_link_close(&self->link);
 }
 
 struct queue_mover *queue_mover_new(struct broker_topic *topic,

@@ -104,6 +104,10 @@ void queue_mover_route(struct queue_mover *mover, struct queue_routing routing);
 // frees itself later. Required before the topic ends; only a read under way delays the topic.
 void queue_mover_close(struct queue_mover *mover);
 
+// Has the topic stored as an origin of `target` (broker/auth/origin_notes.h), and returns whether
+// it is one already. A mover of dead letters does that before its first letter.
+bool queue_origins_note(const struct broker_topic *topic, struct rt_bytes target);
+
 const char *queue_mover_target(const struct queue_mover *mover);
 // Returns why moves do not advance, for operators; "": nothing is wrong. Valid in this turn.
 const char *queue_mover_trouble(const struct queue_mover *mover);

@@ -1,0 +1,212 @@
+#include "broker/auth/origin_notes.h"
+
+#include "broker/auth/origins.h"
+#include "broker/auth/tables/edit.h"
+#include "broker/partitions.h"
+#include "runtime/log.h"
+#include "runtime/machine.h"
+#include "runtime/utf8.h"
+
+enum { PAUSE_MS = 1000 };  // after an edit has failed
+
+// A change is an object of origins to add. With this member the former ones are removed first.
+#define CLEARS ""
+
+struct origin_notes {
+    struct rt_machine *machine;
+    struct broker_tables *tables;
+    json_t *waiting;  // namespace: key: change; NULL: no request has come yet
+    json_t *changes;  // key: change, of the edit under way
+    struct broker_table_edit edit;
+    struct rt_arena arena;
+    struct rt_timer next;
+    struct rt_log_limit log_limit;
+    struct rt_task *stopped;
+};
+
+struct request {
+    struct rt_task task;
+    struct origin_notes *notes;
+    json_t *change;
+    struct rt_buf space, key;
+};
+
+// EDITING, on the first loop
+
+static json_t *object_in(json_t *parent, struct rt_bytes name) {
+    if (!json_object_getn(parent, (const char *)name.data, name.size))
+        json_object_setn_new_nocheck(parent, (const char *)name.data, name.size, json_object());
+    return json_object_getn(parent, (const char *)name.data, name.size);
+}
+
+static void change_queue(struct origin_notes *self, struct rt_bytes space, struct rt_bytes key,
+                         json_t *change) {
+    json_t *queued = object_in(object_in(self->waiting, space), key), *member;
+    const char *text;
+    if (json_object_get(change, CLEARS)) json_object_clear(queued);
+    json_object_foreach(change, text, member)
+        broker_origin_add(queued, rt_bytes_of(text), json_is_true(member));
+}
+
+static rt_err change_merge(struct broker_table_edit *edit, size_t item, json_t **value,
+                           struct rt_why *why) {
+    const struct origin_notes *self = rt_container_of(edit, struct origin_notes, edit);
+    json_t *added = json_copy(json_object_get(self->changes, (char *)edit->items[item].key.data));
+    (void)why;
+    if (json_object_del(added, CLEARS) == 0) {
+        json_decref(*value);
+        *value = NULL;
+    }
+    if (json_object_size(added)) broker_origins_unite(value, added);
+    json_decref(added);
+    return RT_OK;
+}
+
+// A route is noted only when its topic is loaded, so a passing failure must not drop the request.
+// A removal is not repeated, since newer letters may have come.
+static void changes_requeue(struct origin_notes *self) {
+    const char *key;
+    json_t *change;
+    json_object_foreach(self->changes, key, change) {
+        json_object_del(change, CLEARS);
+        change_queue(self, self->edit.space, rt_bytes_of(key), change);
+    }
+}
+
+static void on_edited(struct broker_table_edit *edit, rt_err err) {
+    struct origin_notes *self = rt_container_of(edit, struct origin_notes, edit);
+    const char *why = err && err != RT_ENOTFOUND ? rt_err_text(err) : NULL;
+    for (size_t i = 0; !why && i < edit->count; i++) why = edit->items[i].why;
+    if (why && !self->stopped && rt_log_allows(&self->log_limit, "broker"))
+        rt_log_warn("broker",
+                    "the origins of dead letters were not stored namespace=%.*s why=\"%s\"",
+                    (int)edit->space.size, (const char *)edit->space.data, why);
+    if (!self->stopped && (err == RT_ETIMEDOUT || err == RT_EAGAIN)) changes_requeue(self);
+    json_decref(self->changes);
+    self->changes = NULL;
+    rt_arena_fini(&self->arena);
+    if (self->stopped) return rt_defer(self->next.loop, self->stopped);
+    rt_timer_after(&self->next, err || why ? PAUSE_MS * RT_NS_PER_MS : 0);
+}
+
+static void edit_begin(struct rt_timer *timer) {
+    struct origin_notes *self = rt_container_of(timer, struct origin_notes, next);
+    void *first = json_object_iter(self->waiting);
+    if (!first) return;
+    const char *space = rt_arena_text(&self->arena, rt_bytes_of(json_object_iter_key(first)));
+    self->changes = json_incref(json_object_iter_value(first));
+    json_object_del(self->waiting, space);
+    self->edit = (struct broker_table_edit){
+        .kind = BROKER_TABLE_ORIGINS,
+        .space = rt_bytes_of(space),
+        .items = rt_arena_zero(&self->arena, json_object_size(self->changes),
+                               sizeof(struct broker_table_item)),
+        .arena = &self->arena,
+        .merge = change_merge,
+        .done = on_edited};
+    for (void *at = json_object_iter(self->changes); at;
+         at = json_object_iter_next(self->changes, at))
+        self->edit.items[self->edit.count++].key = rt_bytes_of(json_object_iter_key(at));
+    broker_table_edit_start(&self->edit, self->tables);
+}
+
+static void request_take(struct rt_task *task) {
+    struct request *request = rt_container_of(task, struct request, task);
+    struct origin_notes *self = request->notes;
+    if (!self->stopped) {
+        if (!self->waiting) {
+            self->waiting = json_object();
+            rt_timer_init(&self->next, rt_loop_current(), edit_begin, "auth.origins");
+        }
+        change_queue(self, rt_buf_bytes(&request->space), rt_buf_bytes(&request->key),
+                     request->change);
+        if (!self->changes && !rt_timer_is_armed(&self->next)) rt_timer_after(&self->next, 0);
+    }
+    json_decref(request->change);
+    rt_buf_fini(&request->space);
+    rt_buf_fini(&request->key);
+    rt_free(request);
+}
+
+// REQUESTS, on any loop
+
+// Takes over `change`.
+static void request_post(const struct broker_auth *auth, const struct broker_name *topic,
+                         json_t *change) {
+    struct request *request = RT_NEW(struct request);
+    request->notes = broker_auth_origin_notes(auth);
+    request->change = change;
+    rt_buf_append(&request->space, broker_name_namespace(topic));
+    rt_buf_append(&request->key, broker_origins_key(topic));
+    rt_task_init(&request->task, request_take, "auth.origin");
+    rt_post(rt_machine_loop(request->notes->machine, 0), &request->task);
+}
+
+// Returns the full name of the partitioned topic, if `topic` is a partition.
+static struct rt_bytes whole_of(const struct broker_name *topic) {
+    const size_t suffix = topic->local.size - broker_partitions_local(topic).size;
+    return RT_BYTES(topic->full.data, topic->full.size - suffix);
+}
+
+static void missing_add(json_t *change, const struct broker_name *target,
+                        const struct broker_origins *known, const struct broker_origin *origin) {
+    const bool is_named = origin->topic.full.size &&
+                          rt_bytes_equal(origin->space, broker_name_namespace(target)) &&
+                          broker_rules_name_copy(broker_partitions_local(target),
+                                                 broker_partitions_local(&origin->topic));
+    if (!is_named && !broker_origins_cover(known, origin))
+        broker_origin_add(change, origin->text, origin->is_in_letters);
+}
+
+// The origins of the source are copied, so they outlast its deletion.
+bool broker_origin_note(const struct broker_auth *auth, struct rt_bytes source,
+                        struct rt_bytes target, bool is_in_letters) {
+    const struct broker_origins *known = NULL, *earlier = NULL;
+    struct broker_origin own = {.is_in_letters = is_in_letters};
+    struct broker_name to;
+    if (!broker_auth_authorizes(auth) || !source.size || !target.size ||
+        broker_name_parse(source, &own.topic) || broker_name_parse(target, &to))
+        return true;
+    if (broker_origins_find(broker_auth_tables(auth), &to, &known) ||
+        broker_origins_find(broker_auth_tables(auth), &own.topic, &earlier))
+        return false;
+    json_t *change = json_object();
+    own.text = whole_of(&own.topic);
+    own.space = broker_name_namespace(&own.topic);
+    missing_add(change, &to, known, &own);
+    for (size_t i = 0; earlier && i < earlier->count; i++)
+        missing_add(change, &to, known, &earlier->items[i]);
+    const bool is_stored = !json_object_size(change);
+    if (is_stored)
+        json_decref(change);
+    else
+        request_post(auth, &to, change);
+    return is_stored;
+}
+
+void broker_origins_forget(const struct broker_auth *auth, const struct broker_name *topic) {
+    const struct broker_origins *known = NULL;
+    const bool shares_key =
+        broker_origins_key(topic).size + RT_UTF8_SIZE_MAX > BROKER_TABLE_KEY_BYTES_MAX;
+    if (topic->is_persistent && topic->partition < 0 && !shares_key &&
+        !broker_origins_find(broker_auth_tables(auth), topic, &known) && known)
+        request_post(auth, topic, json_pack("{sb}", CLEARS, true));
+}
+
+// LIFE
+
+struct origin_notes *origin_notes_new(struct rt_machine *machine, struct broker_tables *tables) {
+    struct origin_notes *self = RT_NEW(struct origin_notes);
+    self->machine = machine;
+    self->tables = tables;
+    return self;
+}
+
+void origin_notes_stop(struct origin_notes *notes, struct rt_task *stopped) {
+    notes->stopped = stopped;
+    if (notes->waiting) rt_timer_cancel(&notes->next);
+    json_decref(notes->waiting);
+    notes->waiting = NULL;
+    if (notes->changes) return broker_table_edit_cancel(&notes->edit);
+    rt_defer(rt_loop_current(), stopped);
+}

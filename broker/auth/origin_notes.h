@@ -1,0 +1,22 @@
+// Stores the origins of topics (origins.h). Requests of all loops are gathered on the first, which
+// edits one namespace at a time.
+#ifndef GEMINGA_BROKER_AUTH_ORIGIN_NOTES_H
+#define GEMINGA_BROKER_AUTH_ORIGIN_NOTES_H
+
+#include "broker/auth/auth.h"
+
+// Loop: any. Returns whether a later Deny of Read on `source`, or on one of its origins, would hold
+// for `target`. If not, it has that stored, and the caller asks again a moment later.
+// Both are full names; it is true if one is empty, and without authorization.
+bool broker_origin_note(const struct broker_auth *auth, struct rt_bytes source,
+                        struct rt_bytes target, bool is_in_letters);
+// Loop: any. The topic was deleted with its messages.
+void broker_origins_forget(const struct broker_auth *auth, const struct broker_name *topic);
+
+// FOR auth.c. The stop runs on the first loop, before that of the tables; rt_free follows.
+
+struct origin_notes *origin_notes_new(struct rt_machine *machine, struct broker_tables *tables);
+void origin_notes_stop(struct origin_notes *notes, struct rt_task *stopped);
+struct origin_notes *broker_auth_origin_notes(const struct broker_auth *auth);
+
+#endif

@@ -1,0 +1,43 @@
+// The origins of a topic are the topics whose dead letters it may hold. A Deny of Read on an origin
+// also holds for the topic, even if it is newer than the letters.
+//
+// They are the entries of BROKER_TABLE_ORIGINS: the key is a topic's local name, and the value an
+// object with a member for each origin. Its name is a topic's full name, or "tenant/namespace" for
+// all topics there. Its value is true if AMQP's letters name that origin themselves. An origin that
+// the topic's name shows (broker_rules_name_copy) is not stored.
+//
+// Loop: any; it reads that loop's copy of the tables.
+#ifndef GEMINGA_BROKER_AUTH_ORIGINS_H
+#define GEMINGA_BROKER_AUTH_ORIGINS_H
+
+#include "broker/auth/tables/tables.h"
+#include "broker/names.h"
+
+struct broker_origin {
+    struct rt_bytes text, space;
+    struct broker_name topic;  // zeroed: all topics of `space`
+    bool is_in_letters;
+};
+
+struct broker_origins {
+    size_t count;
+    struct broker_origin items[];  // sorted by `text`
+};
+
+extern const struct broker_table_form broker_origins_form;
+
+// Partitions share a key, and so do names that differ only beyond the size of a key.
+struct rt_bytes broker_origins_key(const struct broker_name *topic);
+// `*origins` is NULL if the topic has none. After an error nothing is known.
+RT_CHECK
+rt_err broker_origins_find(const struct broker_tables *tables, const struct broker_name *topic,
+                           const struct broker_origins **origins);
+// Whether `origins`, which may be NULL, close their topic wherever `origin` would.
+bool broker_origins_cover(const struct broker_origins *origins, const struct broker_origin *origin);
+// Adds one origin to an entry's value. If it is there, the stricter form stays.
+void broker_origin_add(json_t *value, struct rt_bytes text, bool is_in_letters);
+// Adds the members of `added` to an entry's value. If that grows too large, namespaces take the
+// place of their topics.
+void broker_origins_unite(json_t **value, json_t *added);
+
+#endif
