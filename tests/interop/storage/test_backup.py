@@ -115,6 +115,26 @@ class OnRequest(BackupCase):
         self.assertEqual(len(self.backup("list", "--from", self.place).splitlines()), 3)
         self.check(204, "DELETE", f"persistent/{self.topic}")
 
+    def test_a_lost_ledger_makes_the_backup_incomplete_and_its_restore_has_to_be_allowed(self):
+        self.publish()
+        last = self.offload()
+        lost = self.ledgers()[0]["ledgerId"]
+        self.wait("the ledgers stay on the bookies",
+                  lambda: not self.on_bookies({ledger["ledgerId"] for ledger in self.ledgers()} - {last}))
+        for path in self.store.glob(f"[!.]*-ledger-{lost}*"):
+            if path.name.removesuffix("-index").endswith(f"-{lost}"):
+                path.unlink()
+        before = self.state().get("lastMs")
+        self.assertIn(f"1 of its ledgers lack entries: ledger {lost} ", self.backup(*self.take, status=1))
+        self.assertEqual((self.state().get("lastMs"), self.state()["failures"]), (before, 1))
+        self.assertIn("(incomplete)", self.backup("list", "--from", self.place))
+        self.assertIn(f"such as ledger {lost} from entry 0", self.verify(status=1))
+        restore = [program(), "restore", "--from", self.place, "--key-file", self.key, "--data-dir", self.root / "new"]
+        for flags, status, text in (((), 1, "is incomplete"), (("--allow-missing",), 0, "1 ledgers lack entries")):
+            done = subprocess.run([*restore, *flags], capture_output=True, text=True, timeout=START_TIMEOUT_S)
+            self.assertEqual((done.returncode, text in done.stderr), (status, True), done.stderr)
+        self.check(204, "DELETE", f"persistent/{self.topic}")
+
     def test_offloaded_ledgers_are_copied_although_their_topic_is_deleted_meanwhile(self):
         self.publish()
         last = self.offload()

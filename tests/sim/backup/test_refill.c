@@ -36,11 +36,12 @@ static void answer_run(struct rt_task *task) {
 
 static void archive_read(struct ledger_archive *archive, struct ledger_read *range, int64_t ledger,
                          struct rt_bytes note) {
-    static const uint8_t payload[ENTRY_BYTES];
+    static uint8_t payload[ENTRY_BYTES];  // no zeros, which take no space on a simulated disk
     struct reading *reading = RT_NEW(struct reading);
     (void)archive;
     (void)ledger;
     (void)note;
+    memset(payload, 1, sizeof(payload));
     range->entries[range->count++] =
         (struct ledger_entry){range->first, (range->first + 1) * ENTRY_BYTES,
                               rt_slice_static(RT_BYTES(payload, ENTRY_BYTES))};
@@ -145,9 +146,10 @@ Test(refill, ledgers_stay_in_the_backup_until_the_bookies_have_room) {
     for (unsigned s = 1; s <= 150; s++) {
         stage_pass_ms(1000);
         cr_assert_leq(self.read_bytes, (uint64_t)s * RATE + LEDGER_BYTES);
-        cr_assert_leq(used_of(0), capacity * 90 / 100);
+        cr_assert_leq(used_of(0), capacity * 95 / 100);  // where a bookie becomes read-only
     }
-    cr_expect(self.restored.ledgers_left > 0 && self.restored.ledgers_left < LEDGERS);
+    cr_expect_lt(self.restored.ledgers_left, LEDGERS);
+    cr_expect_leq(self.read_bytes, ROOM_BYTES);
     cr_expect(strstr(self.restored.problem, "would be over 85 % full"), "%s",
               self.restored.problem);
     capacities_set(10 * capacity + 4ULL * LEDGERS * LEDGER_BYTES);
