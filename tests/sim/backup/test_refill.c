@@ -36,12 +36,13 @@ static void answer_run(struct rt_task *task) {
 
 static void archive_read(struct ledger_archive *archive, struct ledger_read *range, int64_t ledger,
                          struct rt_bytes note) {
-    static uint8_t payload[ENTRY_BYTES];  // no zeros, which take no space on a simulated disk
+    static uint8_t payload[ENTRY_BYTES];  // random, since bookies compress entries
     struct reading *reading = RT_NEW(struct reading);
     (void)archive;
     (void)ledger;
     (void)note;
-    memset(payload, 1, sizeof(payload));
+    for (size_t i = 0; i < ENTRY_BYTES && !self.read_bytes; i++)
+        payload[i] = (uint8_t)rt_random_u64(rt_sim_random(stage.world.sim));
     range->entries[range->count++] =
         (struct ledger_entry){range->first, (range->first + 1) * ENTRY_BYTES,
                               rt_slice_static(RT_BYTES(payload, ENTRY_BYTES))};
