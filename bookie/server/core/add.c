@@ -110,8 +110,9 @@ static rt_err add_direct(struct bookie_call *call, const struct proto_entry_ids 
     const bool is_first = needs_prefixes(call);
     uint8_t key[BOOKIE_KEY_MAX];
     const size_t key_size = call->request.key.size;
-    if (is_first &&
-        (size <= BOOKIE_BULK_BYTES || ledger->exists || was_fenced_and_deleted(call->core, ledger)))
+    if (is_first && (size <= BOOKIE_BULK_BYTES || ledger->exists ||
+                     was_fenced_and_deleted(call->core, ledger) ||
+                     !bookie_append_has_room_for_key(call->core, ledger->id)))
         return RT_EAGAIN;
     // The request is released with the put.
     if (is_first && key_size) memcpy(key, call->request.key.data, key_size);

@@ -314,19 +314,17 @@ struct key_write {
     struct bookie_journal_op op;
 };
 
-static void key_flushed(struct bookie_journal_op *op, rt_err err) {
+static void key_appended(struct bookie_journal_op *op, rt_err err) {
     struct key_write *write = rt_container_of(op, struct key_write, op);
     struct bookie_call *call = write->call;
     rt_free(write);
-    append_ended(&call->journal, err);
+    record_appended(&call->journal, err);
 }
 
-static void key_appended(struct bookie_journal_op *op, rt_err err) {
-    if (err) bookie_core_on_failed(rt_container_of(op, struct key_write, op)->call->core);
-    key_flushed(op, err);
+bool bookie_append_has_room_for_key(const struct bookie_core *core, int64_t ledger) {
+    return bookie_journal_has_room(journal_of(core, ledger), BOOKIE_RECORD_HEAD + BOOKIE_KEY_MAX);
 }
 
-// If the journal has no room, the next flush stores the key with the ledger's record.
 void bookie_append_key(struct bookie_call *call) {
     assert(call->open_writes == 1);
     struct key_write *write = RT_NEW(struct key_write);
@@ -334,10 +332,7 @@ void bookie_append_key(struct bookie_call *call) {
     call->open_writes++;
     rt_err err = meta_append(call->core, &write->op, BOOKIE_RECORD_KEY, call->request.ledger,
                              key_of(call->ledger));
-    if (err == RT_EBUSY) {
-        write->op.done = key_flushed;
-        err = bookie_store_await_flush(call->core->options.store, &write->op);
-    }
+    assert(err != RT_EBUSY);
     if (err) key_appended(&write->op, err);
 }
 

@@ -148,7 +148,9 @@ struct rt_slice bookie_append_shared(struct bookie_call *call);
 // to be journaled. Other errors are those of bookie_store_put().
 RT_CHECK
 rt_err bookie_append_direct(struct bookie_call *call, int64_t entry, int64_t lac);
-// After a direct append: the call is answered only when the key of its ledger is durable too.
+bool bookie_append_has_room_for_key(const struct bookie_core *core, int64_t ledger);
+// After a direct append: the call is answered only when the key of its ledger is durable too. There
+// must be room for it.
 void bookie_append_key(struct bookie_call *call);
 bool bookie_append_is_held_up(const struct bookie_core *core, int64_t ledger);
 void bookie_append_pump(struct bookie_core *core);

@@ -117,6 +117,8 @@ rt_err bookie_journal_append_summed(struct bookie_journal *journal, struct booki
 // Whether a record of this size is likely to get memory that the caller may keep. That is so while
 // batches are large.
 bool bookie_journal_may_share(const struct bookie_journal *journal, size_t size);
+// Whether an append of up to this size would not fail with RT_EBUSY.
+bool bookie_journal_has_room(const struct bookie_journal *journal, size_t size);
 // The journal's copy of the record, borrowed, right after a successful append. If it has a slab,
 // the caller may hold it for as long as it likes.
 struct rt_slice bookie_journal_last_record(const struct bookie_journal *journal);

@@ -191,6 +191,10 @@ rt_err bookie_journal_gather(struct bookie_journal *journal, struct bookie_journ
     return RT_OK;
 }
 
+bool bookie_journal_has_room(const struct bookie_journal *journal, size_t size) {
+    return !is_full(journal, JOURNAL_RECORD_HEADER_SIZE + size);
+}
+
 bool bookie_journal_may_share(const struct bookie_journal *journal, size_t size) {
     return journal->areas.count_max && larger(size, journal->expected_size) >= JOURNAL_SHARED_MIN;
 }

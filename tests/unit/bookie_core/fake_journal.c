@@ -79,6 +79,11 @@ rt_err bookie_journal_force(struct bookie_journal *journal, struct bookie_journa
     return err;
 }
 
+bool bookie_journal_has_room(const struct bookie_journal *journal, size_t size) {
+    (void)size;
+    return journal->room > 0;
+}
+
 bool bookie_journal_may_share(const struct bookie_journal *journal, size_t size) {
     (void)size;
     return journal->shares;

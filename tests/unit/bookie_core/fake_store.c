@@ -293,9 +293,9 @@ void fake_store_delete(struct bookie_store *store, int64_t id) {
     ledger->last_entry = ledger->lac = -1;
 }
 
-// The test completes the flush like a direct write.
+// Entries above BOOKIE_LARGE_BYTES are tested with the real store (tests/sim/test_ledger_large.c).
 rt_err bookie_store_await_flush(struct bookie_store *store, struct bookie_journal_op *op) {
-    assert(store->direct_count < FAKE_DIRECT_MAX);
-    store->direct_ops[store->direct_count++] = op;
-    return RT_OK;
+    (void)store;
+    (void)op;
+    return RT_EFAILED;
 }

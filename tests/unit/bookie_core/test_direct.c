@@ -73,21 +73,15 @@ Test(bookie_core_direct, a_bulky_first_entry_is_direct_and_is_answered_after_it_
     fixture_close(fixture);
 }
 
-static void first_direct_end_run(struct fixture *fixture) {
-    struct bookie_journal_op *op = fixture->store.direct_ops[0];
-    fixture->store.direct_ops[0] = fixture->store.direct_ops[--fixture->store.direct_count];
-    op->done(op, RT_OK);
-}
-
-Test(bookie_core_direct, a_key_without_room_in_the_journal_waits_for_a_flush) {
+Test(bookie_core_direct, no_entry_passes_a_key_that_has_no_room_in_the_journal) {
     struct fixture *fixture = open_direct(1);
     fixture->journals[1].room = 0;
     bulk_add(fixture, 1, 1);
-    cr_assert_eq(fixture->store.direct_count, 2);
-    fixture_act(fixture, first_direct_end_run);
-    fixture_expect(fixture, "");
-    direct_end(fixture, RT_ENOSPACE);
-    fixture_expect(fixture, "1:EREADONLY ");
+    fixture_add(fixture, 2, 1, 1, PROTO_BK_DEFERRED_SYNC);
+    fixture->journals[1].room = 3;
+    fixture_drained(fixture);
+    fixture_expect(fixture, "congested relieved 1:EOK 2:EOK ");
+    fixture_expect_journal(fixture, 1, "key 1, entry 1/0, entry 1/1");
     fixture_close(fixture);
 }
 
