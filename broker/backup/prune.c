@@ -188,6 +188,10 @@ static void manifests_deleted(struct backup_prune *self) {
 
 void backup_prune_go_on(struct backup_prune *self, rt_err err) {
     const struct backup_listing *manifests = &self->lists[MANIFESTS], *held = &self->lists[HOLDS];
+    const struct backup_manifest *newest = self->newest;
+    // Incomplete backups displace only each other.
+    uint64_t spared =
+        newest && newest->last_whole != backup_listing_last(manifests) ? newest->last_whole : 0;
     if (err) return finish(self, err, NULL);
     self->is_kept = rt_arena_zero(&self->arena, manifests->count + 1, sizeof(bool));
     backup_keeping_apply(self->keeping, manifests, self->is_kept);
@@ -196,8 +200,7 @@ void backup_prune_go_on(struct backup_prune *self, rt_err err) {
         if (at < manifests->count && holds(self, &held->objects[i])) self->is_kept[at] = true;
     }
     for (size_t i = 0; i < manifests->count; i++) {
-        self->is_kept[i] |=
-            self->newest && manifests->objects[i].number == self->newest->last_whole;
+        self->is_kept[i] |= manifests->objects[i].number <= spared;
         if (!self->is_kept[i]) doom(self, &manifests->objects[i]);
         self->deleted_backups += !self->is_kept[i];
     }

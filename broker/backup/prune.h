@@ -24,7 +24,7 @@ struct backup_prune {
     const struct backup_place *place;
     const char *instance;
     struct backup_keeping keeping;
-    // The newest manifest or checkpoint, or NULL. It stays with its packs and its `last_whole`.
+    // The newest manifest or checkpoint, or NULL. It stays with its packs.
     const struct backup_manifest *newest;
     uint64_t now_ms;
     // Asks the caller whether it may still delete. It answers with backup_prune_go_on.

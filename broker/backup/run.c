@@ -264,13 +264,16 @@ static void on_encoded(struct rt_work *work) {
     save(self, BACKUP_SNAPSHOTS, rt_buf_bytes(&self->plan.snapshot.out), on_snapshot_saved);
 }
 
+// A manifest that cannot be used may be that of a complete backup.
+static uint64_t last_whole(const struct backup_run *self) {
+    return self->has_base ? self->base.manifest.last_whole : backup_listing_last(&self->manifests);
+}
+
 static void gaps_note(struct backup_run *self) {
     struct backup_manifest *manifest = &self->manifest;
     const struct rt_why *cause = self->upload.gap.text[0] ? &self->upload.gap : &self->unrecovered;
     size_t count = backup_manifest_gaps(manifest, NULL);
-    manifest->last_whole = !count           ? manifest->id
-                           : self->has_base ? self->base.manifest.last_whole
-                                            : 0;
+    manifest->last_whole = count ? last_whole(self) : manifest->id;
     if (count)
         rt_why_set(&self->gaps, RT_ENOTFOUND,
                    "the backup is stored, but %zu of its ledgers lack entries: %s", count,
@@ -304,6 +307,7 @@ static void on_counter(struct ledger_store_op *op, rt_err err) {
                                           .policies = self->host->policies,
                                           .place = &self->place,
                                           .plan = &self->plan,
+                                          .last_whole = last_whole(self),
                                           .bytes_per_s = self->options.bytes_per_s,
                                           .done = on_uploaded};
     backup_upload_start(&self->upload);

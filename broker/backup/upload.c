@@ -52,14 +52,13 @@ static bool is_checkpoint_due(const struct backup_upload *self) {
 static void checkpoint_begin(struct backup_upload *self) {
     const struct backup_plan *plan = self->plan;
     struct backup_checkpoint *checkpoint = &self->checkpoint;
-    *checkpoint = (struct backup_checkpoint){
-        .place = self->place,
-        .manifest = {.id = plan->id,
-                     .last_whole = plan->base ? plan->base->last_whole : 0,
-                     .instance = plan->instance,
-                     .ledger_count = plan->ledger_count},
-        .waits = self->saves,
-        .done = on_checkpoint};
+    *checkpoint = (struct backup_checkpoint){.place = self->place,
+                                             .manifest = {.id = plan->id,
+                                                          .last_whole = self->last_whole,
+                                                          .instance = plan->instance,
+                                                          .ledger_count = plan->ledger_count},
+                                             .waits = self->saves,
+                                             .done = on_checkpoint};
     size_t size = plan->ledger_count * sizeof(*plan->ledgers);
     struct backup_ledger *ledgers = rt_arena_alloc(&checkpoint->arena, size);
     checkpoint->manifest.ledgers = memcpy(ledgers, plan->ledgers, size);

@@ -38,6 +38,7 @@ struct backup_upload {
     const struct backup_place *place;
     struct backup_plan *plan;  // its ledgers get their pieces
     uint64_t bytes_per_s;      // 0: no limit
+    uint64_t last_whole;       // for checkpoints
     // After an error there may be packs that no manifest names.
     void (*done)(struct backup_upload *upload, rt_err err);
     // ----

@@ -28,14 +28,13 @@ struct backup_ledger {
 int64_t backup_ledger_entries(const struct backup_ledger *ledger);
 
 struct backup_manifest {
-    uint64_t id;              // its time in ms since 1970, or more, so that ids only rise
-    uint64_t cut_ms;          // wall clock of the cut
-    uint64_t zxid;            // of the metadata at the cut
-    uint64_t next_ledger;     // no id from this one on was given out before the cut
-    uint64_t snapshot_size;   // of the object
-    uint64_t uploaded_bytes;  // of the packs that this backup has added
-    uint64_t
-        last_whole;  // id of the last backup, up to this one, with no ledger cut short; 0: none
+    uint64_t id;               // its time in ms since 1970, or more, so that ids only rise
+    uint64_t cut_ms;           // wall clock of the cut
+    uint64_t zxid;             // of the metadata at the cut
+    uint64_t next_ledger;      // no id from this one on was given out before the cut
+    uint64_t snapshot_size;    // of the object
+    uint64_t uploaded_bytes;   // of the packs that this backup has added
+    uint64_t last_whole;       // `id` if no ledger is cut short; else no later backup is complete
     const char *instance;      // INSTANCEID of the cluster
     const char *cluster;       // its name
     const char *release;       // of the program that wrote the backup

@@ -270,9 +270,10 @@ static size_t ledgers_count(bool are_cut_short) {
 Test(backup, ledgers_of_bookies_that_are_gone_keep_no_other_from_being_saved) {
     char whole[KEY_SIZE];
     stage_begin(1);
-    stage.options.keeping.newest = 1;
     stage.ledger_entries = 4;
     backup_expect(first);
+    backup_expect(first);
+    stage.options.keeping.newest = 1;
     memcpy(whole, bucket_object("manifests", 0)->key, KEY_SIZE);
     stage_steps_take(200);
     for (unsigned i = 0; i < 2; i++) rt_sim_crash(stage.world.sim_nodes[i], RT_SIM_KILL);
@@ -282,7 +283,7 @@ Test(backup, ledgers_of_bookies_that_are_gone_keep_no_other_from_being_saved) {
     for (unsigned i = 0; i < HOSTS; i++) host_restart(&stage.hosts[i]);
     stage_pass_ms(EXPIRY_MS);
     incomplete_backup_expect();
-    cr_expect_eq(bucket_count("manifests"), 2);
+    cr_expect_eq(bucket_count("manifests"), 3);
     cr_expect_str_eq(bucket_object("manifests", 0)->key, whole);
     for (unsigned i = 0; i < 2; i++) rt_sim_start(stage.world.sim_nodes[i]);
     stage_pass_ms(EXPIRY_MS);
