@@ -107,6 +107,12 @@ void broker_region_watch_end(struct broker_region_watch *watch) {
     *watch = (struct broker_region_watch){.changed = watch->changed};
 }
 
+bool broker_region_seems_active(const struct broker_service *service, struct rt_bytes space) {
+    const struct broker_namespace *known = NULL;
+    HASH_FIND(hh, service->topics->spaces.items, space.data, space.size, known);
+    return known && known->is_known && known->settings.standby <= BROKER_STANDBY_ACTIVE;
+}
+
 // THE TOPICS OF SESSIONS
 
 static void on_search_due(struct rt_timer *timer) {

@@ -41,6 +41,9 @@ void broker_region_watch_start(struct broker_region_watch *watch, struct broker_
 void broker_region_watch_refresh(struct broker_region_watch *watch);
 void broker_region_watch_end(struct broker_region_watch *watch);  // harmless if it watches nothing
 
+// Whether a watch that starts now may be told at first that this cluster is the active one.
+bool broker_region_seems_active(const struct broker_service *service, struct rt_bytes space);
+
 // Finds the standby namespaces whose BROKER_SESSIONS_TOPIC is loaded on this loop. It has a timer
 // only while the loop knows a standby namespace.
 struct broker_sessions_search {

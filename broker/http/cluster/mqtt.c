@@ -4,7 +4,7 @@
 
 static void listener_ask(struct admin_call *call) {
     static const char *const arguments[] = {"clientId", "topic", "role",  "prefix", "connected",
-                                            "filter",   "limit", "after", NULL};
+                                            "filter",   "limit", "after", "follows", "final", NULL};
     static const struct admin_listener mqtt = {.name = "mqtt",
                                                .arguments = arguments,
                                                .if_absent =
@@ -23,6 +23,9 @@ static const struct admin_route routes[] = {
     {"GET", "/admin/v3/mqtt/shards", ADMIN_SUPERUSER, listener_ask,
      sizeof(struct admin_listener_call),
      "Get the shards of MQTT's sessions, with their brokers and problems"},
+    {"GET", "/admin/v3/mqtt/:tenant/:namespace/handover", ADMIN_SUPERUSER, listener_ask,
+     sizeof(struct admin_listener_call),
+     "For brokers: ask the shards whether a standby namespace can be switched"},
     OF_SPACE("GET", "stats", "Get the MQTT totals, data topics and problems of a namespace"),
     OF_SPACE("GET", "why", "Get why a device receives nothing: ?clientId, topic, role"),
     OF_SPACE("GET", "rules", "Get the rules that map MQTT topics to topics"),

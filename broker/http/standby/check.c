@@ -246,14 +246,20 @@ static void on_checked(struct admin_forward *forward) {
     check_end(self, findings, json_is_object(findings) ? NULL : why);
 }
 
-void standby_check(struct standby_job *job, const char *check, standby_step *next) {
+void standby_check_at(struct standby_job *job, const struct broker_urls *urls, const char *path,
+                      standby_step *next) {
     struct standby_call *self = standby_call_of(job);
     self->checked = next;
     self->forward = (struct admin_forward){.done = on_checked};
-    standby_forward(&self->call, &self->forward, "GET",
+    if (!urls) return standby_forward(&self->call, &self->forward, "GET", path);
+    admin_forward(&self->call, &self->forward, admin_forward_url(&self->call, urls), "GET", path);
+}
+
+void standby_check(struct standby_job *job, const char *check, standby_step *next) {
+    standby_check_at(job, NULL,
                     rt_arena_print(&job->arena,
                                    "/admin/v2/namespaces/%s/standby/check?check=%s&peer=%s",
-                                   job->space, check, job->peer));
+                                   job->space, check, job->peer), next);
 }
 
 static void on_peer_checked(struct standby_job *job) {
@@ -262,11 +268,15 @@ static void on_peer_checked(struct standby_job *job) {
     check_end(standby_call_of(job), NULL, job->trouble[0] ? job->trouble : why);
 }
 
-void standby_check_peer(struct standby_job *job, const char *check, standby_step *next) {
+void standby_check_peer_at(struct standby_job *job, const char *suffix, standby_step *next) {
     standby_call_of(job)->checked = next;
-    standby_ask(job, "GET",
+    standby_ask(job, "GET", suffix, "", CHECK_PATIENCE_MS, on_peer_checked);
+}
+
+void standby_check_peer(struct standby_job *job, const char *check, standby_step *next) {
+    standby_check_peer_at(job,
                 rt_arena_print(&job->arena, "/check?check=%s&peer=%s", check, job->site->cluster),
-                "", CHECK_PATIENCE_MS, on_peer_checked);
+                next);
 }
 
 static void open_ask(struct standby_job *job);

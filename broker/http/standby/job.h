@@ -87,6 +87,8 @@ struct standby_call {
     struct admin_forward forward;
     standby_step *checked, *opened;
     unsigned open_tries;
+    standby_step *compared;  // of standby_check_sessions, like the next
+    bool is_final;
     json_t *findings;       // result of standby_check; NULL: it has failed
     const char *objection;  // its first one, or why it has failed; NULL: there is none
 };
@@ -103,6 +105,14 @@ bool standby_has_peer(struct standby_job *job);
 // Asks all topics of the namespace, in this cluster or the other one. `check` is a word of check.c.
 void standby_check(struct standby_job *job, const char *check, standby_step *next);
 void standby_check_peer(struct standby_job *job, const char *check, standby_step *next);
+// The same with any route that answers with findings: of a broker of this cluster (`urls` NULL:
+// this one), or of the other cluster, as in standby_ask.
+void standby_check_at(struct standby_job *job, const struct broker_urls *urls, const char *path,
+                      standby_step *next);
+void standby_check_peer_at(struct standby_job *job, const char *suffix, standby_step *next);
+// Sets `objection` unless the other cluster has stored the MQTT sessions of this one: a copy of
+// each, or with `is_final` their last state.
+void standby_check_sessions(struct standby_job *job, bool is_final, standby_step *next);
 // Waits a moment until the other cluster's topics have read the record that lets them take
 // producers. A client that follows the answer would otherwise be refused for good.
 void standby_await_open(struct standby_job *job, standby_step *next);
@@ -110,7 +120,7 @@ void standby_await_open(struct standby_job *job, standby_step *next);
 void standby_forward(struct admin_call *call, struct admin_forward *forward, const char *method,
                      const char *path);
 
-extern const struct admin_table admin_standby_state, admin_standby_check, admin_standby_switch,
+extern const struct admin_table admin_standby_state, admin_standby_check, admin_standby_sessions, admin_standby_switch,
     admin_standby_promote;
 
 #endif

@@ -2,7 +2,7 @@
 //
 //   1. It waits, while producers go on, until replication has nearly caught up.
 //   2. It stores that it drains. Producers are closed, and open transactions are aborted.
-//   3. It waits until messages, positions and definitions have arrived and were applied.
+//   3. It waits until messages, positions, definitions and sessions have arrived and were applied.
 //   4. It stores that the other cluster is active, in the next epoch, and tells it so.
 //
 // Turning the mode on is the same, except that the other cluster's producers go on all the time, so
@@ -19,7 +19,8 @@ enum {
     POLL_MS = 25,
     POLL_MAX_MS = 1000,
     COMMIT_GRACE_MS = 500,  // for transactions whose messages are all stored
-    // A topic that was found drained may get a committed half message before its companion is.
+    // A topic that was found drained may get a committed half message before its companion is, or
+    // a device's message before its shard is.
     CLEAN_ROUNDS = 2
 };
 
@@ -136,12 +137,17 @@ static void on_applied(struct standby_job *job) {
     standby_store(job, &wanted, on_handed_over);
 }
 
+static void on_peer_settled(struct standby_job *job) {
+    if (standby_call_of(job)->objection) return round_fail(job);
+    standby_check_sessions(job, true, on_applied);
+}
+
 static void on_drained(struct standby_job *job) {
     struct switch_call *self = switch_of(job);
     self->transaction_at = 0;
     if (self->base.objection) return transaction_next(job);
     if (self->enables) return on_applied(job);
-    standby_check_peer(job, "settled", on_applied);
+    standby_check_peer(job, "settled", on_peer_settled);
 }
 
 static void on_stopped(struct standby_job *job) {
@@ -158,10 +164,15 @@ static void on_ready(struct standby_job *job) {
     standby_store(job, &wanted, on_stopped);
 }
 
+static void on_peer_sent(struct standby_job *job) {
+    if (standby_call_of(job)->objection) return round_fail(job);
+    standby_check_sessions(job, false, on_ready);
+}
+
 // The other cluster may still have a tail from before a forced promotion.
 static void on_near(struct standby_job *job) {
     if (standby_call_of(job)->objection || switch_of(job)->enables) return on_ready(job);
-    standby_check_peer(job, "sent", on_ready);
+    standby_check_peer(job, "sent", on_peer_sent);
 }
 
 static void round_begin(struct standby_job *job) {

@@ -1,16 +1,6 @@
-// What a planned switch has to await for the listeners of AMQP and MQTT.
+// What a planned switch has to await in a topic for AMQP's listener.
 #include "broker/parts/parts.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic/sessions_topic.h"
-
-// A shard closes its producer after its final round.
-static const char *sessions_drain(const struct broker_topic *topic) {
-    rt_list_each (node, &topic->producers) {
-        if (!rt_container_of(node, struct broker_producer, link)->is_replicator)
-            return "MQTT's sessions are being sent";
-    }
-    return NULL;
-}
 
 // The other cluster leaves this cluster's messages to the queue here.
 static const char *feeds_drain(const struct broker_topic *topic) {
@@ -23,12 +13,11 @@ static const char *feeds_drain(const struct broker_topic *topic) {
 
 static const char *listeners_drain(struct broker_part *part) {
     const struct broker_topic *topic = part->topic;
-    if (broker_topic_has_sessions(topic)) return sessions_drain(topic);
     return topic->settings.standby == BROKER_STANDBY_DRAINS ? feeds_drain(topic) : NULL;
 }
 
 static void listeners_configure(struct broker_topic *topic) {
-    if ((topic->settings.standby == BROKER_STANDBY_DRAINS || broker_topic_has_sessions(topic)) &&
+    if (topic->settings.standby == BROKER_STANDBY_DRAINS &&
         !broker_part_of(topic, &broker_part_listener_drains))
         broker_part_add(topic, RT_NEW(struct broker_part), &broker_part_listener_drains);
 }

@@ -6,6 +6,7 @@
 
 #include "broker/catalog/policies/standby.h"
 #include "broker/half_names.h"
+#include "broker/machine_names.h"
 #include "broker/own_names.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/mover.h"
@@ -68,11 +69,22 @@ static bool may_have_tail(const struct broker_topic *topic) {
 
 // PRODUCERS
 
+// The name of a shard's producer goes on with the namespace of its devices.
+static bool is_of_own_devices(const struct broker_name *topic, struct rt_bytes producer) {
+    const struct rt_bytes prefix = RT_BYTES_LITERAL(BROKER_OWN_PREFIX BROKER_OWN_LOG_LISTENER "/");
+    const struct rt_bytes space =
+        RT_BYTES(topic->tenant.data, topic->tenant.size + 1 + topic->space.size + 1);
+    return rt_bytes_starts_with(producer, prefix) &&
+           rt_bytes_starts_with(rt_bytes_skip(producer, prefix.size), space);
+}
+
 // What the broker itself moves still reaches its topic during a switch: committed half messages,
 // and the messages that feed a queue. The next active cluster would move those in flight again.
+// MQTT's shards stop by themselves, once each message that they have taken has its result.
 static bool is_barred(const struct standby *self, const struct broker_producer *producer) {
     if (!is_passive(self) || producer->is_replicator) return false;
     if (self->role != BROKER_STANDBY_DRAINS) return true;
+    if (self->active[0] && is_of_own_devices(&self->part.topic->name, producer->name)) return false;
     if (broker_topic_is_queue(self->part.topic) && !producer->party.address[0]) return false;
     return !rt_bytes_starts_with(producer->name,
                                  RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX QUEUE_MOVER_OF_HALVES "."));

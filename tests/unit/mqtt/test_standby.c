@@ -53,7 +53,7 @@ Test(mqtt_standby, operations_keep_their_bytes_and_make_an_equal_session) {
                                                  .payload = RT_BYTES_LITERAL("x")});
     mqtt_copy_items(&w, session, 0, 2, (const uint32_t[]){0, 0});
     mqtt_copy_keep(&w, session, 2);
-    mqtt_copy_ids(&w, session, session->received->ids, 1);
+    mqtt_copy_ids(&w, session);
     cr_assert(is_spelled(rt_buf_bytes(&out), golden_operations));
     log_open(&copied);
     for (unsigned series = 0; series < 2; series++) {
@@ -122,7 +122,7 @@ Test(mqtt_standby, an_entry_of_the_journal_keeps_its_bytes) {
 }
 
 Test(mqtt_standby, a_standing_keeps_its_bytes) {
-    const struct rt_bytes golden = spelled("02 03 08 0a 10 01 0000000000000102 05 03 01'p'");
+    const struct rt_bytes golden = spelled("02 03 09 01 08 0a 10 01 0000000000000102 05 07 01'p'");
     struct mqtt_standing standing = {0};
     struct rt_writer w = rt_writer_into(&out);
     for (size_t size = 0; size <= golden.size; size++) {
@@ -131,7 +131,7 @@ Test(mqtt_standby, a_standing_keeps_its_bytes) {
                      size == golden.size ? RT_OK : RT_ECORRUPT);
     }
     cr_assert(standing.duty == MQTT_DUTY_FOLLOWS && standing.after.ledger == 4 &&
-              standing.sources->is_final);
+standing.final_series == 9 && standing.has_passed_own && standing.sources->is_final && standing.sources->is_whole);
     mqtt_standing_encode(&standing, &w);
     cr_assert(rt_bytes_equal(rt_buf_bytes(&out), golden));
     mqtt_standing_fini(&standing);

@@ -95,17 +95,6 @@ bool mqtt_publish_await_intents(struct mqtt_publisher *publisher, struct rt_byte
     return true;
 }
 
-bool mqtt_publisher_has_intent(struct mqtt_publisher *publisher, struct rt_bytes client,
-                               uint16_t packet_id) {
-    const struct mqtt_sender *sender =
-        publisher->senders ? sender_of(publisher, client, false) : NULL;
-    if (!sender) return false;
-    rt_list_each (node, &sender->intents) {
-        if (rt_container_of(node, struct mqtt_intent, link)->packet_id == packet_id) return true;
-    }
-    return false;
-}
-
 void mqtt_publish_abandon(struct mqtt_publish *publish) {
     if (publish->outgoing) publish->outgoing->publish = NULL;
     if (publish->link.next) rt_list_remove(&publish->link);
@@ -184,6 +173,10 @@ void mqtt_outgoings_finish(struct rt_list *list, uint8_t code) {
     rt_list_splice(&ending, list);
     for (struct rt_list *node; (node = rt_list_pop_front(&ending));)
         mqtt_outgoing_finish(rt_container_of(node, struct mqtt_outgoing, link), code);
+}
+
+bool mqtt_publisher_is_idle(const struct mqtt_publisher *publisher) {
+    return !publisher->messages.bytes;
 }
 
 bool mqtt_publisher_is_full(struct mqtt_publisher *publisher) {

@@ -91,8 +91,11 @@ void mqtt_copy_remove(struct rt_writer *w, const struct mqtt_session *session, u
     number_write(w, REMOVE, session, distance);
 }
 
-void mqtt_copy_ids(struct rt_writer *w, const struct mqtt_session *session,
-                   const uint16_t *received, size_t received_count) {
+bool mqtt_session_uses_ids(const struct mqtt_session *session) {
+    return session->inbox.begun || (session->received && session->received->count);
+}
+
+void mqtt_copy_ids(struct rt_writer *w, const struct mqtt_session *session) {
     const struct mqtt_inbox *inbox = &session->inbox;
     struct rt_buf fields = {0};
     struct rt_writer f = rt_writer_into(&fields);
@@ -102,7 +105,8 @@ void mqtt_copy_ids(struct rt_writer *w, const struct mqtt_session *session,
         rt_write_varint(&f, mqtt_inbox_at(inbox, i)->packet_id);
         rt_write_varint(&f, mqtt_inbox_at(inbox, i)->is_released);
     }
-    for (size_t i = 0; i < received_count; i++) rt_write_varint(&f, received[i]);
+    for (uint32_t i = 0; session->received && i < session->received->count; i++)
+        rt_write_varint(&f, session->received->ids[i]);
     operation_write(w, IDS, session, &fields);
 }
 

@@ -23,9 +23,10 @@ void mqtt_copy_items(struct rt_writer *w, const struct mqtt_session *session, ui
 void mqtt_copy_keep(struct rt_writer *w, const struct mqtt_session *session, uint32_t count);
 // Removes the item behind which `distance` items stand.
 void mqtt_copy_remove(struct rt_writer *w, const struct mqtt_session *session, uint32_t distance);
-// The packet ids of the inbox, which the copy has whole, and `received` ids of the device.
-void mqtt_copy_ids(struct rt_writer *w, const struct mqtt_session *session,
-                   const uint16_t *received, size_t received_count);
+// Whether mqtt_copy_ids has anything to send.
+bool mqtt_session_uses_ids(const struct mqtt_session *session);
+// The packet ids of the inbox, which the copy has whole, and the ids of the device's messages.
+void mqtt_copy_ids(struct rt_writer *w, const struct mqtt_session *session);
 // Lets the packet ids of the copy begin behind `id`.
 void mqtt_copy_last_id(struct rt_writer *w, const struct mqtt_session *session, uint16_t id);
 

@@ -265,6 +265,7 @@ void mqtt_pipeline_start(struct mqtt_attachment *conn);
 void mqtt_pipeline_answer(struct mqtt_attachment *conn);
 // The connection ends: its messages that wait behind a SUBSCRIBE are published nevertheless.
 void mqtt_pipeline_flush(struct mqtt_attachment *conn);
+bool mqtt_pipeline_owes_receipts(const struct mqtt_attachment *conn);  // for started publishes
 void mqtt_pipeline_close(struct mqtt_attachment *conn);
 
 // endings.c: the ends of connections and sessions, and wills

@@ -117,7 +117,9 @@ static void publish_start(struct request *request, const struct mqtt_message *me
     conn->publishes += request->is_publishing;
 }
 
+// During a switch the device keeps its further messages for the other cluster.
 static bool publisher_has_room(struct mqtt_attachment *conn) {
+    if (conn->served->access == MQTT_ACCESS_REFUSED) return false;
     if (!mqtt_publisher_is_full(conn->served->publisher)) return true;
     mqtt_attachment_await_space(conn);
     return false;
@@ -309,6 +311,13 @@ void mqtt_pipeline_answer(struct mqtt_attachment *conn) {
         request_free(request);
     }
     if (unconfirmed) mqtt_peer_confirm(conn->peer, unconfirmed);
+}
+
+bool mqtt_pipeline_owes_receipts(const struct mqtt_attachment *conn) {
+    rt_list_each (node, &conn->started) {
+        if (rt_container_of(node, struct request, link)->type == MQTT_REQUEST_PUBLISH) return true;
+    }
+    return false;
 }
 
 // OPENING AND CLOSING

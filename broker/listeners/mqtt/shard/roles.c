@@ -2,16 +2,18 @@
 // sends or copies the sessions (../standby/README.md). The stored duty changes only here.
 //
 //   NONE --> LEADS --a final round, or a forced promotion elsewhere--> FOLLOWS
-//     |        ^-------------the journal is read to its end---------------|
+//     |        ^-----the final rounds, or the journal is read to its end--|
 //     \-------------------------------------------------------------------^
 #include "broker/listeners/mqtt/sessions/copying.h"
+#include "broker/listeners/mqtt/shard/inspection.h"
 #include "broker/listeners/mqtt/shard/internal.h"
 #include "broker/listeners/mqtt/standby/follower.h"
+#include "broker/listeners/mqtt/standby/journal.h"
 #include "broker/listeners/mqtt/standby/leader.h"
 #include "broker/service/rpc/remote_wire.h"
 
 // At a planned switch devices have this time to acknowledge what they have got.
-enum { GRACE_MS = 500 };
+enum { GRACE_MS = 500, RECEIPTS_CHECK_MS = 20 };
 
 struct mqtt_role {
     struct mqtt_engine *engine;
@@ -19,7 +21,7 @@ struct mqtt_role {
     struct mqtt_standing standing;
     struct mqtt_leader *leader;
     struct mqtt_follower *follower;
-    struct mqtt_feed_wait passing;  // of the positions that it has copied as a follower
+    struct mqtt_feed_wait passing;  // of the messages from the time of its former duty
     struct rt_flush step;
     struct rt_timer grace;
     bool is_handing_over;  // the grace time is over
@@ -53,8 +55,7 @@ static bool has_standing(const struct mqtt_role *self) {
 }
 
 // Release 0.3 refuses these records, so a pass removes them when standby mode has ended.
-static void standing_store(void *role) {
-    const struct mqtt_role *self = role;
+static void standing_store(const struct mqtt_role *self) {
     standing_write(
         self, mqtt_record_begin(self->engine->shard, MQTT_PART_SESSIONS, MQTT_STANDING_RECORD));
     mqtt_standing_gate_set(&self->standing, self->space->served->feed);
@@ -104,7 +105,7 @@ static void access_update(struct mqtt_served_space *served) {
     const struct mqtt_role *self = served->space->role;
     enum mqtt_access access = MQTT_ACCESS_OPEN;
     if (!region->is_known || region->role == BROKER_STANDBY_ASKS ||
-        (self && self->standing.duty == MQTT_DUTY_FOLLOWS))
+        (self && (self->standing.duty == MQTT_DUTY_FOLLOWS || self->standing.final_series)))
         access = MQTT_ACCESS_WAITS;
     if (region->role == BROKER_STANDBY_DRAINS || region->role == BROKER_STANDBY_FOLLOWS)
         access = MQTT_ACCESS_REFUSED;
@@ -136,7 +137,7 @@ static void on_passed(struct mqtt_feed_wait *wait) {
 
 // The other cluster takes the first positions for the proof that its own messages were routed here.
 static void leader_start(struct mqtt_role *self) {
-    if (self->leader || self->passing.barrier) return;
+    if (self->leader || self->passing.barrier || self->standing.final_series) return;
     if (self->standing.source_count)
         return mqtt_feed_barrier(self->space->served->feed, NULL, 0, &self->passing, on_passed);
     if (self->standing.duty != MQTT_DUTY_LEADS) return;
@@ -148,26 +149,55 @@ static void leader_start(struct mqtt_role *self) {
                                                       .finished = &self->step});
 }
 
+// A message without a result may be in its topic or not. Its device would send it again in the
+// other cluster, and a will would be lost.
+static bool receipts_are_due(const struct mqtt_served_space *served) {
+    if (!mqtt_publisher_is_idle(served->publisher)) return true;
+    rt_list_each (node, &served->attachments) {
+        if (mqtt_pipeline_owes_receipts(rt_container_of(node, struct mqtt_attachment, link)))
+            return true;
+    }
+    return false;
+}
+
 static void on_grace_over(struct rt_timer *timer) {
     struct mqtt_role *self = rt_container_of(timer, struct mqtt_role, grace);
     const struct mqtt_served_space *served = self->space->served;
     if (served->access != MQTT_ACCESS_REFUSED) return;
+    if (receipts_are_due(served)) return rt_timer_after(timer, RECEIPTS_CHECK_MS * RT_NS_PER_MS);
     self->is_handing_over = true;
     sessions_visit(served, device_dismiss);
     mqtt_feed_set_gate(served->feed, MQTT_GATE_CLOSED, RT_BYTES(NULL, 0), 0);
     mqtt_leader_finish(self->leader);
 }
 
-static void handover_advance(struct mqtt_role *self, uint64_t grace_ms) {
-    leader_start(self);
-    if (self->leader && !self->is_handing_over && (!grace_ms || !rt_timer_is_armed(&self->grace)))
-        rt_timer_after(&self->grace, grace_ms * RT_NS_PER_MS);
+static void handover_advance(struct mqtt_role *self) {
+    if (!self->leader) return;
+    if (!self->is_handing_over && !rt_timer_is_armed(&self->grace))
+        rt_timer_after(&self->grace, GRACE_MS * RT_NS_PER_MS);
+    if (!mqtt_leader_has_finished(self->leader)) return;
+    self->standing.final_series = mqtt_leader_whole_series(self->leader);
+    leading_stop(self);
+    standing_store(self);
 }
 
 // FOLLOWING
 
 static void copy_created(struct mqtt_session *session) {
     mqtt_session_init_timer(session->space->served->engine, session);
+}
+
+static void on_moved(void *role) {
+    struct mqtt_role *self = role;
+    standing_store(self);
+    rt_flush_later(self->engine->shard->loop, &self->step);
+}
+
+// Only a follower's feed skips the messages of this cluster, which the other one has routed.
+static void on_own_passed(struct mqtt_feed_wait *wait) {
+    struct mqtt_role *self = rt_container_of(wait, struct mqtt_role, passing);
+    self->standing.has_passed_own = true;
+    standing_store(self);
 }
 
 static void follower_start(struct mqtt_role *self) {
@@ -177,7 +207,7 @@ static void follower_start(struct mqtt_role *self) {
         mqtt_follower_new(&(struct mqtt_follower_options){.sessions = &self->engine->sessions,
                                                           .space = self->space,
                                                           .standing = &self->standing,
-                                                          .moved = standing_store,
+                                                          .moved = on_moved,
                                                           .created = copy_created,
                                                           .context = self,
                                                           .finished = &self->step});
@@ -192,10 +222,6 @@ static void following_stop(struct mqtt_role *self) {
 
 static void follow(struct mqtt_role *self, const struct broker_region *region) {
     struct mqtt_standing *standing = &self->standing;
-    const bool is_planned = !region->is_forced && region->epoch == standing->epoch + 1;
-    if (standing->duty == MQTT_DUTY_LEADS && is_planned &&
-        !(self->leader && mqtt_leader_has_finished(self->leader)))
-        return handover_advance(self, 0);
     if (standing->duty != MQTT_DUTY_FOLLOWS) {
         leading_stop(self);
         sessions_visit(self->space->served, device_dismiss);
@@ -208,27 +234,32 @@ static void follow(struct mqtt_role *self, const struct broker_region *region) {
     }
     if (self->follower && mqtt_follower_is_finishing(self->follower)) following_stop(self);
     follower_start(self);
+    if (!standing->has_passed_own && !self->passing.barrier && mqtt_standing_has_positions(standing))
+        mqtt_feed_barrier(self->space->served->feed, NULL, 0, &self->passing, on_own_passed);
 }
 
 // Also when standby mode is switched off: the copies then go on as sessions of this cluster.
 static void lead(struct mqtt_role *self, const struct broker_region *region) {
     struct mqtt_standing *standing = &self->standing;
     const enum mqtt_duty duty = region->role ? MQTT_DUTY_LEADS : MQTT_DUTY_NONE;
-    if (standing->duty == MQTT_DUTY_FOLLOWS) {
+    const bool is_planned = duty && !region->is_forced && mqtt_standing_has_finals(standing);
+    if (standing->duty == MQTT_DUTY_FOLLOWS && !is_planned) {
         follower_start(self);
-        mqtt_follower_finish(self->follower, region->role && !region->is_forced);
+        mqtt_follower_finish(self->follower);
         if (!mqtt_follower_has_finished(self->follower)) return;
-        following_stop(self);
     }
-    const bool is_called_off = self->is_handing_over && region->role != BROKER_STANDBY_DRAINS;
+    following_stop(self);
+    const bool is_called_off =
+        (self->is_handing_over || standing->final_series) && region->role != BROKER_STANDBY_DRAINS;
     if (standing->duty != duty || standing->epoch != region->epoch || is_called_off) {
         leading_stop(self);
         standing->duty = duty;
         standing->epoch = region->epoch;
+        standing->final_series = 0;
         standing_store(self);
     }
-    if (region->role == BROKER_STANDBY_DRAINS) return handover_advance(self, GRACE_MS);
     leader_start(self);
+    if (region->role == BROKER_STANDBY_DRAINS) handover_advance(self);
 }
 
 static void on_step(struct rt_flush *flush) {
@@ -256,6 +287,76 @@ void mqtt_role_watch(struct mqtt_served_space *served) {
     if (self) mqtt_standing_gate_set(&self->standing, served->feed);
 }
 
+// THE QUESTIONS OF A SWITCH
+
+static const char unaware[] = "it has not yet read the standby record";
+
+static uint64_t series_sent(const struct mqtt_role *self) {
+    return self->leader ? mqtt_leader_whole_series(self->leader) : self->standing.final_series;
+}
+
+static bool has_copied_session(const struct mqtt_role *self) {
+    const struct mqtt_sessions *sessions = &self->engine->sessions;
+    for (uint32_t slot = 0; self->space->counts.sessions && slot < sessions->slot_count; slot++) {
+        const struct mqtt_session *session = sessions->slots[slot];
+        if (session && session->space == self->space && mqtt_session_is_copied(session))
+            return true;
+    }
+    return false;
+}
+
+static const char *leader_objection(const struct mqtt_role *self, bool is_final,
+                                    struct mqtt_handover *view) {
+    const struct mqtt_served_space *served = self->space->served;
+    if (served->regions.region.role != (is_final ? BROKER_STANDBY_DRAINS : BROKER_STANDBY_ACTIVE) ||
+        (!is_final && (self->is_handing_over || self->standing.final_series)))
+        return unaware;
+    if (is_final && !mqtt_publisher_is_idle(served->publisher))
+        return "messages of its devices are not stored yet";
+    view->series = is_final ? self->standing.final_series : series_sent(self);
+    if (!view->series) return "it has not yet sent its sessions";
+    view->has_sessions = has_copied_session(self);
+    return NULL;
+}
+
+static const char *follower_objection(const struct mqtt_role *self, bool is_final,
+                                      struct mqtt_handover *view) {
+    static const char copying[] = "it is still copying the sessions";
+    const struct mqtt_standing *standing = &self->standing;
+    if (!self->follower || mqtt_follower_is_finishing(self->follower))
+        return unaware;
+    mqtt_follower_urge(self->follower);
+    if (!standing->source_count) return copying;
+    for (uint32_t i = 0; i < standing->source_count; i++) {
+        if (!standing->sources[i].series || !standing->sources[i].is_whole) return copying;
+        view->series ^= standing->sources[i].series;
+    }
+    if (!standing->has_passed_own) return "it has not yet read the earlier messages of its topics";
+    if (is_final && !mqtt_standing_has_finals(standing))
+        return "it has not yet got the last changes of the sessions";
+    view->period = mqtt_shards_period(standing->shards, self->engine->shard->count);
+    return NULL;
+}
+
+// A former owner of the shard cannot store anything, and so gives no answer.
+struct mqtt_handover mqtt_shard_handover(struct mqtt_shard *shard, struct rt_bytes name,
+                                         struct mqtt_handover_question question) {
+    struct mqtt_engine *engine = mqtt_engine_of(shard);
+    struct mqtt_space *space = question.introduces
+                                   ? mqtt_sessions_space(&engine->sessions, name)
+                                   : mqtt_sessions_find_space(&engine->sessions, name);
+    struct mqtt_handover view = {.takes_part = space != NULL};
+    if (space && !space->role)
+        broker_region_watch_refresh(&mqtt_space_serve(engine, space)->regions);
+    if (space && space->role)
+        view.objection = (question.follows ? follower_objection : leader_objection)(
+            space->role, question.is_final, &view);
+    else if (space || (question.is_final && broker_region_seems_active(engine->server->service, name)))
+        view.objection = unaware;
+    if (!view.objection) mqtt_shard_touch(shard);
+    return view;
+}
+
 // GAPS
 
 static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
@@ -269,8 +370,7 @@ static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report
         if (!session || !session->expiry_s) continue;
         const struct broker_region *region = &session->space->served->regions.region;
         const struct mqtt_role *self = session->space->role;
-        const bool is_sent = self && self->leader && mqtt_leader_has_sent_all(self->leader) &&
-                             mqtt_session_is_copied(session);
+        const bool is_sent = self && series_sent(self) && mqtt_session_is_copied(session);
         if (region->replicates && region->role != BROKER_STANDBY_FOLLOWS && !is_sent)
             report->add(report, &(struct broker_gap){.kind = BROKER_GAP_MQTT_SESSION,
                                                      .space = session->space->name,

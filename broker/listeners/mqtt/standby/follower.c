@@ -7,8 +7,6 @@ enum {
     // A request makes the other cluster send everything again, so the pauses double.
     ASK_MS = 4000,
     ASK_MAX_MS = 600000,
-    // A planned switch waits for the final rounds. Only a shard that was moving may send its later.
-    FINAL_PATIENCE_MS = 3000,
     READ_PATIENCE_MS = 10000
 };
 
@@ -20,7 +18,7 @@ struct mqtt_follower {
     struct rt_timer ask;
     uint64_t ask_ms;
     uint64_t heard_ns;  // when a source last sent an entry, or the finish began
-    bool has_moved, is_finishing, awaits_final, has_finished;
+    bool has_moved, is_finishing, has_finished;
 };
 
 static uint32_t period_of(const struct mqtt_follower *self, uint32_t shards) {
@@ -101,7 +99,10 @@ static void entry_apply(struct mqtt_follower *self, struct mqtt_source_shard *so
         source->series = 0;
         return;
     }
-    if (entry->flags & MQTT_JOURNAL_ENDS_FIRST) sessions_sweep(self, entry);
+    if (entry->flags & MQTT_JOURNAL_ENDS_FIRST) {
+        sessions_sweep(self, entry);
+        source->is_whole = true;
+    }
     if (!(entry->flags & MQTT_JOURNAL_ENDS_ROUND)) return;
     source->has_positions = true;
     source->is_final = entry->flags & MQTT_JOURNAL_IS_FINAL;
@@ -123,26 +124,18 @@ static void on_entry(struct mqtt_journal_reader *reader, const struct mqtt_journ
     if (entry->series != source->series) {
         source->series = entry->sequence ? 0 : entry->series;
         source->sequence = 0;
+        source->is_whole = false;
         if (entry->sequence) return;
     }
     if (entry->sequence >= source->sequence) entry_apply(self, source, entry);
 }
 
-static bool has_all_finals(const struct mqtt_standing *standing) {
-    for (uint32_t i = 0; i < standing->source_count; i++) {
-        if (!standing->sources[i].is_final) return false;
-    }
-    return standing->source_count > 0;
-}
-
 // Without the rest of the journal, messages come again and the latest subscriptions are missing.
 static void finish_check(struct mqtt_follower *self, bool is_at_end) {
     const uint64_t silent_ms = (rt_loop_now(self->shard->loop) - self->heard_ns) / RT_NS_PER_MS;
-    const bool is_whole =
-        is_at_end && (!self->awaits_final || has_all_finals(self->options.standing));
     const struct rt_bytes space = self->options.space->name;
-    if (!is_whole && silent_ms < (is_at_end ? FINAL_PATIENCE_MS : READ_PATIENCE_MS)) return;
-    if (!is_whole)
+    if (!is_at_end && silent_ms < READ_PATIENCE_MS) return;
+    if (!is_at_end)
         rt_log_warn("mqtt",
                     "sessions were taken over without their last changes namespace=%.*s shard=%u",
                     (int)space.size, (const char *)space.data, self->shard->index);
@@ -182,10 +175,15 @@ struct mqtt_follower *mqtt_follower_new(const struct mqtt_follower_options *opti
     return self;
 }
 
-void mqtt_follower_finish(struct mqtt_follower *follower, bool awaits_final) {
+void mqtt_follower_urge(struct mqtt_follower *follower) {
+    if (follower->ask_ms <= 2 * ASK_MS) return;
+    follower->ask_ms = ASK_MS;
+    rt_timer_after(&follower->ask, 0);
+}
+
+void mqtt_follower_finish(struct mqtt_follower *follower) {
     if (follower->is_finishing) return;
     follower->is_finishing = true;
-    follower->awaits_final = awaits_final;
     follower->heard_ns = rt_loop_now(follower->shard->loop);
     mqtt_journal_reader_hurry(&follower->reader);
 }

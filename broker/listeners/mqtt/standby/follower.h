@@ -19,9 +19,11 @@ struct mqtt_follower_options {
     struct rt_flush *finished;
 };
 struct mqtt_follower *mqtt_follower_new(const struct mqtt_follower_options *options);
-// This cluster has become the active one. Reads the journal to its end, with `awaits_final` also
-// waits some seconds for the final rounds, and then requests `finished`. Only the first call acts.
-void mqtt_follower_finish(struct mqtt_follower *follower, bool awaits_final);
+// A switch waits for the copies, so a request for a new series is not put off for long.
+void mqtt_follower_urge(struct mqtt_follower *follower);
+// This cluster has become the active one without a planned switch. Reads the journal to its end,
+// and then requests `finished`. Only the first call acts.
+void mqtt_follower_finish(struct mqtt_follower *follower);
 bool mqtt_follower_is_finishing(const struct mqtt_follower *follower);
 bool mqtt_follower_has_finished(const struct mqtt_follower *follower);
 void mqtt_follower_free(struct mqtt_follower *follower);  // NULL is permitted

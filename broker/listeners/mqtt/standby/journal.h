@@ -51,7 +51,7 @@ static inline bool mqtt_journal_is_writing(const struct mqtt_journal_writer *wri
 }
 void mqtt_journal_write(struct mqtt_journal_writer *writer, struct mqtt_shard *shard,
                         struct rt_bytes space, const struct mqtt_journal_entry *entry);
-// `written` is not called. While a writer is open, a planned switch waits.
+// `written` is not called.
 void mqtt_journal_writer_close(struct mqtt_journal_writer *writer);
 
 // READING. Zeroed at first but for the members before `shard`.

@@ -4,7 +4,6 @@
 #include "broker/listeners/mqtt/standby/leader.h"
 
 #include "broker/listeners/mqtt/feed/feed.h"
-#include "broker/listeners/mqtt/publishing/publishing.h"
 #include "broker/listeners/mqtt/sessions/copying.h"
 #include "broker/listeners/mqtt/standby/journal.h"
 #include "runtime/random.h"
@@ -172,22 +171,6 @@ static bool items_send(struct mqtt_leader *self, const struct mqtt_session *sess
     return false;
 }
 
-// A message of the device that is not stored yet will be refused here. Without its id, the other
-// cluster stores it when the device sends it again.
-static void ids_send(struct mqtt_leader *self, const struct mqtt_session *session) {
-    struct mqtt_publisher *publisher = mqtt_publisher_of(self->shard, session->space->name);
-    struct rt_buf ids = {0};
-    for (uint32_t i = 0; session->received && i < session->received->count; i++) {
-        const uint16_t id = session->received->ids[i];
-        if (!mqtt_publisher_has_intent(publisher, mqtt_session_client(session), id))
-            rt_buf_append(&ids, RT_BYTES(&id, sizeof(id)));
-    }
-    struct rt_writer w = rt_writer_into(&self->operations);
-    if (ids.size || session->inbox.begun)
-        mqtt_copy_ids(&w, session, (const void *)ids.data, ids.size / sizeof(uint16_t));
-    rt_buf_fini(&ids);
-}
-
 // After a forced promotion the device may still wait for the PUBREL of its latest ids, and would
 // take new messages with these for repetitions. So the ids of a copy begin far ahead.
 static void sector_send(struct mqtt_leader *self, const struct mqtt_session *session,
@@ -221,7 +204,7 @@ static bool session_visit(struct mqtt_leader *self, const struct mqtt_session *s
     }
     w = rt_writer_into(&self->operations);
     if (copy->has_old_items) mqtt_copy_keep(&w, session, copy->items);
-    if (self->is_final_round) ids_send(self, session);
+    if (self->is_final_round && mqtt_session_uses_ids(session)) mqtt_copy_ids(&w, session);
     copy->has_old_items = copy->is_queued = false;
     return true;
 }
@@ -234,8 +217,7 @@ static void sessions_queue(struct mqtt_leader *self, bool only_with_ids) {
         const struct mqtt_session *session = sessions->slots[slot];
         if (!session || session->space != self->options.space) continue;
         if (!only_with_ids) *copy_of(self, slot) = (struct copy){0};
-        if (!only_with_ids || session->inbox.begun || session->received)
-            session_queue(self, session);
+        if (!only_with_ids || mqtt_session_uses_ids(session)) session_queue(self, session);
     }
 }
 
@@ -412,8 +394,8 @@ bool mqtt_leader_has_finished(const struct mqtt_leader *leader) {
     return leader->phase == PHASE_FINISHED && !mqtt_journal_is_writing(&leader->writer);
 }
 
-bool mqtt_leader_has_sent_all(const struct mqtt_leader *leader) {
-    return !leader->is_first_round;
+uint64_t mqtt_leader_whole_series(const struct mqtt_leader *leader) {
+    return leader->is_first_round ? 0 : leader->series;
 }
 
 void mqtt_leader_free(struct mqtt_leader *leader) {

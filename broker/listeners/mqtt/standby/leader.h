@@ -16,10 +16,12 @@ struct mqtt_leader_options {
     struct rt_flush *finished;  // is requested when the final round is stored
 };
 struct mqtt_leader *mqtt_leader_new(const struct mqtt_leader_options *options);
-// Sends a final round. The caller has closed the feed's gate and all connections.
+// Sends a final round. The caller has closed the feed's gate and all connections, and the
+// devices' messages are stored.
 void mqtt_leader_finish(struct mqtt_leader *leader);
 bool mqtt_leader_has_finished(const struct mqtt_leader *leader);
-bool mqtt_leader_has_sent_all(const struct mqtt_leader *leader);  // each session, at least once
+// Returns the present series once it has named every session, and otherwise 0.
+uint64_t mqtt_leader_whole_series(const struct mqtt_leader *leader);
 void mqtt_leader_free(struct mqtt_leader *leader);                // NULL is permitted
 
 #endif

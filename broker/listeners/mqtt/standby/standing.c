@@ -3,7 +3,7 @@
 #include "broker/listeners/mqtt/feed/access.h"
 #include "broker/service/holds/holds.h"
 
-enum { HAS_POSITIONS = 1, IS_FINAL = 2 };
+enum { HAS_POSITIONS = 1, IS_FINAL = 2, IS_WHOLE = 4 };
 
 void mqtt_standing_reset_sources(struct mqtt_standing *standing, uint32_t shards, uint32_t count) {
     for (uint32_t i = 0; i < standing->source_count; i++)
@@ -17,6 +17,8 @@ void mqtt_standing_reset_sources(struct mqtt_standing *standing, uint32_t shards
 void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer *w) {
     rt_write_u8(w, (uint8_t)standing->duty);
     rt_write_varint(w, standing->epoch);
+    rt_write_varint(w, standing->final_series);
+    rt_write_u8(w, standing->has_passed_own);
     rt_write_signed_varint(w, standing->after.ledger);
     rt_write_signed_varint(w, standing->after.entry);
     rt_write_varint(w, standing->shards);
@@ -26,7 +28,7 @@ void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer
         rt_write_be64(w, source->series);
         rt_write_varint(w, source->sequence);
         rt_write_u8(w, (uint8_t)((source->has_positions ? HAS_POSITIONS : 0) |
-                                 (source->is_final ? IS_FINAL : 0)));
+                                 (source->is_final ? IS_FINAL : 0) | (source->is_whole ? IS_WHOLE : 0)));
         mqtt_text_write(w, rt_buf_bytes(&source->positions));
     }
 }
@@ -34,6 +36,8 @@ void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer
 rt_err mqtt_standing_decode(struct mqtt_standing *standing, struct rt_reader *r) {
     const uint8_t duty = rt_read_u8(r);
     standing->epoch = rt_read_varint(r);
+    standing->final_series = rt_read_varint(r);
+    standing->has_passed_own = rt_read_u8(r);
     standing->after.ledger = rt_read_signed_varint(r);
     standing->after.entry = rt_read_signed_varint(r);
     const uint64_t shards = rt_read_varint(r), count = rt_read_varint(r);
@@ -48,20 +52,34 @@ rt_err mqtt_standing_decode(struct mqtt_standing *standing, struct rt_reader *r)
         const uint8_t flags = rt_read_u8(r);
         source->has_positions = flags & HAS_POSITIONS;
         source->is_final = flags & IS_FINAL;
+        source->is_whole = flags & IS_WHOLE;
         rt_buf_append(&source->positions, mqtt_text_read(r));
     }
     return rt_reader_done(r) ? RT_OK : RT_ECORRUPT;
 }
 
+bool mqtt_standing_has_positions(const struct mqtt_standing *standing) {
+    for (uint32_t i = 0; i < standing->source_count; i++) {
+        if (!standing->sources[i].has_positions) return false;
+    }
+    return standing->source_count > 0;
+}
+
+bool mqtt_standing_has_finals(const struct mqtt_standing *standing) {
+    for (uint32_t i = 0; i < standing->source_count; i++) {
+        if (!standing->sources[i].is_final) return false;
+    }
+    return standing->source_count > 0;
+}
+
 void mqtt_standing_gate_set(const struct mqtt_standing *standing, struct mqtt_feed *feed) {
     struct rt_buf positions = {0};
-    uint32_t lists = standing->source_count;
-    for (uint32_t i = 0; i < standing->source_count; i++) {
-        if (!standing->sources[i].has_positions) lists = 0;
+    const uint32_t lists = mqtt_standing_has_positions(standing) ? standing->source_count : 0;
+    for (uint32_t i = 0; i < lists; i++)
         rt_buf_append(&positions, rt_buf_bytes(&standing->sources[i].positions));
-    }
     enum mqtt_gate gate = lists ? MQTT_GATE_SKIPS : MQTT_GATE_OPEN;
     if (standing->duty == MQTT_DUTY_FOLLOWS) gate = MQTT_GATE_FOLLOWS;
+    if (standing->final_series) gate = MQTT_GATE_CLOSED;
     mqtt_feed_set_gate(feed, gate, rt_buf_bytes(&positions), lists);
     rt_buf_fini(&positions);
 }

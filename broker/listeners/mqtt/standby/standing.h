@@ -15,6 +15,7 @@ enum mqtt_duty { MQTT_DUTY_NONE, MQTT_DUTY_LEADS, MQTT_DUTY_FOLLOWS };  // store
 struct mqtt_source_shard {
     uint64_t series;    // 0: none has begun, or it has a gap
     uint64_t sequence;  // of its next entry
+    bool is_whole;      // the first round of the series has ended
     bool has_positions, is_final;
     struct rt_buf positions;  // of its feed
 };
@@ -23,6 +24,10 @@ struct mqtt_source_shard {
 struct mqtt_standing {
     enum mqtt_duty duty;
     uint64_t epoch;                  // in which it leads, or from which on it follows
+    // Of a leader: the series whose final round is in the journal; 0: none. The sessions then rest,
+    // and no later owner of the shard sends them again, unless the switch is called off.
+    uint64_t final_series;
+    bool has_passed_own;  // of a follower: its feed is behind all messages of this cluster
     struct proto_ml_position after;  // in the journal; only with sources
     uint32_t shards;                 // of the other cluster; 0: not known
     uint32_t source_count;
@@ -39,6 +44,10 @@ void mqtt_standing_reset_sources(struct mqtt_standing *standing, uint32_t shards
 static inline void mqtt_standing_fini(struct mqtt_standing *standing) {
     mqtt_standing_reset_sources(standing, 0, 0);
 }
+
+// Whether there are sources, and each one has sent positions; or the final round.
+bool mqtt_standing_has_positions(const struct mqtt_standing *standing);
+bool mqtt_standing_has_finals(const struct mqtt_standing *standing);
 
 // Tells the feed which messages the copied inboxes have already.
 void mqtt_standing_gate_set(const struct mqtt_standing *standing, struct mqtt_feed *feed);
