@@ -118,7 +118,8 @@ Test(mqtt_sessions, truncated_records_and_images_are_refused) {
 
 Test(mqtt_sessions, records_that_do_not_fit_the_state_are_refused) {
     static const char *const records[] = {
-        "11 01 00",                // an unknown type
+        "13 01 00",                // an unknown type
+        "12 05 00 01 808002",      // too many doubtful ids
         "01 07 01 03't/n' 01'c'",  // the client id has another slot
         "01 07 00 03't/n' 01'd'",  // the slot has another session
         "06 07 00 03'#/a' 00 00",  // an invalid filter

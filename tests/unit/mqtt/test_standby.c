@@ -9,10 +9,12 @@ static struct rt_buf out;
 
 static const char golden_operations[] =
     "02 01'c' 10 03 04 01'r' 01'l' 00 00 00 06 03'a/#' 02 07"
+    "08 01'c' 04 00 ffff01"
     "01 00 06 0000 01'a' 01'x'"
     "04 01'c' 07 00 01 01 07 00 00 00"
     "05 01'c' 01 02"
-    "07 01'c' 05 01 01 01 01 2a";
+    "07 01'c' 05 01 01 01 01 2a"
+    "08 01'c' 02 05 09";
 
 static struct mqtt_session *session_of(struct session_log *log) {
     struct mqtt_space *space = mqtt_sessions_space(&log->sessions, RT_BYTES_LITERAL("t/n"));
@@ -41,6 +43,7 @@ static struct mqtt_session *original_make(void) {
     mqtt_record_begun(sessions, session, 1);
     mqtt_record_release(sessions, session, 0);
     mqtt_record_add_id(sessions, session, 42);
+    mqtt_record_doubtful_ids(sessions, session, (struct mqtt_doubtful_ids){5, 9});
     return session;
 }
 
@@ -77,7 +80,9 @@ Test(mqtt_standby, operations_that_are_cut_or_do_not_fit_add_no_bad_record) {
                                         "07 01'c' 06 01 02 01 00 01 00",
                                         "07 01'c' 06 01 02 01 00 02 01",
                                         "05 01'd' 01 00",
-                                        "08 01'c' 00",
+                                        "08 01'c' 02 05 00",
+"08 01'c' 04 05 808002",
+"09 01'c' 00",
                                         "02 01'c' 15 03 04 00 00 00 00 00 06 0a'$share/g/b' 01 00"};
     const struct rt_bytes whole = spelled(golden_operations);
     unsigned accepted = 0;
@@ -87,7 +92,7 @@ Test(mqtt_standby, operations_that_are_cut_or_do_not_fit_add_no_bad_record) {
         cr_assert(log_replays_to_its_state(&copied));
         log_close(&copied);
     }
-    cr_assert_eq(accepted, 5, "only whole operations are accepted");
+    cr_assert_eq(accepted, 7, "only whole operations are accepted");
     log_open(&copied);
     cr_assert_eq(copies_apply(&copied, whole), RT_OK);
     for (size_t i = 0; i < sizeof(unfit) / sizeof(*unfit); i++)

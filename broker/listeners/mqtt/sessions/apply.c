@@ -184,6 +184,13 @@ static void apply_ids(struct record *record) {
         mqtt_inbox_ids_replace(&record->session->inbox, &record->r);
 }
 
+static void apply_doubtful_ids(struct record *record) {
+    struct mqtt_doubtful_ids *ids = &record->session->doubtful;
+    ids->first = (uint16_t)read_number(record, MQTT_INBOX_ID_MAX);
+    ids->count = (uint16_t)read_number(record, MQTT_INBOX_ID_MAX);
+    if (!ids->count) ids->first = 0;
+}
+
 static void apply_release(struct record *record) {
     struct mqtt_inbox *inbox = &record->session->inbox;
     uint32_t index = read_number(record, UINT32_MAX);
@@ -295,6 +302,7 @@ static const struct {
     [MQTT_SESSION_BROADCAST] = {apply_broadcast, false},
     [MQTT_SESSION_IMAGE] = {apply_image, false},
     [MQTT_SESSION_IDS] = {apply_ids, true},
+    [MQTT_SESSION_DOUBTFUL_IDS] = {apply_doubtful_ids, true},
 };
 
 rt_err mqtt_sessions_apply(struct mqtt_sessions *sessions, uint8_t type, struct rt_bytes body) {

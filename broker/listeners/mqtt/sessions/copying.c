@@ -7,7 +7,7 @@
 #include "proto/mqtt/fields.h"
 #include "proto/mqtt/names.h"
 
-enum operation { MESSAGE = 1, STATE, END, ITEMS, KEEP, REMOVE, IDS, OPERATIONS };
+enum operation { MESSAGE = 1, STATE, END, ITEMS, KEEP, REMOVE, IDS, DOUBTFUL_IDS, OPERATIONS };
 
 // WRITING
 
@@ -35,6 +35,15 @@ static void number_write(struct rt_writer *w, enum operation type,
     operation_write(w, type, session, &fields);
 }
 
+static void doubtful_ids_write(struct rt_writer *w, const struct mqtt_session *session,
+                               struct mqtt_doubtful_ids ids) {
+    struct rt_buf fields = {0};
+    struct rt_writer f = rt_writer_into(&fields);
+    rt_write_varint(&f, ids.first);
+    rt_write_varint(&f, ids.count);
+    operation_write(w, DOUBTFUL_IDS, session, &fields);
+}
+
 void mqtt_copy_state(struct rt_writer *w, const struct mqtt_session *session, struct rt_buf *text) {
     const struct mqtt_actor actor = mqtt_session_actor(session);
     const struct mqtt_will *will = session->will;
@@ -54,6 +63,8 @@ void mqtt_copy_state(struct rt_writer *w, const struct mqtt_session *session, st
         rt_write_varint(&f, at->identifier);
     }
     operation_write(w, STATE, session, &fields);
+    if (session->doubtful.count)
+        doubtful_ids_write(w, session, (struct mqtt_doubtful_ids){.count = MQTT_INBOX_ID_MAX});
 }
 
 void mqtt_copy_end(struct rt_writer *w, const struct mqtt_session *session) {
@@ -92,7 +103,7 @@ void mqtt_copy_remove(struct rt_writer *w, const struct mqtt_session *session, u
 }
 
 bool mqtt_session_uses_ids(const struct mqtt_session *session) {
-    return session->inbox.begun || (session->received && session->received->count);
+    return session->inbox.begun || session->doubtful.first || (session->received && session->received->count);
 }
 
 void mqtt_copy_ids(struct rt_writer *w, const struct mqtt_session *session) {
@@ -108,12 +119,14 @@ void mqtt_copy_ids(struct rt_writer *w, const struct mqtt_session *session) {
     for (uint32_t i = 0; session->received && i < session->received->count; i++)
         rt_write_varint(&f, session->received->ids[i]);
     operation_write(w, IDS, session, &fields);
+    if (session->doubtful.first) doubtful_ids_write(w, session, session->doubtful);
 }
 
-void mqtt_copy_last_id(struct rt_writer *w, const struct mqtt_session *session, uint16_t id) {
+void mqtt_copy_sector(struct rt_writer *w, const struct mqtt_session *session) {
+    const uint16_t before = (uint16_t)(mqtt_copy_sector_of(session) * MQTT_COPY_SECTOR_IDS);
     struct rt_buf fields = {0};
     struct rt_writer f = rt_writer_into(&fields);
-    rt_write_varint(&f, id);
+    rt_write_varint(&f, mqtt_id_plus(before, MQTT_COPY_IDS_AHEAD));
     rt_write_varint(&f, 0);
     operation_write(w, IDS, session, &fields);
 }
@@ -150,11 +163,14 @@ static bool message_read(struct rt_bytes bytes, struct mqtt_message *message) {
     return rt_reader_done(&r) && proto_mqtt_name_is_valid(message->topic);
 }
 
-static void ids_clear(struct applying *self) {
-    struct mqtt_session *session = self->session;
-    if (session->inbox.begun) mqtt_record_ids(self->sessions, session, RT_BYTES("\0\0", 2));
+void mqtt_copy_clear_ids(struct mqtt_sessions *sessions, struct mqtt_session *session) {
+    uint8_t ids[2 * sizeof(uint16_t)];
+    struct rt_writer w = rt_writer_over(ids, sizeof(ids));
+    rt_write_varint(&w, session->inbox.last_id);
+    rt_write_varint(&w, 0);
+    if (session->inbox.begun) mqtt_record_ids(sessions, session, RT_BYTES(ids, w.written));
     while (session->received && session->received->count)
-        mqtt_record_remove_id(self->sessions, session,
+        mqtt_record_remove_id(sessions, session,
                               session->received->ids[session->received->count - 1]);
 }
 
@@ -200,7 +216,9 @@ static void state_apply(struct applying *self) {
     mqtt_record_connect(self->sessions, self->session, &connect);
     if (!is_connected)
         mqtt_record_disconnect(self->sessions, self->session, disconnected_ms, connect.expiry_s);
-    ids_clear(self);
+    mqtt_copy_clear_ids(self->sessions, self->session);
+    if (self->session->doubtful.count)
+        mqtt_record_doubtful_ids(self->sessions, self->session, (struct mqtt_doubtful_ids){0});
     subscriptions_replace(self);
 }
 
@@ -255,7 +273,7 @@ static void ids_apply(struct applying *self) {
     const struct mqtt_inbox *inbox = &self->session->inbox;
     const uint8_t *start = self->r.at;
     if (!require(self, mqtt_inbox_ids_check(inbox, &self->r))) return;
-    ids_clear(self);
+    mqtt_copy_clear_ids(self->sessions, self->session);
     mqtt_record_ids(self->sessions, self->session, RT_BYTES(start, (size_t)(self->r.at - start)));
     while (rt_reader_left(&self->r)) {
         const uint16_t id = (uint16_t)number_read(self, 1, UINT16_MAX);
@@ -264,10 +282,16 @@ static void ids_apply(struct applying *self) {
     }
 }
 
+static void doubtful_ids_apply(struct applying *self) {
+    struct mqtt_doubtful_ids ids = {.first = (uint16_t)number_read(self, 0, MQTT_INBOX_ID_MAX)};
+    ids.count = (uint16_t)number_read(self, 1, MQTT_INBOX_ID_MAX);
+    if (ids.count) mqtt_record_doubtful_ids(self->sessions, self->session, ids);
+}
+
 static bool operation_apply(struct applying *self, uint8_t type, struct rt_bytes fields) {
     static void (*const appliers[OPERATIONS])(struct applying * self) = {
         [STATE] = state_apply, [END] = end_apply,       [ITEMS] = items_apply,
-        [KEEP] = keep_apply,   [REMOVE] = remove_apply, [IDS] = ids_apply};
+        [KEEP] = keep_apply,   [REMOVE] = remove_apply, [IDS] = ids_apply, [DOUBTFUL_IDS] = doubtful_ids_apply};
     const struct mqtt_copy_target *target = self->target;
     if (type == MESSAGE) {
         const struct copied_message message = {fields, NULL};

@@ -27,10 +27,18 @@ void mqtt_copy_remove(struct rt_writer *w, const struct mqtt_session *session, u
 bool mqtt_session_uses_ids(const struct mqtt_session *session);
 // The packet ids of the inbox, which the copy has whole, and the ids of the device's messages.
 void mqtt_copy_ids(struct rt_writer *w, const struct mqtt_session *session);
-// Lets the packet ids of the copy begin behind `id`.
-void mqtt_copy_last_id(struct rt_writer *w, const struct mqtt_session *session, uint16_t id);
+// Until then, the ids of a copy begin MQTT_COPY_IDS_AHEAD behind the start of the sector in which
+// the original's are.
+enum { MQTT_COPY_SECTOR_IDS = 64, MQTT_COPY_IDS_AHEAD = 9216 };
+static inline uint16_t mqtt_copy_sector_of(const struct mqtt_session *session) {
+    return (uint16_t)((mqtt_inbox_first_id(&session->inbox) - 1) / MQTT_COPY_SECTOR_IDS);
+}
+void mqtt_copy_sector(struct rt_writer *w, const struct mqtt_session *session);
 
 // APPLYING
+
+// Forgets the packet ids in use, in both directions.
+void mqtt_copy_clear_ids(struct mqtt_sessions *sessions, struct mqtt_session *session);
 
 struct mqtt_copy_target {
     struct mqtt_sessions *sessions;

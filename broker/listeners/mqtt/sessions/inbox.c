@@ -79,7 +79,7 @@ struct mqtt_payload *mqtt_inbox_remove(struct mqtt_inbox *inbox, uint32_t index)
 // PACKET IDS are given in a circle, which skips the ids that are in use.
 
 static uint16_t id_after(uint16_t id) {
-    return (uint16_t)(id % MQTT_INBOX_ID_MAX + 1);
+    return mqtt_id_plus(id, 1);
 }
 
 static bool id_is_in(const uint64_t *set, uint16_t id) {

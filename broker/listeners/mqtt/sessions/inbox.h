@@ -47,6 +47,16 @@ static inline struct mqtt_inbox_item *mqtt_inbox_at(const struct mqtt_inbox *inb
     return &inbox->items[(inbox->head + index) & (inbox->capacity - 1)];
 }
 
+// `id` may be 0, which lies before 1.
+static inline uint16_t mqtt_id_plus(uint16_t id, uint32_t steps) {
+    return (uint16_t)((id + steps + MQTT_INBOX_ID_MAX - 1) % MQTT_INBOX_ID_MAX + 1);
+}
+
+// The oldest id that is in use, or else the next one.
+static inline uint16_t mqtt_inbox_first_id(const struct mqtt_inbox *inbox) {
+    return inbox->begun ? mqtt_inbox_at(inbox, 0)->packet_id : mqtt_id_plus(inbox->last_id, 1);
+}
+
 // Without its payloads, which inboxes share.
 size_t mqtt_inbox_memory_bytes(const struct mqtt_inbox *inbox);
 

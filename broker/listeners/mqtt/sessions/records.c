@@ -69,6 +69,11 @@ static void write_broadcast(struct rt_writer *w, struct mqtt_broadcast broadcast
     rt_write_varint(w, broadcast.next_slot);
 }
 
+static void write_doubtful_ids(struct rt_writer *w, struct mqtt_doubtful_ids ids) {
+    rt_write_varint(w, ids.first);
+    rt_write_varint(w, ids.count);
+}
+
 // RECORDS
 
 struct mqtt_session *mqtt_record_create(struct mqtt_sessions *sessions, struct mqtt_space *space,
@@ -162,6 +167,14 @@ void mqtt_record_ids(struct mqtt_sessions *sessions, struct mqtt_session *sessio
     record_end(sessions);
 }
 
+void mqtt_record_doubtful_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
+                              struct mqtt_doubtful_ids ids) {
+    const bool is_change = !ids.count != !session->doubtful.count;
+    write_doubtful_ids(record_begin(sessions, MQTT_SESSION_DOUBTFUL_IDS, session->slot), ids);
+    record_end(sessions);
+    if (is_change) change_tell(session, MQTT_CHANGE_STATE, 0);
+}
+
 void mqtt_record_broadcast(struct mqtt_sessions *sessions, struct mqtt_broadcast broadcast) {
     struct rt_writer *w =
         sessions->host->begin_record(sessions->shard, MQTT_PART_SESSIONS, MQTT_SESSION_BROADCAST);
@@ -241,6 +254,11 @@ void mqtt_image_of_session(struct mqtt_sessions *sessions, const struct mqtt_ses
     rt_write_varint(w, id_count);
     for (uint32_t i = 0; i < id_count; i++) rt_write_varint(w, session->received->ids[i]);
     write_inbox_image(w, &session->inbox);
+    record_end(sessions);
+    if (!session->doubtful.count) return;
+    w = sessions->host->begin_image(sessions->shard, MQTT_PART_SESSIONS, MQTT_SESSION_DOUBTFUL_IDS);
+    rt_write_varint(w, session->slot);
+    write_doubtful_ids(w, session->doubtful);
     record_end(sessions);
 }
 

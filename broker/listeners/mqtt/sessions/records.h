@@ -63,6 +63,8 @@ void mqtt_record_remove(struct mqtt_sessions *sessions, struct mqtt_session *ses
 // Replaces the packet ids of the inbox. mqtt_inbox_ids_check has accepted `ids`.
 void mqtt_record_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
                      struct rt_bytes ids);
+void mqtt_record_doubtful_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
+                              struct mqtt_doubtful_ids ids);
 void mqtt_record_broadcast(struct mqtt_sessions *sessions, struct mqtt_broadcast broadcast);
 
 // MESSAGES OF QOS 2 FROM THE DEVICE

@@ -20,13 +20,13 @@ struct mqtt_session;
 
 enum mqtt_session_change {
     MQTT_CHANGE_CREATION,
-    MQTT_CHANGE_STATE,    // of its connection, will or subscriptions
+    MQTT_CHANGE_STATE,    // of its connection, will or subscriptions, or whether ids are doubtful
     MQTT_CHANGE_ITEM,     // its inbox has a new one
     MQTT_CHANGE_REMOVAL,  // the item with `index` is about to leave its inbox
     MQTT_CHANGE_END       // it is about to be freed
 };
 
-// Hears of the records that records.h adds, but for those of scans and packet ids.
+// Hears of the records that records.h adds, but for those of scans and single packet ids.
 struct mqtt_space_observer {
     void (*changes)(struct mqtt_space_observer *observer, const struct mqtt_session *session,
                     enum mqtt_session_change change, uint32_t index);
@@ -91,6 +91,13 @@ enum mqtt_drop {
     MQTT_DROP_REASONS
 };
 
+// After a forced promotion the device may wait for the PUBREL of any packet id, and would take a new
+// message with that id for a repetition. These ids of the circle are not known to be released.
+struct mqtt_doubtful_ids {
+    uint16_t first;  // 0: not chosen yet, since the session has no use for QoS 2
+    uint16_t count;
+};
+
 // Pointers to what a session does not have are NULL. Routing reads the first members.
 struct mqtt_session {
     struct mqtt_attachment *attachment;  // not stored; NULL: offline, or not claimed yet
@@ -114,9 +121,10 @@ struct mqtt_session {
 
     uint32_t hash, expiry_s;
     uint32_t subscription_count, filter_bytes;
-    bool is_connected;
-    bool was_present;  // what CONNACK has told the latest connection
-    bool is_orphan;    // not stored: its namespace was deleted, and it ends soon
+    struct mqtt_doubtful_ids doubtful;
+    bool is_connected : 1;
+    bool was_present : 1;  // what CONNACK has told the latest connection
+    bool is_orphan : 1;    // not stored: its namespace was deleted, and it ends soon
     uint16_t client_size;
     uint8_t client[];
 };

@@ -200,6 +200,7 @@ static bool item_send_next(struct mqtt_attachment *conn) {
         }
         if (item_drop_if_unfit(conn, item, &message)) return true;
         if (conn->awaits_rules) return false;
+        mqtt_releasing_precede(conn, item);
         item_publish(conn, item, &message);
     }
     conn->sent++;
@@ -211,6 +212,7 @@ void mqtt_delivering_send(struct mqtt_attachment *conn) {
     const struct mqtt_inbox *inbox = &conn->session->inbox;
     assert(conn->sent <= inbox->begun);
     bool goes_on = mqtt_attachment_may_send(conn);
+    if (goes_on) mqtt_releasing_begin(conn);
     while (goes_on)
         goes_on = mqtt_transients_send(conn) && conn->sent < inbox->begun && item_send_next(conn);
     mqtt_delivering_begin(conn);
@@ -228,10 +230,12 @@ static bool request_fits(const struct mqtt_request *request, const struct mqtt_i
 uint64_t mqtt_delivering_acknowledge(struct mqtt_attachment *conn,
                                      const struct mqtt_request *request) {
     uint32_t index;
+    if (request->type == MQTT_REQUEST_COMPLETE) mqtt_releasing_confirm(conn, request->packet_id);
     if (!mqtt_inbox_find(&conn->session->inbox, request->packet_id, &index)) return 0;
     const struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, index);
     uint64_t tag = item->payload->number;
     if (!request_fits(request, item)) return 0;
+    if (request->type == MQTT_REQUEST_RECEIVED) mqtt_releasing_confirm(conn, request->packet_id);
     if (request->type == MQTT_REQUEST_DISCARD)
         mqtt_session_count_drop(conn->session, MQTT_DROP_TOO_LARGE);
     if (request->type != MQTT_REQUEST_RECEIVED || proto_mqtt_code_is_failure(request->code))

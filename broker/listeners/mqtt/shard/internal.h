@@ -133,6 +133,7 @@ struct mqtt_attachment {
     uint64_t password_id;       // as in struct mqtt_device_facts; 0 without authorization
     uint64_t takeover_debt_ns;  // a time, which each take-over of this client id moves ahead
     struct rt_list link, queue_link, space_link;
+    uint16_t releases;  // PUBRELs that it has sent for the first doubtful ids of its session
     bool is_woken;  // `queue_link` is in its namespace's `ready`
     uint8_t close_code, version, address_size;
     uint8_t address[];
@@ -216,6 +217,13 @@ static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) 
     return conn->phase == MQTT_PHASE_OPEN && !conn->subacks && !conn->awaits_rules &&
            conn->served->watch.rules && conn->served->access == MQTT_ACCESS_OPEN;
 }
+
+// releasing.c: PUBRELs for doubtful packet ids
+void mqtt_session_doubt_ids(struct mqtt_engine *engine, struct mqtt_session *session);  // all ids
+void mqtt_releasing_begin(struct mqtt_attachment *conn);  // before deliveries; may be repeated
+void mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item);
+// The device has answered a packet with this id, and so has got the earlier releases.
+void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id);
 
 // delivering.c: the inbox
 void mqtt_delivering_open(struct mqtt_attachment *conn, const struct mqtt_device_facts *device);

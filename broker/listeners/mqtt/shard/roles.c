@@ -238,6 +238,27 @@ static void follow(struct mqtt_role *self, const struct broker_region *region) {
         mqtt_feed_barrier(self->space->served->feed, NULL, 0, &self->passing, on_own_passed);
 }
 
+// Ids from the final round of a switch that was called off may have been used again since.
+static void copy_doubt(struct mqtt_engine *engine, struct mqtt_session *session) {
+    mqtt_copy_clear_ids(&engine->sessions, session);
+    mqtt_session_doubt_ids(engine, session);
+}
+
+// Release 0.3 refuses the record, which a session without QoS 2 would keep for ever.
+static void idle_doubt_end(struct mqtt_engine *engine, struct mqtt_session *session) {
+    if (session->doubtful.count && !session->doubtful.first)
+        mqtt_record_doubtful_ids(&engine->sessions, session, (struct mqtt_doubtful_ids){0});
+}
+
+// Devices may have been served by the other cluster, whose last packet ids are not known.
+static void epoch_enter(struct mqtt_role *self, const struct broker_region *region) {
+    const struct mqtt_served_space *served = self->space->served;
+    if (!region->role) return sessions_visit(served, idle_doubt_end);
+    if (!region->is_forced) return;
+    sessions_visit(served,
+                   self->standing.duty == MQTT_DUTY_FOLLOWS ? copy_doubt : mqtt_session_doubt_ids);
+}
+
 // Also when standby mode is switched off: the copies then go on as sessions of this cluster.
 static void lead(struct mqtt_role *self, const struct broker_region *region) {
     struct mqtt_standing *standing = &self->standing;
@@ -251,8 +272,10 @@ static void lead(struct mqtt_role *self, const struct broker_region *region) {
     following_stop(self);
     const bool is_called_off =
         (self->is_handing_over || standing->final_series) && region->role != BROKER_STANDBY_DRAINS;
-    if (standing->duty != duty || standing->epoch != region->epoch || is_called_off) {
+    const bool is_new = standing->duty != duty || standing->epoch != region->epoch;
+    if (is_new || is_called_off) {
         leading_stop(self);
+        if (is_new) epoch_enter(self, region);
         standing->duty = duty;
         standing->epoch = region->epoch;
         standing->final_series = 0;

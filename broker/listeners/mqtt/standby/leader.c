@@ -16,16 +16,13 @@ enum {
     ENTRY_BYTES = 256 << 10,
     // Sessions take turns, so that one entry has a message once for many of them.
     VISIT_ITEMS = 64,
-    STEP_VISITS = 4096,
-    ID_SECTORS = 32,
-    SECTORS_AHEAD = 9,  // odd, so that a few more switches do not lead back
-    SECTOR_IDS = (MQTT_INBOX_ID_MAX + 1) / ID_SECTORS
+    STEP_VISITS = 4096
 };
 
 // What the other cluster has of a session.
 struct copy {
     uint32_t items;  // the first ones of the inbox
-    uint8_t sector;  // in which its packet ids begin
+    uint16_t sector;  // of the packet ids
     bool exists : 1, is_queued : 1;
     bool has_old_state : 1;
     bool has_old_items : 1;  // in front of the others
@@ -171,18 +168,6 @@ static bool items_send(struct mqtt_leader *self, const struct mqtt_session *sess
     return false;
 }
 
-// After a forced promotion the device may still wait for the PUBREL of its latest ids, and would
-// take new messages with these for repetitions. So the ids of a copy begin far ahead.
-static void sector_send(struct mqtt_leader *self, const struct mqtt_session *session,
-                        struct copy *copy) {
-    const uint8_t sector =
-        (uint8_t)((session->inbox.last_id / SECTOR_IDS + SECTORS_AHEAD) % ID_SECTORS);
-    struct rt_writer w = rt_writer_into(&self->operations);
-    if (!copy->exists || sector != copy->sector)
-        mqtt_copy_last_id(&w, session, sector * SECTOR_IDS);
-    copy->sector = sector;
-}
-
 // Items from an earlier series stay until the copy has all present ones, so that a promotion in
 // between loses none. Returns false if the visit has to be repeated after a load.
 static bool session_visit(struct mqtt_leader *self, const struct mqtt_session *session) {
@@ -193,7 +178,8 @@ static bool session_visit(struct mqtt_leader *self, const struct mqtt_session *s
         return true;
     }
     if (copy->has_old_state || !copy->exists) mqtt_copy_state(&w, session, &self->text);
-    sector_send(self, session, copy);
+    if (!copy->exists || copy->sector != mqtt_copy_sector_of(session)) mqtt_copy_sector(&w, session);
+    copy->sector = mqtt_copy_sector_of(session);
     copy->has_old_items |= !copy->exists;
     copy->exists = true;
     copy->has_old_state = false;

@@ -1,0 +1,76 @@
+// After a forced promotion a device may wait for the PUBREL of packet ids that this cluster has never
+// heard of. So each doubtful id gets a PUBREL before its first use. A device answers that with
+// PUBCOMP also if it does not know the id, and no delivery waits for the answer.
+//
+//   doubtful.first ...... + conn->releases ...... + doubtful.count
+//      released on this connection     not released yet
+#include "broker/listeners/mqtt/sessions/copying.h"
+#include "broker/listeners/mqtt/shard/internal.h"
+
+enum {
+    // The ids that the device has most likely got from the lost cluster are released at once.
+    RECENT_IDS = 3 * MQTT_COPY_SECTOR_IDS,
+    // Releases run this far ahead of the window. So one is confirmed before its id is used, and the
+    // next connection does not repeat it for a message in flight.
+    SPARE_IDS = 16
+};
+
+static bool uses_qos_2(const struct mqtt_session *session) {
+    for (const struct mqtt_subscription *at = session->subscriptions; at; at = at->next) {
+        if (!at->group && (at->options & PROTO_MQTT_OPTION_QOS) == 2) return true;
+    }
+    for (uint32_t i = 0; i < session->inbox.count && i < RECENT_IDS; i++) {
+        if (mqtt_inbox_at(&session->inbox, i)->qos == 2) return true;
+    }
+    return false;
+}
+
+static uint32_t distance_of(const struct mqtt_session *session, uint16_t id) {
+    return (uint32_t)(id + MQTT_INBOX_ID_MAX - session->doubtful.first) % MQTT_INBOX_ID_MAX;
+}
+
+// A device that has no use for QoS 2 may not understand PUBREL.
+void mqtt_session_doubt_ids(struct mqtt_engine *engine, struct mqtt_session *session) {
+    const uint16_t first = uses_qos_2(session) ? mqtt_inbox_first_id(&session->inbox) : 0;
+    if (!session->expiry_s) return;
+    mqtt_record_doubtful_ids(&engine->sessions, session,
+                             (struct mqtt_doubtful_ids){first, MQTT_INBOX_ID_MAX});
+    if (session->attachment) session->attachment->releases = 0;
+}
+
+static void release_send(const struct mqtt_attachment *conn, uint32_t distance) {
+    mqtt_peer_release(conn->peer, mqtt_id_plus(conn->session->doubtful.first, distance), 0,
+                      PROTO_MQTT_SUCCESS);
+}
+
+void mqtt_releasing_begin(struct mqtt_attachment *conn) {
+    const struct mqtt_doubtful_ids *ids = &conn->session->doubtful;
+    if (ids->count < MQTT_INBOX_ID_MAX || !ids->first || conn->releases) return;
+    for (uint32_t i = 0; i < RECENT_IDS; i++)
+        release_send(conn, MQTT_INBOX_ID_MAX - MQTT_COPY_IDS_AHEAD + i);
+    release_send(conn, conn->releases++);
+}
+
+// An item of QoS 1 that is sent again may have an id from before the first doubtful one.
+void mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item) {
+    struct mqtt_session *session = conn->session;
+    const struct mqtt_doubtful_ids *ids = &session->doubtful;
+    if (!ids->count || (item->qos < 2 && !(ids->first && item->is_unsent))) return;
+    if (!ids->first)
+        mqtt_record_doubtful_ids(&conn->engine->sessions, session,
+                                 (struct mqtt_doubtful_ids){item->packet_id, MQTT_INBOX_ID_MAX});
+    int64_t distance = distance_of(session, item->packet_id);
+    if (distance >= ids->count) distance -= MQTT_INBOX_ID_MAX;  // its release is confirmed
+    while (conn->releases < ids->count && conn->releases <= distance + conn->window + SPARE_IDS)
+        release_send(conn, conn->releases++);
+}
+
+void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id) {
+    struct mqtt_session *session = conn->session;
+    const uint16_t passed = (uint16_t)(distance_of(session, id) + 1);
+    if (passed > conn->releases) return;
+    conn->releases -= passed;
+    mqtt_record_doubtful_ids(
+        &conn->engine->sessions, session,
+        (struct mqtt_doubtful_ids){mqtt_id_plus(id, 1), (uint16_t)(session->doubtful.count - passed)});
+}
