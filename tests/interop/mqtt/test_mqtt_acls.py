@@ -211,6 +211,22 @@ class Acls(unittest.TestCase):
         add("entitled", "read news")
         self.assertEqual(self.connect("entitled", **password_login("entitled"), **LASTING).receive().topic, "news")
 
+    def test_the_will_of_a_removed_user_is_not_published_after_its_session_has_moved(self):
+        for name in ("leaver", "stayer"):
+            self.root.pulsar("PUT", f"users/{name}", {"password": password_login(name)["password"]})
+            self.root.pulsar("POST", f"namespaces/{self.root.space}/permissions/{name}", ["produce", "consume"])
+            will = Will(name, qos=1, will_delay=3600)
+            self.connect(name, will=will, **password_login(name), **LASTING).close()
+        self.root.pulsar("PUT", "namespaces/pulsar/system/unload")
+        self.root.pulsar("POST", "users", [{"name": "leaver", "action": "remove"}])
+        self.root.pulsar("POST", f"namespaces/{self.root.space}/permissions/leaver", ["produce", "consume"])
+        watcher = self.connect(**login("admin"))
+        watcher.subscribe("#", 1)
+        for name in ("leaver", "stayer"):
+            self.root.mqtt("DELETE", "session", clientId=name)
+        self.assertEqual(watcher.receive().topic, "stayer")
+        self.assertEqual(topics_of(watcher), [])
+
     def test_messages_and_wills_wait_for_rules_that_cannot_be_read(self):
         self.set_lines("d", "readwrite a/#")
         device = self.connect(**login("d"))

@@ -52,6 +52,15 @@ static bool awaits_close(struct mqtt_attachment *conn, const struct mqtt_actor *
     return true;
 }
 
+// The stored will names its user, whose rules are removed with it. Any password will do.
+static bool will_lacks_user(const struct mqtt_session *session) {
+    const struct mqtt_server *server = session->space->served->engine->server;
+    struct broker_standing any = {.password_id = 1};
+    if (!session->will || !server->config->authorizes) return false;
+    const struct rt_bytes user = mqtt_will_message(session->will).role;
+    return user.size && broker_standing_check_login(server->service, &any, user) == RT_ENOTFOUND;
+}
+
 // `conn` is NULL for a will.
 static void denial_report(const struct mqtt_served_space *served,
                           const struct mqtt_attachment *conn, const struct mqtt_actor *actor,
@@ -88,10 +97,7 @@ rt_err mqtt_session_check(struct mqtt_session *session, enum broker_operation op
     if (!served->watch.rules) return RT_EAGAIN;
     const struct mqtt_actor actor = actor_of(session, false);
     if (awaits_close(session->attachment, &actor)) return RT_EAGAIN;
-    if (!session->attachment && actor.standing &&
-        broker_standing_check_login(served->engine->server->service, actor.standing, actor.role) ==
-            RT_ENOTFOUND)
-        return RT_EACCESS;  // the will of a removed user
+    if (!session->attachment && will_lacks_user(session)) return RT_EACCESS;
     rt_err err = publishes ? mqtt_check_publish(served->watch.rules, &actor, name)
                            : mqtt_check_subscribe(served->watch.rules, &actor, name);
     if (err == RT_EACCESS)
