@@ -1,4 +1,5 @@
 // The formats by which sessions are copied to a standby cluster.
+#include "broker/listeners/mqtt/retained/copying.h"
 #include "broker/listeners/mqtt/standby/journal.h"
 #include "broker/listeners/mqtt/standby/standing.h"
 #include "tests/unit/mqtt/session_copies.h"
@@ -113,12 +114,12 @@ Test(mqtt_standby, a_session_with_a_shared_subscription_or_no_expiry_is_not_copi
 }
 
 Test(mqtt_standby, an_entry_of_the_journal_keeps_its_bytes) {
-    const struct rt_bytes golden = spelled("01 06 03 01 10 0000000000000102 05 01'p' 02'op'");
+    const struct rt_bytes golden = spelled("01 06 03 01 10 0000000000000102 05 01'p' 02'op' 07 01'r'");
     struct mqtt_journal_entry entry;
     for (size_t size = 0; size < golden.size; size++)
         cr_assert_not(mqtt_journal_entry_decode(RT_BYTES(golden.data, size), &entry));
     cr_assert_not(
-        mqtt_journal_entry_decode(spelled("01 00 03 10 10 0000000000000102 05 00 00"), &entry));
+        mqtt_journal_entry_decode(spelled("01 00 03 10 10 0000000000000102 05 00 00 00 00"), &entry));
     cr_assert(mqtt_journal_entry_decode(golden, &entry));
     cr_assert(entry.epoch == 3 && entry.shard == 1 && entry.shards == 16 && entry.series == 258 &&
               entry.sequence == 5);
@@ -126,8 +127,25 @@ Test(mqtt_standby, an_entry_of_the_journal_keeps_its_bytes) {
     cr_assert(rt_bytes_equal(rt_buf_bytes(&out), golden));
 }
 
+Test(mqtt_standby, a_retained_value_keeps_its_bytes) {
+    const struct rt_bytes golden = spelled("01'a' 0000000000000102 03 04 05 00 01 0503 01'a' 01'x'");
+    struct mqtt_retained_copy copy;
+    struct rt_writer w = rt_writer_into(&out);
+    struct rt_reader r =
+        rt_reader_over(spelled("01'a' 0000000000000102 03 04 05 00 01 0503 01'b' 01'x'"));
+    cr_assert_not(mqtt_retained_copy_read(&r, &copy), "the message is of another topic");
+    for (size_t size = 0; size <= golden.size; size++) {
+        r = rt_reader_over(RT_BYTES(golden.data, size));
+        cr_assert_eq(mqtt_retained_copy_read(&r, &copy), size == golden.size);
+    }
+    cr_assert(copy.value.published_ms == 3 && copy.value.origin == 5 && copy.value.qos == 1 &&
+              copy.value.deadline_ms == UINT64_MAX);
+    mqtt_retained_copy_write(&w, &copy);
+    cr_assert(rt_bytes_equal(rt_buf_bytes(&out), golden));
+}
+
 Test(mqtt_standby, a_standing_keeps_its_bytes) {
-    const struct rt_bytes golden = spelled("02 03 09 01 08 0a 10 01 0000000000000102 05 07 01'p'");
+    const struct rt_bytes golden = spelled("02 03 09 0b 03 08 0a 10 01 0000000000000102 05 0f 01'p'");
     struct mqtt_standing standing = {0};
     struct rt_writer w = rt_writer_into(&out);
     for (size_t size = 0; size <= golden.size; size++) {

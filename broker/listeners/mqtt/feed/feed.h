@@ -64,12 +64,12 @@ void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable);  // false
 // The same for one namespace. Its messages wait in their data topics.
 void mqtt_feed_set_blocked(struct mqtt_feed *feed, bool is_blocked);
 
-// In a standby namespace, the sessions are offered no message that their copied inboxes have. The
-// retained messages get every offer.
+// In a standby namespace, the sessions are offered no message that their copied inboxes have.
 enum mqtt_gate {
     MQTT_GATE_OPEN,
     MQTT_GATE_SKIPS,    // the other cluster's messages that it has routed
     MQTT_GATE_FOLLOWS,  // the same, and this cluster's once there are positions; others wait
+    MQTT_GATE_MIRRORS,  // the same, and retained messages are not offered this cluster's either
     MQTT_GATE_CLOSED    // all messages wait
 };
 // `positions` are those of `lists` shards of the other cluster, one after the other, and are

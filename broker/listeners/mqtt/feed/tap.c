@@ -37,7 +37,7 @@ static void skipped_count(const struct mqtt_tap *tap) {
 static bool was_routed(struct mqtt_tap *tap, const struct mqtt_item *item) {
     const struct mqtt_feed *feed = tap->feed;
     if (!feed->gate_lists) return false;
-    if (item->source.ledger < 0) return feed->gate == MQTT_GATE_FOLLOWS;
+    if (item->source.ledger < 0) return feed->gate == MQTT_GATE_FOLLOWS || feed->gate == MQTT_GATE_MIRRORS;
     if (tap->gate_version != feed->gate_version) mqtt_tap_find_routed(tap);
     return !is_after(
         (struct mqtt_position){item->source.ledger, item->source.entry, item->position.index},
@@ -60,7 +60,8 @@ static void message_offer(struct mqtt_tap *tap, const struct mqtt_item *item,
                                .work = &feed->work,
                                .is_catching_up = !is_after(tap->position, tap->inherited)};
     feed->work += message->payload.size / BYTES_PER_WORK;
-    size_t first = message->retain ? MQTT_FEED_RETAINED : MQTT_FEED_SESSIONS;
+    const bool is_mirrored = feed->gate == MQTT_GATE_MIRRORS && item->source.ledger < 0;
+    size_t first = message->retain && !is_mirrored ? MQTT_FEED_RETAINED : MQTT_FEED_SESSIONS;
     size_t end = was_routed(tap, item) ? MQTT_FEED_SESSIONS : MQTT_FEED_RECEIVERS;
     for (size_t i = first; i < end; i++) {
         offer.cache = &feed->caches[i];

@@ -230,6 +230,7 @@ static void follow(struct mqtt_role *self, const struct broker_region *region) {
                                   PROTO_MQTT_UNSPECIFIED_ERROR);
         mqtt_standing_fini(standing);
         *standing = (struct mqtt_standing){.duty = MQTT_DUTY_FOLLOWS, .epoch = region->epoch};
+        if (region->is_forced) standing->retained_ms = mqtt_engine_wall_ms(self->engine);
         standing_store(self);
     }
     if (self->follower && mqtt_follower_is_finishing(self->follower)) following_stop(self);
@@ -354,6 +355,7 @@ static const char *follower_objection(const struct mqtt_role *self, bool is_fina
         if (!standing->sources[i].series || !standing->sources[i].is_whole) return copying;
         view->series ^= standing->sources[i].series;
     }
+    if (mqtt_standing_lacks_retained(standing)) return "it is still copying the retained messages";
     if (!standing->has_passed_own) return "it has not yet read the earlier messages of its topics";
     if (is_final && !mqtt_standing_has_finals(standing))
         return "it has not yet got the last changes of the sessions";

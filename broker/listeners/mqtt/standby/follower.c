@@ -1,5 +1,6 @@
 #include "broker/listeners/mqtt/standby/follower.h"
 
+#include "broker/listeners/mqtt/retained/copying.h"
 #include "broker/listeners/mqtt/sessions/copying.h"
 #include "broker/listeners/mqtt/standby/journal.h"
 
@@ -36,7 +37,7 @@ static bool is_in_step(const struct mqtt_follower *self) {
 }
 
 static void ask_later(struct mqtt_follower *self) {
-    if (is_in_step(self) || self->is_finishing) {
+    if ((is_in_step(self) && !mqtt_standing_lacks_retained(self->options.standing)) || self->is_finishing) {
         self->ask_ms = ASK_MS;
         rt_timer_cancel(&self->ask);
     } else if (!rt_timer_is_armed(&self->ask)) {
@@ -46,8 +47,10 @@ static void ask_later(struct mqtt_follower *self) {
 
 static void on_ask_due(struct rt_timer *timer) {
     struct mqtt_follower *self = rt_container_of(timer, struct mqtt_follower, ask);
+    const struct mqtt_standing *standing = self->options.standing;
     const struct mqtt_journal_entry request = {
-        .flags = MQTT_JOURNAL_ASKS, .shard = self->shard->index, .shards = self->shard->count};
+        .flags = is_in_step(self) ? 0 : MQTT_JOURNAL_ASKS, .shard = self->shard->index, .shards = self->shard->count,
+        .retained_ms = mqtt_standing_lacks_retained(standing) ? standing->retained_ms : 0};
     if (!mqtt_journal_is_writing(&self->writer))
         mqtt_journal_write(&self->writer, self->shard, self->options.space->name, &request);
     if (self->ask_ms < ASK_MAX_MS) self->ask_ms *= 2;
@@ -82,6 +85,20 @@ static void sessions_sweep(const struct mqtt_follower *self,
     }
 }
 
+// Values from before the request may be older than messages that the feed has passed.
+static rt_err retained_apply(struct mqtt_follower *self, struct mqtt_source_shard *source,
+                             const struct mqtt_journal_entry *entry) {
+    struct mqtt_standing *standing = self->options.standing;
+    struct mqtt_retained_range range = {entry->retained, entry->shard, entry->shards, false};
+    if (!entry->retained.size || !standing->retained_ms || source->has_retained ||
+        entry->retained_ms < standing->retained_ms)
+        return RT_OK;
+    standing->mirrors_retained = true;
+    rt_err err = mqtt_retained_range_apply(self->shard, self->options.space->name, &range);
+    source->has_retained = !err && range.is_last;
+    return err;
+}
+
 static void entry_apply(struct mqtt_follower *self, struct mqtt_source_shard *source,
                         const struct mqtt_journal_entry *entry) {
     const struct mqtt_copy_target target = {.sessions = self->options.sessions,
@@ -95,7 +112,7 @@ static void entry_apply(struct mqtt_follower *self, struct mqtt_source_shard *so
     self->has_moved = true;
     self->heard_ns = rt_loop_now(self->shard->loop);
     source->is_final = false;
-    if (entry->sequence != source->sequence++ || mqtt_copy_apply(&target, entry->operations)) {
+    if (entry->sequence != source->sequence++ || mqtt_copy_apply(&target, entry->operations) || retained_apply(self, source, entry)) {
         source->series = 0;
         return;
     }
@@ -115,7 +132,7 @@ static void on_entry(struct mqtt_journal_reader *reader, const struct mqtt_journ
     struct mqtt_follower *self = rt_container_of(reader, struct mqtt_follower, reader);
     struct mqtt_standing *standing = self->options.standing;
     const uint32_t period = period_of(self, entry->shards);
-    if (entry->flags == MQTT_JOURNAL_ASKS || !entry->series || entry->epoch < standing->epoch ||
+    if (!entry->series || entry->epoch < standing->epoch ||
         entry->shard % period != self->shard->index % period)
         return;
     if (standing->shards != entry->shards || standing->source_count != entry->shards / period)
@@ -172,6 +189,7 @@ struct mqtt_follower *mqtt_follower_new(const struct mqtt_follower_options *opti
     rt_timer_init(&self->ask, self->shard->loop, on_ask_due, "mqtt.follower");
     mqtt_journal_reader_open(&self->reader, self->shard, options->space->name);
     ask_later(self);
+    if (mqtt_standing_lacks_retained(standing)) rt_timer_after(&self->ask, 0);
     return self;
 }
 

@@ -20,6 +20,8 @@ void mqtt_journal_entry_encode(const struct mqtt_journal_entry *entry, struct rt
     rt_write_varint(&w, entry->sequence);
     mqtt_text_write(&w, entry->positions);
     mqtt_text_write(&w, entry->operations);
+    rt_write_varint(&w, entry->retained_ms);
+    mqtt_text_write(&w, entry->retained);
 }
 
 bool mqtt_journal_entry_decode(struct rt_bytes bytes, struct mqtt_journal_entry *entry) {
@@ -34,6 +36,8 @@ bool mqtt_journal_entry_decode(struct rt_bytes bytes, struct mqtt_journal_entry 
     entry->sequence = rt_read_varint(&r);
     entry->positions = mqtt_text_read(&r);
     entry->operations = mqtt_text_read(&r);
+    entry->retained_ms = rt_read_varint(&r);
+    entry->retained = mqtt_text_read(&r);
     return rt_reader_done(&r) && shard < shards && shards <= BROKER_HOLDERS_MAX;
 }
 

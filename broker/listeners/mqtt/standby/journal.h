@@ -25,6 +25,10 @@ struct mqtt_journal_entry {
     uint64_t series, sequence;  // a random number, and the count of its earlier entries
     struct rt_bytes positions;  // of the feed: the inboxes have all messages up to there
     struct rt_bytes operations;
+    // In a request, which has no series: asks for the retained messages. With `retained`: the
+    // latest request that was read before the first range.
+    uint64_t retained_ms;
+    struct rt_bytes retained;  // a range of ../retained/copying.h; may be empty
 };
 void mqtt_journal_entry_encode(const struct mqtt_journal_entry *entry, struct rt_buf *out);
 // The entry borrows from the bytes.

@@ -4,6 +4,7 @@
 #include "broker/listeners/mqtt/standby/leader.h"
 
 #include "broker/listeners/mqtt/feed/feed.h"
+#include "broker/listeners/mqtt/retained/copying.h"
 #include "broker/listeners/mqtt/sessions/copying.h"
 #include "broker/listeners/mqtt/standby/journal.h"
 #include "runtime/random.h"
@@ -57,6 +58,12 @@ struct mqtt_leader {
 
     struct rt_buf operations, text;
     struct sent_message *messages;  // of `operations`
+
+    // The request for retained messages that is being answered; 0: none. The feed first passes all
+    // that the other cluster's may have.
+    uint64_t retained_ms;
+    struct mqtt_feed_wait retained_barrier;
+    struct rt_buf retained_cursor, retained;
 };
 
 static void step(struct mqtt_leader *self);
@@ -267,10 +274,22 @@ static void entry_write(struct mqtt_leader *self, uint8_t flags) {
                                              .sequence = self->sequence++,
                                              .positions = flags ? rt_buf_bytes(&self->positions)
                                                                 : RT_BYTES(NULL, 0),
-                                             .operations = rt_buf_bytes(&self->operations)};
+                                             .operations = rt_buf_bytes(&self->operations), .retained_ms = self->retained.size ? self->retained_ms : 0, .retained = rt_buf_bytes(&self->retained)};
     mqtt_journal_write(&self->writer, self->shard, self->options.space->name, &entry);
     rt_buf_fini(&self->operations);
+    rt_buf_fini(&self->retained);
     messages_forget(self);
+}
+
+// Ranges are sent between the rounds.
+static void retained_send(struct mqtt_leader *self) {
+    if (!self->retained_ms || self->retained_barrier.barrier || self->load.loading ||
+        mqtt_journal_is_writing(&self->writer) ||
+        !mqtt_retained_range_write(self->shard, self->options.space->name, &self->retained_cursor,
+                                   &self->retained, &self->load, on_loaded))
+        return;
+    entry_write(self, 0);
+    if (!self->retained_cursor.size) self->retained_ms = 0;
 }
 
 static void round_end(struct mqtt_leader *self) {
@@ -279,11 +298,13 @@ static void round_end(struct mqtt_leader *self) {
     self->is_first_round = false;
     self->phase = self->is_final_round ? PHASE_FINISHED : PHASE_RESTS;
     if (self->is_final_round) self->options.space->observer = NULL;
-    if (!self->is_final_round)
-        rt_timer_after(&self->timer, self->wants_final ? 0 : ROUND_MS * RT_NS_PER_MS);
+    if (self->is_final_round) return;
+    rt_timer_after(&self->timer, self->wants_final ? 0 : ROUND_MS * RT_NS_PER_MS);
+    retained_send(self);
 }
 
 static void step(struct mqtt_leader *self) {
+    if (self->phase == PHASE_RESTS) return retained_send(self);
     if (self->phase == PHASE_AWAITS_BROADCAST) visits_begin(self);
     if (self->phase != PHASE_VISITS || self->load.loading) return;
     const bool is_done = visits_run(self);
@@ -316,6 +337,7 @@ static void series_end(struct mqtt_leader *self) {
     rt_buf_fini(&self->changed);
     rt_buf_fini(&self->due);
     rt_buf_fini(&self->operations);
+    rt_buf_fini(&self->retained_cursor);
     messages_forget(self);
     mqtt_journal_writer_close(&self->writer);
 }
@@ -346,11 +368,25 @@ static void on_written(struct mqtt_journal_writer *writer, const char *failure) 
     rt_flush_later(self->shard->loop, self->options.finished);
 }
 
+static void on_retained_current(struct mqtt_feed_wait *wait) {
+    struct mqtt_leader *self = rt_container_of(wait, struct mqtt_leader, retained_barrier);
+    if (self->phase == PHASE_RESTS) retained_send(self);
+}
+
+static void retained_begin(struct mqtt_leader *self, uint64_t asked_ms) {
+    self->retained_ms = asked_ms;
+    rt_buf_clear(&self->retained_cursor);
+    mqtt_feed_wait_abandon(&self->retained_barrier);
+    mqtt_feed_barrier(mqtt_feed_of(self->shard, self->options.space->name), NULL, 0,
+                      &self->retained_barrier, on_retained_current);
+}
+
 static void on_entry(struct mqtt_journal_reader *reader, const struct mqtt_journal_entry *entry) {
     struct mqtt_leader *self = rt_container_of(reader, struct mqtt_leader, reader);
     const uint32_t period = mqtt_shards_period(entry->shards, self->shard->count);
+    if (entry->series || entry->shard % period != self->shard->index % period) return;
+    if (entry->retained_ms > self->retained_ms) retained_begin(self, entry->retained_ms);
     if (entry->flags != MQTT_JOURNAL_ASKS || self->is_first_round ||
-        entry->shard % period != self->shard->index % period ||
         rt_loop_now(self->shard->loop) < self->series_ns + SERIES_MIN_MS * RT_NS_PER_MS)
         return;
     series_end(self);
@@ -387,6 +423,7 @@ uint64_t mqtt_leader_whole_series(const struct mqtt_leader *leader) {
 void mqtt_leader_free(struct mqtt_leader *leader) {
     if (!leader) return;
     series_end(leader);
+    mqtt_feed_wait_abandon(&leader->retained_barrier);
     mqtt_journal_reader_close(&leader->reader);
     rt_buf_fini(&leader->positions);
     rt_buf_fini(&leader->text);

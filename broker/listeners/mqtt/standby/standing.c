@@ -3,7 +3,8 @@
 #include "broker/listeners/mqtt/feed/access.h"
 #include "broker/service/holds/holds.h"
 
-enum { HAS_POSITIONS = 1, IS_FINAL = 2, IS_WHOLE = 4 };
+enum { HAS_POSITIONS = 1, IS_FINAL = 2, IS_WHOLE = 4, HAS_RETAINED = 8 };
+enum { HAS_PASSED_OWN = 1, MIRRORS_RETAINED = 2 };
 
 void mqtt_standing_reset_sources(struct mqtt_standing *standing, uint32_t shards, uint32_t count) {
     for (uint32_t i = 0; i < standing->source_count; i++)
@@ -18,7 +19,8 @@ void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer
     rt_write_u8(w, (uint8_t)standing->duty);
     rt_write_varint(w, standing->epoch);
     rt_write_varint(w, standing->final_series);
-    rt_write_u8(w, standing->has_passed_own);
+    rt_write_varint(w, standing->retained_ms);
+    rt_write_u8(w, (uint8_t)((standing->has_passed_own ? HAS_PASSED_OWN : 0) | (standing->mirrors_retained ? MIRRORS_RETAINED : 0)));
     rt_write_signed_varint(w, standing->after.ledger);
     rt_write_signed_varint(w, standing->after.entry);
     rt_write_varint(w, standing->shards);
@@ -28,7 +30,7 @@ void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer
         rt_write_be64(w, source->series);
         rt_write_varint(w, source->sequence);
         rt_write_u8(w, (uint8_t)((source->has_positions ? HAS_POSITIONS : 0) |
-                                 (source->is_final ? IS_FINAL : 0) | (source->is_whole ? IS_WHOLE : 0)));
+                                 (source->is_final ? IS_FINAL : 0) | (source->is_whole ? IS_WHOLE : 0) | (source->has_retained ? HAS_RETAINED : 0)));
         mqtt_text_write(w, rt_buf_bytes(&source->positions));
     }
 }
@@ -37,7 +39,10 @@ rt_err mqtt_standing_decode(struct mqtt_standing *standing, struct rt_reader *r)
     const uint8_t duty = rt_read_u8(r);
     standing->epoch = rt_read_varint(r);
     standing->final_series = rt_read_varint(r);
-    standing->has_passed_own = rt_read_u8(r);
+    standing->retained_ms = rt_read_varint(r);
+    const uint8_t progress = rt_read_u8(r);
+    standing->has_passed_own = progress & HAS_PASSED_OWN;
+    standing->mirrors_retained = progress & MIRRORS_RETAINED;
     standing->after.ledger = rt_read_signed_varint(r);
     standing->after.entry = rt_read_signed_varint(r);
     const uint64_t shards = rt_read_varint(r), count = rt_read_varint(r);
@@ -53,6 +58,7 @@ rt_err mqtt_standing_decode(struct mqtt_standing *standing, struct rt_reader *r)
         source->has_positions = flags & HAS_POSITIONS;
         source->is_final = flags & IS_FINAL;
         source->is_whole = flags & IS_WHOLE;
+        source->has_retained = flags & HAS_RETAINED;
         rt_buf_append(&source->positions, mqtt_text_read(r));
     }
     return rt_reader_done(r) ? RT_OK : RT_ECORRUPT;
@@ -72,13 +78,19 @@ bool mqtt_standing_has_finals(const struct mqtt_standing *standing) {
     return standing->source_count > 0;
 }
 
+bool mqtt_standing_lacks_retained(const struct mqtt_standing *standing) {
+    uint32_t whole = 0;
+    for (uint32_t i = 0; i < standing->source_count; i++) whole += standing->sources[i].has_retained;
+    return standing->retained_ms && (!whole || whole < standing->source_count);
+}
+
 void mqtt_standing_gate_set(const struct mqtt_standing *standing, struct mqtt_feed *feed) {
     struct rt_buf positions = {0};
     const uint32_t lists = mqtt_standing_has_positions(standing) ? standing->source_count : 0;
     for (uint32_t i = 0; i < lists; i++)
         rt_buf_append(&positions, rt_buf_bytes(&standing->sources[i].positions));
     enum mqtt_gate gate = lists ? MQTT_GATE_SKIPS : MQTT_GATE_OPEN;
-    if (standing->duty == MQTT_DUTY_FOLLOWS) gate = MQTT_GATE_FOLLOWS;
+    if (standing->duty == MQTT_DUTY_FOLLOWS) gate = standing->mirrors_retained ? MQTT_GATE_MIRRORS : MQTT_GATE_FOLLOWS;
     if (standing->final_series) gate = MQTT_GATE_CLOSED;
     mqtt_feed_set_gate(feed, gate, rt_buf_bytes(&positions), lists);
     rt_buf_fini(&positions);

@@ -17,6 +17,7 @@ struct mqtt_source_shard {
     uint64_t sequence;  // of its next entry
     bool is_whole;      // the first round of the series has ended
     bool has_positions, is_final;
+    bool has_retained;  // it has sent all that the follower has asked for
     struct rt_buf positions;  // of its feed
 };
 
@@ -28,6 +29,10 @@ struct mqtt_standing {
     // and no later owner of the shard sends them again, unless the switch is called off.
     uint64_t final_series;
     bool has_passed_own;  // of a follower: its feed is behind all messages of this cluster
+    // Of a follower since a forced promotion: when it began, which names its request for the
+    // retained messages. Its own may have come from unsent messages. 0: it needs none.
+    uint64_t retained_ms;
+    bool mirrors_retained;  // it has applied some
     struct proto_ml_position after;  // in the journal; only with sources
     uint32_t shards;                 // of the other cluster; 0: not known
     uint32_t source_count;
@@ -48,6 +53,7 @@ static inline void mqtt_standing_fini(struct mqtt_standing *standing) {
 // Whether there are sources, and each one has sent positions; or the final round.
 bool mqtt_standing_has_positions(const struct mqtt_standing *standing);
 bool mqtt_standing_has_finals(const struct mqtt_standing *standing);
+bool mqtt_standing_lacks_retained(const struct mqtt_standing *standing);
 
 // Tells the feed which messages the copied inboxes have already.
 void mqtt_standing_gate_set(const struct mqtt_standing *standing, struct mqtt_feed *feed);
