@@ -3,8 +3,9 @@
 #include "broker/http/cluster/listener_call.h"
 
 static void listener_ask(struct admin_call *call) {
-    static const char *const arguments[] = {"clientId", "topic", "role",  "prefix", "connected",
-                                            "filter",   "limit", "after", "follows", "final", NULL};
+    static const char *const arguments[] = {"clientId",  "topic",  "role",  "prefix",
+                                            "connected", "filter", "limit", "after",
+                                            "follows",   "final",  NULL};
     static const struct admin_listener mqtt = {.name = "mqtt",
                                                .arguments = arguments,
                                                .if_absent =

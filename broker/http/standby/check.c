@@ -257,9 +257,10 @@ void standby_check_at(struct standby_job *job, const struct broker_urls *urls, c
 
 void standby_check(struct standby_job *job, const char *check, standby_step *next) {
     standby_check_at(job, NULL,
-                    rt_arena_print(&job->arena,
-                                   "/admin/v2/namespaces/%s/standby/check?check=%s&peer=%s",
-                                   job->space, check, job->peer), next);
+                     rt_arena_print(&job->arena,
+                                    "/admin/v2/namespaces/%s/standby/check?check=%s&peer=%s",
+                                    job->space, check, job->peer),
+                     next);
 }
 
 static void on_peer_checked(struct standby_job *job) {
@@ -274,9 +275,9 @@ void standby_check_peer_at(struct standby_job *job, const char *suffix, standby_
 }
 
 void standby_check_peer(struct standby_job *job, const char *check, standby_step *next) {
-    standby_check_peer_at(job,
-                rt_arena_print(&job->arena, "/check?check=%s&peer=%s", check, job->site->cluster),
-                next);
+    standby_check_peer_at(
+        job, rt_arena_print(&job->arena, "/check?check=%s&peer=%s", check, job->site->cluster),
+        next);
 }
 
 static void open_ask(struct standby_job *job);

@@ -120,7 +120,7 @@ void standby_await_open(struct standby_job *job, standby_step *next);
 void standby_forward(struct admin_call *call, struct admin_forward *forward, const char *method,
                      const char *path);
 
-extern const struct admin_table admin_standby_state, admin_standby_check, admin_standby_sessions, admin_standby_switch,
-    admin_standby_promote;
+extern const struct admin_table admin_standby_state, admin_standby_check, admin_standby_sessions,
+    admin_standby_switch, admin_standby_promote;
 
 #endif

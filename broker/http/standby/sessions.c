@@ -17,8 +17,9 @@ static void on_shards_record(struct broker_steps *steps, rt_err err) {
     else if (err)
         self->objection = "The record of MQTT's shards cannot be read";
     else
-        self->objection = "No broker runs the MQTT listener, whose shards may have sessions. Start "
-                          "one, or delete the topic pulsar/system/" BROKER_OWN_LOG_LOCAL;
+        self->objection =
+            "No broker runs the MQTT listener, whose shards may have sessions. Start "
+            "one, or delete the topic pulsar/system/" BROKER_OWN_LOG_LOCAL;
     json_decref(self->findings);
     self->findings = NULL;
     standby_pause(job, 0, self->checked);
@@ -26,9 +27,8 @@ static void on_shards_record(struct broker_steps *steps, rt_err err) {
 
 // Sets `objection`, and `findings` to the listener's answer. A cluster without shards has neither.
 static void shards_ask(struct standby_job *job, const char *query, standby_step *next) {
-    const char *path =
-        rt_arena_print(&job->arena, "/admin/v3/mqtt/%s/handover?%s%s", job->space, query,
-                       standby_call_of(job)->is_final ? "&final=true" : "");
+    const char *path = rt_arena_print(&job->arena, "/admin/v3/mqtt/%s/handover?%s%s", job->space,
+                                      query, standby_call_of(job)->is_final ? "&final=true" : "");
     struct broker_urls urls;
     if (broker_operator_door_find(job->site->service, BROKER_OWN_LOG_LISTENER))
         return standby_check_at(job, NULL, path, next);

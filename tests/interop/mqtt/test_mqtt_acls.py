@@ -215,6 +215,8 @@ class Acls(unittest.TestCase):
         for name in ("leaver", "stayer"):
             self.root.pulsar("PUT", f"users/{name}", {"password": password_login(name)["password"]})
             self.root.pulsar("POST", f"namespaces/{self.root.space}/permissions/{name}", ["produce", "consume"])
+        wait_until("the grants hold", lambda: not self.code_of(**password_login("stayer")))
+        for name in ("leaver", "stayer"):
             will = Will(name, qos=1, will_delay=3600)
             self.connect(name, will=will, **password_login(name), **LASTING).close()
         self.root.pulsar("PUT", "namespaces/pulsar/system/unload")

@@ -3,10 +3,11 @@
 import signal
 import time
 import unittest
+from urllib.error import HTTPError
 
 from tests.interop.support.mqtt_servers import MqttStandalone
-from tests.interop.support.mqtt_wire import (DISCONNECT, PUBCOMP, PUBREC, PUBREL, Client, Refused, Will, ack_packet,
-                                             unique)
+from tests.interop.support.mqtt_wire import (DISCONNECT, PUBCOMP, PUBLISH, PUBREC, PUBREL, Client, Refused, Will,
+                                             ack_packet, unique)
 from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import wait_until
 
@@ -105,6 +106,62 @@ class Standby(unittest.TestCase):
         self.assertEqual(self.waiting(sleeper), [b"back"])
         self.assertEqual(self.waiting(worker), [b"back"])
         self.assertFalse(self.resume(gone).connack.session_present)
+
+    def test_a_switch_to_a_region_without_the_listener_is_refused(self):
+        sleeper = unique("c")
+        self.subscribe(sleeper, 1).disconnect()
+        self.standby.listens = False
+        self.standby.restart()
+        try:
+            with self.assertRaises(HTTPError) as refused:
+                self.active.ask("POST", f"{STANDBY}/switch?to={self.standby.name}&timeout=1")
+            with refused.exception as answer:
+                self.assertIn(b"No broker runs the MQTT listener", answer.read())
+            self.publish([b"goes on"])
+        finally:
+            self.standby.listens = True
+            self.standby.restart()
+        self.switch()
+        self.assertEqual(self.waiting(sleeper), [b"goes on"])
+
+    def test_a_promoted_region_releases_each_packet_id_once_before_its_first_use(self):
+        def take(count):
+            device, payloads = self.resume(worker, receive_maximum=10), []
+            open_ids = set()
+            while len(payloads) < count or open_ids:
+                found = device.read()
+                if found.kind == PUBLISH:
+                    self.assertIn(found.packet_id, released)
+                    open_ids.add(found.packet_id)
+                    payloads.append(found.payload)
+                elif found.packet_id not in open_ids:
+                    released.append(found.packet_id)
+                else:
+                    open_ids.remove(found.packet_id)
+                device.send(ack_packet(PUBREC if found.kind == PUBLISH else PUBCOMP, found.packet_id))
+            device.disconnect()
+            return payloads
+
+        def publish_at_once(payloads):
+            with self.active.connect() as publisher:
+                for packet_id in [publisher.start_publish(self.topic, payload, 2) for payload in payloads]:
+                    publisher.expect(PUBREC, packet_id)
+
+        worker, released = unique("c"), []
+        lost = self.subscribe(worker, 2)
+        self.publish([b"held"])
+        held = lost.receive(acknowledge=False)
+        self.await_copies()
+        self.standby.ask("POST", f"{STANDBY}/promote?force=true")
+        self.turn()
+        self.assertEqual(lost.wait_closed(), USE_ANOTHER_SERVER)
+        self.assertEqual(set(take(1)), {b"held"})
+        self.assertIn(held.packet_id, released)
+        for first in (0, 100):
+            publish_at_once(numbered(100, first))
+            self.assertEqual(take(100), numbered(100, first))
+            self.switch()
+        self.assertEqual(len(released), len(set(released)))
 
     def test_a_session_with_a_shared_subscription_waits_in_its_region(self):
         member = unique("c")

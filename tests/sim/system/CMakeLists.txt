@@ -13,6 +13,7 @@ gem_sim_test(system
         amqp/acts.c amqp/applications.c amqp/connection.c amqp/ending.c amqp/flows.c amqp/probes.c amqp/rules.c
         amqp/bindings.c amqp/setup.c amqp/test_amqp.c
         standby/acts.c standby/devices.c standby/rules.c standby/test_standby.c standby/unsent.c
+        standby/test_devices.c
         together/amqp_guest.c together/mqtt_guest.c together/search.c together/setup.c together/test_together.c
         together/test_bugs.c together/trends.c
     DEPENDS gem_broker_service_planted gem_broker_topic_planted

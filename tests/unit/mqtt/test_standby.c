@@ -82,8 +82,8 @@ Test(mqtt_standby, operations_that_are_cut_or_do_not_fit_add_no_bad_record) {
                                         "07 01'c' 06 01 02 01 00 02 01",
                                         "05 01'd' 01 00",
                                         "08 01'c' 02 05 00",
-"08 01'c' 04 05 808002",
-"09 01'c' 00",
+                                        "08 01'c' 04 05 808002",
+                                        "09 01'c' 00",
                                         "02 01'c' 15 03 04 00 00 00 00 00 06 0a'$share/g/b' 01 00"};
     const struct rt_bytes whole = spelled(golden_operations);
     unsigned accepted = 0;
@@ -114,12 +114,13 @@ Test(mqtt_standby, a_session_with_a_shared_subscription_or_no_expiry_is_not_copi
 }
 
 Test(mqtt_standby, an_entry_of_the_journal_keeps_its_bytes) {
-    const struct rt_bytes golden = spelled("01 06 03 01 10 0000000000000102 05 01'p' 02'op' 07 01'r'");
+    const struct rt_bytes golden =
+        spelled("01 06 03 01 10 0000000000000102 05 01'p' 02'op' 07 01'r'");
     struct mqtt_journal_entry entry;
     for (size_t size = 0; size < golden.size; size++)
         cr_assert_not(mqtt_journal_entry_decode(RT_BYTES(golden.data, size), &entry));
-    cr_assert_not(
-        mqtt_journal_entry_decode(spelled("01 00 03 10 10 0000000000000102 05 00 00 00 00"), &entry));
+    cr_assert_not(mqtt_journal_entry_decode(
+        spelled("01 00 03 10 10 0000000000000102 05 00 00 00 00"), &entry));
     cr_assert(mqtt_journal_entry_decode(golden, &entry));
     cr_assert(entry.epoch == 3 && entry.shard == 1 && entry.shards == 16 && entry.series == 258 &&
               entry.sequence == 5);
@@ -128,7 +129,8 @@ Test(mqtt_standby, an_entry_of_the_journal_keeps_its_bytes) {
 }
 
 Test(mqtt_standby, a_retained_value_keeps_its_bytes) {
-    const struct rt_bytes golden = spelled("01'a' 0000000000000102 03 04 05 00 01 0503 01'a' 01'x'");
+    const struct rt_bytes golden =
+        spelled("01'a' 0000000000000102 03 04 05 00 01 0503 01'a' 01'x'");
     struct mqtt_retained_copy copy;
     struct rt_writer w = rt_writer_into(&out);
     struct rt_reader r =
@@ -145,7 +147,8 @@ Test(mqtt_standby, a_retained_value_keeps_its_bytes) {
 }
 
 Test(mqtt_standby, a_standing_keeps_its_bytes) {
-    const struct rt_bytes golden = spelled("02 03 09 0b 03 08 0a 10 01 0000000000000102 05 0f 01'p'");
+    const struct rt_bytes golden =
+        spelled("02 03 09 0b 03 08 0a 10 01 0000000000000102 05 0f 01'p'");
     struct mqtt_standing standing = {0};
     struct rt_writer w = rt_writer_into(&out);
     for (size_t size = 0; size <= golden.size; size++) {
@@ -154,7 +157,8 @@ Test(mqtt_standby, a_standing_keeps_its_bytes) {
                      size == golden.size ? RT_OK : RT_ECORRUPT);
     }
     cr_assert(standing.duty == MQTT_DUTY_FOLLOWS && standing.after.ledger == 4 &&
-standing.final_series == 9 && standing.has_passed_own && standing.sources->is_final && standing.sources->is_whole);
+              standing.final_series == 9 && standing.has_passed_own && standing.sources->is_final &&
+              standing.sources->is_whole);
     mqtt_standing_encode(&standing, &w);
     cr_assert(rt_bytes_equal(rt_buf_bytes(&out), golden));
     mqtt_standing_fini(&standing);

@@ -37,7 +37,8 @@ static void skipped_count(const struct mqtt_tap *tap) {
 static bool was_routed(struct mqtt_tap *tap, const struct mqtt_item *item) {
     const struct mqtt_feed *feed = tap->feed;
     if (!feed->gate_lists) return false;
-    if (item->source.ledger < 0) return feed->gate == MQTT_GATE_FOLLOWS || feed->gate == MQTT_GATE_MIRRORS;
+    if (item->source.ledger < 0)
+        return feed->gate == MQTT_GATE_FOLLOWS || feed->gate == MQTT_GATE_MIRRORS;
     if (tap->gate_version != feed->gate_version) mqtt_tap_find_routed(tap);
     return !is_after(
         (struct mqtt_position){item->source.ledger, item->source.entry, item->position.index},

@@ -13,8 +13,8 @@ static bool is_set(const json_t *answer, const char *member) {
 }
 
 static void object(struct mqtt_job *job, size_t shard, const char *why) {
-    mqtt_job_answer(job,
-                    json_pack("{s:o}", "objection", json_sprintf("MQTT shard %zu: %s", shard, why)));
+    mqtt_job_answer(
+        job, json_pack("{s:o}", "objection", json_sprintf("MQTT shard %zu: %s", shard, why)));
 }
 
 // Followers at the distance of their period have to agree, and only the first of them counts.

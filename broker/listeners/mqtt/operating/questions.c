@@ -262,9 +262,12 @@ static const struct kind {
     json_t *(*answer)(const struct question *question);  // NULL: the question is invalid
     bool waits_for_log;
 } kinds[] = {
-    {"sessions", sessions_list, false},        {"session", session_show, false},
-    {"endSession", session_end, true},         {"retained", retained_list, false},
-    {"deleteRetained", retained_delete, true}, {"totals", totals_get, false},
+    {"sessions", sessions_list, false},
+    {"session", session_show, false},
+    {"endSession", session_end, true},
+    {"retained", retained_list, false},
+    {"deleteRetained", retained_delete, true},
+    {"totals", totals_get, false},
     {"handover", handover_check, true},
     {"shard", shard_describe, true},  // A shard that cannot store must not look healthy.
 };

@@ -96,7 +96,8 @@ static void gap_clear(struct mqtt_retained_space *space, const struct mqtt_retai
     const struct mqtt_retained_topic *end =
         before.size ? mqtt_retained_from(&space->index, before) : NULL;
     struct rt_buf name = {0};
-    for (const struct mqtt_retained_topic *topic; (topic = topic_after(space, after)) && topic != end;) {
+    for (const struct mqtt_retained_topic *topic;
+         (topic = topic_after(space, after)) && topic != end;) {
         rt_buf_clear(&name);
         rt_buf_append(&name, mqtt_retained_name(topic));
         after = rt_buf_bytes(&name);

@@ -103,7 +103,8 @@ void mqtt_copy_remove(struct rt_writer *w, const struct mqtt_session *session, u
 }
 
 bool mqtt_session_uses_ids(const struct mqtt_session *session) {
-    return session->inbox.begun || session->doubtful.first || (session->received && session->received->count);
+    return session->inbox.begun || session->doubtful.first ||
+           (session->received && session->received->count);
 }
 
 void mqtt_copy_ids(struct rt_writer *w, const struct mqtt_session *session) {
@@ -289,9 +290,14 @@ static void doubtful_ids_apply(struct applying *self) {
 }
 
 static bool operation_apply(struct applying *self, uint8_t type, struct rt_bytes fields) {
-    static void (*const appliers[OPERATIONS])(struct applying * self) = {
-        [STATE] = state_apply, [END] = end_apply,       [ITEMS] = items_apply,
-        [KEEP] = keep_apply,   [REMOVE] = remove_apply, [IDS] = ids_apply, [DOUBTFUL_IDS] = doubtful_ids_apply};
+    static void (*const appliers[OPERATIONS])(struct applying * self) = {[STATE] = state_apply,
+                                                                         [END] = end_apply,
+                                                                         [ITEMS] = items_apply,
+                                                                         [KEEP] = keep_apply,
+                                                                         [REMOVE] = remove_apply,
+                                                                         [IDS] = ids_apply,
+                                                                         [DOUBTFUL_IDS] =
+                                                                             doubtful_ids_apply};
     const struct mqtt_copy_target *target = self->target;
     if (type == MESSAGE) {
         const struct copied_message message = {fields, NULL};

@@ -40,7 +40,7 @@ void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id
     const struct mqtt_device_facts *device = &connect->device;
     struct mqtt_engine *engine = conn->engine;
     struct mqtt_message will = connect->will;
-    will.client = RT_BYTES(NULL, 0);  // the session has it
+    will.client = RT_BYTES(NULL, 0);                                   // the session has it
     will.role = conn->password_id ? device->role : RT_BYTES(NULL, 0);  // only of a stored user
     size_t will_size = connect->has_will ? mqtt_message_size(&will) : 0;
     size_t size = device->client.size + device->role.size + device->role_list.size + will_size;

@@ -134,7 +134,7 @@ struct mqtt_attachment {
     uint64_t takeover_debt_ns;  // a time, which each take-over of this client id moves ahead
     struct rt_list link, queue_link, space_link;
     uint16_t releases;  // PUBRELs that it has sent for the first doubtful ids of its session
-    bool is_woken;  // `queue_link` is in its namespace's `ready`
+    bool is_woken;      // `queue_link` is in its namespace's `ready`
     uint8_t close_code, version, address_size;
     uint8_t address[];
 };

@@ -1,6 +1,6 @@
-// After a forced promotion a device may wait for the PUBREL of packet ids that this cluster has never
-// heard of. So each doubtful id gets a PUBREL before its first use. A device answers that with
-// PUBCOMP also if it does not know the id, and no delivery waits for the answer.
+// After a forced promotion a device may wait for the PUBREL of packet ids that this cluster has
+// never heard of. So each doubtful id gets a PUBREL before its first use. A device answers that
+// with PUBCOMP also if it does not know the id, and no delivery waits for the answer.
 //
 //   doubtful.first ...... + conn->releases ...... + doubtful.count
 //      released on this connection     not released yet
@@ -72,5 +72,6 @@ void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id) {
     conn->releases -= passed;
     mqtt_record_doubtful_ids(
         &conn->engine->sessions, session,
-        (struct mqtt_doubtful_ids){mqtt_id_plus(id, 1), (uint16_t)(session->doubtful.count - passed)});
+        (struct mqtt_doubtful_ids){mqtt_id_plus(id, 1),
+                                   (uint16_t)(session->doubtful.count - passed)});
 }

@@ -220,10 +220,12 @@ static void following_stop(struct mqtt_role *self) {
 
 // THE ROLE
 
+// In another epoch this cluster may have been active, although the shard has not seen that.
 static void follow(struct mqtt_role *self, const struct broker_region *region) {
     struct mqtt_standing *standing = &self->standing;
-    if (standing->duty != MQTT_DUTY_FOLLOWS) {
+    if (standing->duty != MQTT_DUTY_FOLLOWS || standing->epoch != region->epoch) {
         leading_stop(self);
+        following_stop(self);
         sessions_visit(self->space->served, device_dismiss);
         // Devices send these messages again in the other cluster.
         mqtt_publisher_refuse_all(mqtt_publisher_of(self->engine->shard, self->space->name),
@@ -235,7 +237,8 @@ static void follow(struct mqtt_role *self, const struct broker_region *region) {
     }
     if (self->follower && mqtt_follower_is_finishing(self->follower)) following_stop(self);
     follower_start(self);
-    if (!standing->has_passed_own && !self->passing.barrier && mqtt_standing_has_positions(standing))
+    if (!standing->has_passed_own && !self->passing.barrier &&
+        mqtt_standing_has_positions(standing))
         mqtt_feed_barrier(self->space->served->feed, NULL, 0, &self->passing, on_own_passed);
 }
 
@@ -347,8 +350,7 @@ static const char *follower_objection(const struct mqtt_role *self, bool is_fina
                                       struct mqtt_handover *view) {
     static const char copying[] = "it is still copying the sessions";
     const struct mqtt_standing *standing = &self->standing;
-    if (!self->follower || mqtt_follower_is_finishing(self->follower))
-        return unaware;
+    if (!self->follower || mqtt_follower_is_finishing(self->follower)) return unaware;
     mqtt_follower_urge(self->follower);
     if (!standing->source_count) return copying;
     for (uint32_t i = 0; i < standing->source_count; i++) {
@@ -376,7 +378,8 @@ struct mqtt_handover mqtt_shard_handover(struct mqtt_shard *shard, struct rt_byt
     if (space && space->role)
         view.objection = (question.follows ? follower_objection : leader_objection)(
             space->role, question.is_final, &view);
-    else if (space || (question.is_final && broker_region_seems_active(engine->server->service, name)))
+    else if (space ||
+             (question.is_final && broker_region_seems_active(engine->server->service, name)))
         view.objection = unaware;
     if (!view.objection) mqtt_shard_touch(shard);
     return view;

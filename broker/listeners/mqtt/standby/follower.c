@@ -37,7 +37,8 @@ static bool is_in_step(const struct mqtt_follower *self) {
 }
 
 static void ask_later(struct mqtt_follower *self) {
-    if ((is_in_step(self) && !mqtt_standing_lacks_retained(self->options.standing)) || self->is_finishing) {
+    if ((is_in_step(self) && !mqtt_standing_lacks_retained(self->options.standing)) ||
+        self->is_finishing) {
         self->ask_ms = ASK_MS;
         rt_timer_cancel(&self->ask);
     } else if (!rt_timer_is_armed(&self->ask)) {
@@ -49,7 +50,9 @@ static void on_ask_due(struct rt_timer *timer) {
     struct mqtt_follower *self = rt_container_of(timer, struct mqtt_follower, ask);
     const struct mqtt_standing *standing = self->options.standing;
     const struct mqtt_journal_entry request = {
-        .flags = is_in_step(self) ? 0 : MQTT_JOURNAL_ASKS, .shard = self->shard->index, .shards = self->shard->count,
+        .flags = is_in_step(self) ? 0 : MQTT_JOURNAL_ASKS,
+        .shard = self->shard->index,
+        .shards = self->shard->count,
         .retained_ms = mqtt_standing_lacks_retained(standing) ? standing->retained_ms : 0};
     if (!mqtt_journal_is_writing(&self->writer))
         mqtt_journal_write(&self->writer, self->shard, self->options.space->name, &request);
@@ -112,7 +115,8 @@ static void entry_apply(struct mqtt_follower *self, struct mqtt_source_shard *so
     self->has_moved = true;
     self->heard_ns = rt_loop_now(self->shard->loop);
     source->is_final = false;
-    if (entry->sequence != source->sequence++ || mqtt_copy_apply(&target, entry->operations) || retained_apply(self, source, entry)) {
+    if (entry->sequence != source->sequence++ || mqtt_copy_apply(&target, entry->operations) ||
+        retained_apply(self, source, entry)) {
         source->series = 0;
         return;
     }

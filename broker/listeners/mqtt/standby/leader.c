@@ -22,7 +22,7 @@ enum {
 
 // What the other cluster has of a session.
 struct copy {
-    uint32_t items;  // the first ones of the inbox
+    uint32_t items;   // the first ones of the inbox
     uint16_t sector;  // of the packet ids
     bool exists : 1, is_queued : 1;
     bool has_old_state : 1;
@@ -185,7 +185,8 @@ static bool session_visit(struct mqtt_leader *self, const struct mqtt_session *s
         return true;
     }
     if (copy->has_old_state || !copy->exists) mqtt_copy_state(&w, session, &self->text);
-    if (!copy->exists || copy->sector != mqtt_copy_sector_of(session)) mqtt_copy_sector(&w, session);
+    if (!copy->exists || copy->sector != mqtt_copy_sector_of(session))
+        mqtt_copy_sector(&w, session);
     copy->sector = mqtt_copy_sector_of(session);
     copy->has_old_items |= !copy->exists;
     copy->exists = true;
@@ -266,15 +267,17 @@ static bool visits_run(struct mqtt_leader *self) {
 }
 
 static void entry_write(struct mqtt_leader *self, uint8_t flags) {
-    const struct mqtt_journal_entry entry = {.flags = flags,
-                                             .epoch = self->options.epoch,
-                                             .shard = self->shard->index,
-                                             .shards = self->shard->count,
-                                             .series = self->series,
-                                             .sequence = self->sequence++,
-                                             .positions = flags ? rt_buf_bytes(&self->positions)
-                                                                : RT_BYTES(NULL, 0),
-                                             .operations = rt_buf_bytes(&self->operations), .retained_ms = self->retained.size ? self->retained_ms : 0, .retained = rt_buf_bytes(&self->retained)};
+    const struct mqtt_journal_entry entry = {
+        .flags = flags,
+        .epoch = self->options.epoch,
+        .shard = self->shard->index,
+        .shards = self->shard->count,
+        .series = self->series,
+        .sequence = self->sequence++,
+        .positions = flags ? rt_buf_bytes(&self->positions) : RT_BYTES(NULL, 0),
+        .operations = rt_buf_bytes(&self->operations),
+        .retained_ms = self->retained.size ? self->retained_ms : 0,
+        .retained = rt_buf_bytes(&self->retained)};
     mqtt_journal_write(&self->writer, self->shard, self->options.space->name, &entry);
     rt_buf_fini(&self->operations);
     rt_buf_fini(&self->retained);

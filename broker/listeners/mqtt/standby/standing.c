@@ -20,7 +20,8 @@ void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer
     rt_write_varint(w, standing->epoch);
     rt_write_varint(w, standing->final_series);
     rt_write_varint(w, standing->retained_ms);
-    rt_write_u8(w, (uint8_t)((standing->has_passed_own ? HAS_PASSED_OWN : 0) | (standing->mirrors_retained ? MIRRORS_RETAINED : 0)));
+    rt_write_u8(w, (uint8_t)((standing->has_passed_own ? HAS_PASSED_OWN : 0) |
+                             (standing->mirrors_retained ? MIRRORS_RETAINED : 0)));
     rt_write_signed_varint(w, standing->after.ledger);
     rt_write_signed_varint(w, standing->after.entry);
     rt_write_varint(w, standing->shards);
@@ -29,8 +30,10 @@ void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer
         const struct mqtt_source_shard *source = &standing->sources[i];
         rt_write_be64(w, source->series);
         rt_write_varint(w, source->sequence);
-        rt_write_u8(w, (uint8_t)((source->has_positions ? HAS_POSITIONS : 0) |
-                                 (source->is_final ? IS_FINAL : 0) | (source->is_whole ? IS_WHOLE : 0) | (source->has_retained ? HAS_RETAINED : 0)));
+        rt_write_u8(
+            w, (uint8_t)((source->has_positions ? HAS_POSITIONS : 0) |
+                         (source->is_final ? IS_FINAL : 0) | (source->is_whole ? IS_WHOLE : 0) |
+                         (source->has_retained ? HAS_RETAINED : 0)));
         mqtt_text_write(w, rt_buf_bytes(&source->positions));
     }
 }
@@ -80,7 +83,8 @@ bool mqtt_standing_has_finals(const struct mqtt_standing *standing) {
 
 bool mqtt_standing_lacks_retained(const struct mqtt_standing *standing) {
     uint32_t whole = 0;
-    for (uint32_t i = 0; i < standing->source_count; i++) whole += standing->sources[i].has_retained;
+    for (uint32_t i = 0; i < standing->source_count; i++)
+        whole += standing->sources[i].has_retained;
     return standing->retained_ms && (!whole || whole < standing->source_count);
 }
 
@@ -90,7 +94,8 @@ void mqtt_standing_gate_set(const struct mqtt_standing *standing, struct mqtt_fe
     for (uint32_t i = 0; i < lists; i++)
         rt_buf_append(&positions, rt_buf_bytes(&standing->sources[i].positions));
     enum mqtt_gate gate = lists ? MQTT_GATE_SKIPS : MQTT_GATE_OPEN;
-    if (standing->duty == MQTT_DUTY_FOLLOWS) gate = standing->mirrors_retained ? MQTT_GATE_MIRRORS : MQTT_GATE_FOLLOWS;
+    if (standing->duty == MQTT_DUTY_FOLLOWS)
+        gate = standing->mirrors_retained ? MQTT_GATE_MIRRORS : MQTT_GATE_FOLLOWS;
     if (standing->final_series) gate = MQTT_GATE_CLOSED;
     mqtt_feed_set_gate(feed, gate, rt_buf_bytes(&positions), lists);
     rt_buf_fini(&positions);

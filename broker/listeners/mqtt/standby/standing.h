@@ -17,14 +17,14 @@ struct mqtt_source_shard {
     uint64_t sequence;  // of its next entry
     bool is_whole;      // the first round of the series has ended
     bool has_positions, is_final;
-    bool has_retained;  // it has sent all that the follower has asked for
+    bool has_retained;        // it has sent all that the follower has asked for
     struct rt_buf positions;  // of its feed
 };
 
 // Zeroed, it is that of a namespace without standby mode.
 struct mqtt_standing {
     enum mqtt_duty duty;
-    uint64_t epoch;                  // in which it leads, or from which on it follows
+    uint64_t epoch;  // in which it leads or follows
     // Of a leader: the series whose final round is in the journal; 0: none. The sessions then rest,
     // and no later owner of the shard sends them again, unless the switch is called off.
     uint64_t final_series;
@@ -32,7 +32,7 @@ struct mqtt_standing {
     // Of a follower since a forced promotion: when it began, which names its request for the
     // retained messages. Its own may have come from unsent messages. 0: it needs none.
     uint64_t retained_ms;
-    bool mirrors_retained;  // it has applied some
+    bool mirrors_retained;           // it has applied some
     struct proto_ml_position after;  // in the journal; only with sources
     uint32_t shards;                 // of the other cluster; 0: not known
     uint32_t source_count;

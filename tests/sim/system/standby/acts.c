@@ -193,6 +193,13 @@ static const struct act rows[] = {
     {"offload", offload, WITH(OFFLOAD), .weight = 2},
 };
 
+const struct act *standby_act_find(const char *name) {
+    for (unsigned i = 0; i < COUNT_OF(rows); i++) {
+        if (strcmp(rows[i].name, name) == 0) return &rows[i];
+    }
+    return act_find(name);
+}
+
 // The rules of the features that are left out expect each region to act by itself.
 void standby_plan_draw(struct plan *plan, uint64_t seed) {
     static const enum feature left_out[] = {SHADOWS,  TIME_TO_LIVE, QUOTAS,      NNG,

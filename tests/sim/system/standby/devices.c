@@ -7,8 +7,10 @@
 #include "tests/sim/system/standby/standby.h"
 
 enum { SENDER, EXACT, SLEEPER, DEVICES };
-enum { NEWS_MAX = 600, TRAVEL_S = 2, KEEP_ALIVE_S = 10 };
-#define NEWS_TOPIC "news"
+enum { NEWS_MAX = 600, TRAVEL_S = 2, KEEP_ALIVE_S = 10, RETAINED_TOPICS = 20 };
+// With no more messages than this, the first promotion releases at once all ids that a device
+// holds.
+enum { RELEASED_NEWS = 128 };
 
 static struct device devices[DEVICES];
 static unsigned attempts[DEVICES];
@@ -19,7 +21,7 @@ static struct news {
     bool is_in_doubt;    // a promotion may repeat it, and lose it unless it has travelled
     unsigned arrivals[DEVICES];
 } news[NEWS_MAX];
-static unsigned news_count, last_number[DEVICES];
+static unsigned news_count, promotions, last_number[DEVICES];
 static bool was_promoted, is_promoted;  // the latter: and not switched since
 
 static struct {
@@ -34,9 +36,10 @@ bool standby_has_devices(void) {
 
 // EVENTS
 
-// A promoted region does not know the packet ids in flight.
+// A promoted region does not know the packet ids in flight, and releases those of QoS 2.
 static void on_violated(struct device *device, const char *rule, const char *detail) {
-    if (!was_promoted) rule_broken(rule, "%s: %s", device->client, detail);
+    if (!was_promoted || device == &devices[EXACT])
+        rule_broken(rule, "%s: %s", device->client, detail);
 }
 
 static void on_traced(struct device *device, const char *text) {
@@ -84,7 +87,8 @@ static void on_received(struct device *device, const struct device_delivery *del
 
 static void news_publish(unsigned count) {
     for (; count && news_count < NEWS_MAX; count--, news_count++) {
-        struct device_message message = {.topic = NEWS_TOPIC, .qos = 2};
+        struct device_message message = {.qos = 2, .retain = true};
+        snprintf(message.topic, sizeof(message.topic), "news/%u", news_count % RETAINED_TOPICS);
         snprintf(message.text, sizeof(message.text), "%u", news_count);
         news[news_count].is_in_doubt = is_promoted;
         device_publish(&devices[SENDER], &message);
@@ -115,6 +119,7 @@ void devices_act(const struct step *step) {
 
 void devices_note_promotion(void) {
     was_promoted = is_promoted = true;
+    promotions++;
     for (unsigned i = 0; i < news_count; i++) news[i].is_in_doubt = true;
 }
 
@@ -129,7 +134,9 @@ static void host_boot(struct rt_sim_program *program, struct rt_machine *machine
 static void business_find(struct lack *lack) {
     for (const struct device *device = devices; device < devices + DEVICES; device++) {
         const bool has_requests = device->oldest < device->request_count;
-        if (!device->is_connected || (was_promoted ? has_requests : !device_is_idle(device)))
+        const bool may_hold_ids = was_promoted && (device != &devices[EXACT] || promotions > 1 ||
+                                                   news_count > RELEASED_NEWS);
+        if (!device->is_connected || (may_hold_ids ? has_requests : !device_is_idle(device)))
             lack_note(lack, "the active region serves devices", "%s waits; its last code is %#x",
                       device->client, device->code);
     }
@@ -157,7 +164,7 @@ void devices_prepare(void) {
         device->session_expiry_s = PROTO_MQTT_NEVER_EXPIRES;
         host_choose(device);
         device_connect(device);
-        if (role != SENDER) device_subscribe(device, NEWS_TOPIC, role == EXACT ? 2 : 1);
+        if (role != SENDER) device_subscribe(device, "news/#", role == EXACT ? 2 : 1);
     }
     lack_await(business_find);
     device_leave(&devices[SLEEPER], DEVICE_DISCONNECTS);
@@ -175,6 +182,28 @@ static void news_lack_find(struct lack *lack) {
     }
 }
 
+// Returns the publish time of each retained message.
+static json_t *retained_of(unsigned region) {
+    json_t *times = json_object();
+    rest_insist(region, "GET", NULL, "/admin/v3/mqtt/" SPACE "/retained");
+    const json_t *rows = rest_json("retained", NULL);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        json_object_set(times, json_string_value(json_object_get(row, "topic")),
+                        json_object_get(row, "publishTimestamp"));
+    }
+    return times;
+}
+
+static void retained_lack_find(struct lack *lack) {
+    json_t *east = retained_of(EAST), *west = retained_of(WEST);
+    if (!json_object_size(east) || !json_equal(east, west))
+        lack_note(lack, "retained messages end equal", "east has %zu, and west %zu",
+                  json_object_size(east), json_object_size(west));
+    json_decref(east);
+    json_decref(west);
+}
+
 void devices_settle(void) {
     if (!standby_has_devices()) return;
     for (struct device *device = devices; device < devices + DEVICES; device++) {
@@ -185,6 +214,7 @@ void devices_settle(void) {
     is_promoted = false;
     news_publish(3);
     lack_await(news_lack_find);
+    lack_await(retained_lack_find);
     for (unsigned role = 0; role < DEVICES; role++)
         device_leave(&devices[role], DEVICE_DISCONNECTS);
 }

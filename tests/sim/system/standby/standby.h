@@ -6,6 +6,7 @@
 
 // acts.c
 void standby_plan_draw(struct plan *plan, uint64_t seed);
+const struct act *standby_act_find(const char *name);  // also those of act_find
 void standby_prepare(void);
 unsigned standby_active(void);  // as far as the operators know
 // After the faults: the regions have to agree, and a switch has to succeed.

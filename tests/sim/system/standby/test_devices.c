@@ -1,0 +1,56 @@
+// Fixed plans for the devices of devices.c, which take part in each third seed.
+#include <criterion/criterion.h>
+
+#include "tests/sim/system/standby/standby.h"
+
+// As the number of a step, these let twelve messages be published. With the second the subscriber
+// of QoS 2 then stops acknowledging, and with the third the messages get time to travel.
+enum { PUBLISHES = 59, WITHHOLDS = 107, AWAITS_TRAVEL = 47 };
+
+static struct step step_of(const char *act, unsigned region, unsigned number) {
+    return (struct step){standby_act_find(act), region,         1, number,
+                         .duration_ms = 3000,   .pause_ms = 300};
+}
+
+static void plan_check(uint64_t seed, const struct step *steps, unsigned count) {
+    struct plan plan = {.seed = seed,
+                        .features = WITH(REPLICATION) | WITH(REPLICATED_SUBSCRIPTIONS) |
+                                    WITH(RETENTION) | WITH(PARTITIONS) | WITH(TWO_BROKERS),
+                        .traits = STANDBY | PRODUCTION,
+                        .step_count = count};
+    memcpy(plan.steps, steps, count * sizeof(*steps));
+    struct verdict verdict = plan_judge(&plan, 0, true);
+    if (verdict.rule[0]) plan_report_failure(&plan, &verdict);
+    cr_expect_not(verdict.rule[0], "seed %llu", (unsigned long long)seed);
+    cr_expect(verdict.standby_reached[STANDBY_DEVICE] && verdict.standby_reached[STANDBY_SWITCH]);
+}
+
+// The topic stores the messages when the bookie is back, long after the devices' grace time.
+Test(sim_system, devices_repeat_no_message_that_was_being_stored_at_a_switch) {
+    const struct step steps[] = {step_of("a bookie loses power", EAST, 86),
+                                 step_of("switch the namespace", WEST, PUBLISHES)};
+    plan_check(7011, steps, COUNT_OF(steps));
+}
+
+Test(sim_system, devices_keep_their_sessions_when_a_switch_meets_shards_without_owner) {
+    for (unsigned region = EAST; region <= WEST; region++) {
+        const struct step steps[] = {
+            step_of("publish, mostly in the active region", EAST, PUBLISHES),
+            step_of("kill a broker", region, 1), step_of("switch the namespace", EAST, PUBLISHES)};
+        plan_check(18, steps, COUNT_OF(steps));
+    }
+}
+
+Test(sim_system, devices_get_the_pubrels_of_a_lost_region) {
+    const struct step steps[] = {step_of("publish, mostly in the active region", EAST, WITHHOLDS),
+                                 step_of("promote the region", WEST, 0)};
+    plan_check(6, steps, COUNT_OF(steps));
+}
+
+// Of 27 messages for 20 topics, the unsent ones make some topics and replace the values of others.
+Test(sim_system, devices_leave_no_retained_message_from_unsent_messages) {
+    const struct step steps[] = {
+        step_of("publish, mostly in the active region", EAST, AWAITS_TRAVEL),
+        step_of("promote the standby during an outage", WEST, PUBLISHES)};
+    for (uint64_t seed = 6; seed <= 12; seed += 6) plan_check(seed, steps, COUNT_OF(steps));
+}
