@@ -6,11 +6,6 @@
 #include "broker/json.h"
 #include "runtime/text/time_text.h"
 
-const char *field_text_of(const json_t *object, const char *key) {
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
-
 void field_int(json_t *object, const char *key, uint64_t value) {
     json_object_set_new(object, key, json_integer(value > INT64_MAX ? INT64_MAX : (int64_t)value));
 }

@@ -7,8 +7,6 @@
 #include "proto/pulsar/managed_ledger.h"
 #include "runtime/arena.h"
 
-const char *field_text_of(const json_t *object, const char *key);  // "" unless it is a string
-
 void field_int(json_t *object, const char *key, uint64_t value);  // limited to 2^63-1
 void field_real(json_t *object, const char *key, double value);
 void field_bool(json_t *object, const char *key, bool value);

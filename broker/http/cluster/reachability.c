@@ -81,7 +81,8 @@ static void on_surveyed(struct admin_survey *survey, json_t *servers, struct rt_
     (void)damage;
     json_array_foreach(servers, i, server) {
         json_object_set(json_object_get(self->answer, "metadataServers"),
-                        field_text_of(server, "server"), json_object_get(server, "isRunning"));
+                        broker_json_text_of(server, "server"),
+                        json_object_get(server, "isRunning"));
     }
     json_decref(servers);
     part_end(self);

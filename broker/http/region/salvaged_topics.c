@@ -235,8 +235,8 @@ static void on_whole(struct admin_call *call, rt_err err) {
     const struct broker_partitions whole = broker_partitions_read(call->steps.record.data);
     json_t *record = admin_record(call);
     if (!record) return;
-    bool is_own =
-        strcmp(field_text_of(json_object_get(record, "properties"), MARK), self->instance) == 0;
+    bool is_own = strcmp(broker_json_text_of(json_object_get(record, "properties"), MARK),
+                         self->instance) == 0;
     json_decref(record);
     if (!is_own || whole.is_deleted || (uint32_t)self->name.partition >= whole.count)
         return answer(call, "exists");
@@ -265,8 +265,8 @@ static bool ledgers_take(struct topic_call *self, const struct offload_settings 
     for (size_t i = 0; i < self->count; i++) {
         const json_t *item = json_array_get(list, i);
         struct proto_ml_ledger *ledger = &self->ledgers[i];
-        if (!admin_salvage_ledger(&self->call, settings, field_text_of(item, "key"), self->instance,
-                                  ledger))
+        if (!admin_salvage_ledger(&self->call, settings, broker_json_text_of(item, "key"),
+                                  self->instance, ledger))
             return false;
         self->end_offset = number_or(item, "endOffset", self->end_offset);
         ledger->entries = number_or(item, "entries", 0);
@@ -298,7 +298,8 @@ static void put_topic(struct admin_call *call) {
     if (!admin_topic(call, &self->name) || !admin_body(call)) return;
     const struct offload_settings *settings = admin_salvage_settings(call);
     if (!settings) return;
-    self->instance = rt_arena_text(call->arena, rt_bytes_of(field_text_of(call->body, "instance")));
+    self->instance =
+        rt_arena_text(call->arena, rt_bytes_of(broker_json_text_of(call->body, "instance")));
     self->partitions = number_or(call->body, "partitions", 0);
     self->is_log = json_is_true(json_object_get(call->body, "hasOffsets"));
     self->is_dry_run = admin_query_is_true(call, "dryRun", false);

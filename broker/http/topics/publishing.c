@@ -401,7 +401,7 @@ static void post_messages(struct admin_call *call) {
     if (own->name.partition >= 0)
         return admin_refuse(call, 400, "Topic name can't contain '-partition-' suffix.");
     const json_t *version = json_object_get(call->body, "schemaVersion");
-    const char *producer = field_text_of(call->body, "producerName");
+    const char *producer = broker_json_text_of(call->body, "producerName");
     own->format.producer_name = *producer ? producer : "RestProducer";
     own->format.version = json_is_integer(version) ? json_integer_value(version) : -1;
     if (own->format.version < 0 && !admin_message_schema_take(call, &own->schema)) return;
