@@ -1,4 +1,4 @@
-// Decimal numbers in BookKeeper's text records and paths. Private to proto/.
+// Decimal numbers in text records and paths.
 #ifndef GEMINGA_PROTO_DECIMAL_H
 #define GEMINGA_PROTO_DECIMAL_H
 

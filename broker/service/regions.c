@@ -1,7 +1,7 @@
 #include "broker/service/regions.h"
 
 #include "broker/catalog/policies/standby.h"
-#include "broker/topic/queue_topic.h"
+#include "broker/topic/topic.h"
 
 enum { RETRY_MS = 500, SEARCH_MS = 500 };
 
@@ -41,7 +41,7 @@ static void region_set(struct broker_region_watch *watch, const struct broker_na
     *region = (struct broker_region){.is_known = true};
     if (space) {
         region->replicates = space->settings.replicates;
-        region->keeps_queues_local = broker_queues_stay_local(space->properties);
+        region->sharing = space->sharing;
         region->role = space->settings.standby;
     }
     if (region->role) {

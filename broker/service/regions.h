@@ -11,7 +11,7 @@
 struct broker_region {
     bool is_known;  // A namespace that does not exist is known, and is not replicated.
     bool replicates;
-    bool keeps_queues_local;  // BROKER_QUEUES_PROPERTY
+    struct broker_sharing sharing;
     enum broker_standby_role role;
     uint64_t epoch;  // this and the next two only with a role
     bool is_forced;  // the epoch began with a forced promotion

@@ -8,6 +8,7 @@
 #include "broker/own_names.h"
 #include "broker/topic/subscribing.h"
 #include "broker/topic/topic.h"
+#include "proto/decimal.h"
 
 #define BROKER_QUEUE_ID_PROPERTY "geminga.queueId"
 // The topic was in use before its queue was declared, and outlives it.
@@ -25,23 +26,16 @@ static inline bool broker_topic_is_queue(const struct broker_topic *topic) {
            managed_ledger_property(topic->log, BROKER_QUEUE_ID_PROPERTY).size;
 }
 
-// Takes the value of BROKER_QUEUE_ID_PROPERTY. Returns 0 for an empty one.
+// Takes the value of BROKER_QUEUE_ID_PROPERTY. Returns 0 if it is no number.
 static inline uint64_t broker_queue_id_parse(struct rt_bytes digits) {
-    uint64_t id = 0;
-    for (size_t i = 0; i < digits.size; i++) id = id * 10 + (uint8_t)(digits.data[i] - '0');
-    return id;
+    int64_t id = 0;
+    return proto_decimal_read(digits, &id) ? (uint64_t)id : 0;
 }
 
 // Returns 0 if the topic belongs to no queue.
 static inline uint64_t broker_topic_queue_id(const struct broker_topic *topic) {
     if (!broker_topic_is_queue(topic)) return 0;
     return broker_queue_id_parse(managed_ledger_property(topic->log, BROKER_QUEUE_ID_PROPERTY));
-}
-
-// `properties` are those of a namespace, and may be NULL.
-static inline bool broker_queues_stay_local(const json_t *properties) {
-    const char *value = json_string_value(json_object_get(properties, BROKER_QUEUES_PROPERTY));
-    return value && strcmp(value, "local") == 0;
 }
 
 static inline bool broker_subscription_is_queue(const struct broker_subscription *subscription) {

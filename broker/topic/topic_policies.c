@@ -55,7 +55,7 @@ static void half_settings_force(const struct broker_topic *topic,
 // A queue has its own limits and times to live.
 static void queue_settings_force(const struct broker_topic *topic,
                                  struct broker_settings *settings) {
-    if (broker_queues_stay_local(broker_namespace_properties(&topic->topics->spaces, &topic->name)))
+    if (broker_namespace_sharing(&topic->topics->spaces, &topic->name).keeps_queues_local)
         settings->replicates = false;
     settings->deletes_idle = settings->pauses_on_ack_state = false;
     settings->delays = true;

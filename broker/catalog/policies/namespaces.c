@@ -3,9 +3,7 @@
 #include <string.h>
 
 #include "broker/catalog/policies/standby.h"
-#include "broker/inherited.h"
 #include "broker/names.h"
-#include "broker/own_names.h"
 #include "runtime/log.h"
 
 static void namespace_read(struct broker_namespace *namespace);
@@ -13,9 +11,6 @@ static void namespace_read(struct broker_namespace *namespace);
 static void reading_end(struct broker_namespaces *namespaces);
 
 enum { RETRY_S = 5 };
-
-// Among the properties of an inherited namespace, only in memory.
-#define IS_INHERITED "geminga.isInherited"
 
 static void namespace_free(struct broker_namespace *namespace) {
     struct broker_namespaces *namespaces = namespace->namespaces;
@@ -32,18 +27,14 @@ static void namespace_free(struct broker_namespace *namespace) {
 // APPLYING A RECORD
 
 // Refuses damaged records. Counting one as empty would switch off the quotas of the namespace.
-// Appends the record to `kept` without its permissions, which may be very many and which no topic
+// Sets `fresh` to the record without its permissions, which may be very many and which no topic
 // needs.
-static rt_err record_check(const struct broker_namespace *namespace, struct rt_bytes data,
-                           struct rt_buf *kept) {
+static rt_err record_parse(struct broker_namespace *namespace, struct rt_bytes data) {
     struct rt_why why = {{0}};
-    json_t *record = NULL;
-    rt_err err = broker_json_parse(data, &record, &why);
-    if (!err && record && !json_is_object(record))
+    rt_err err = broker_json_parse(data, &namespace->fresh, &why);
+    if (!err && namespace->fresh && !json_is_object(namespace->fresh))
         err = rt_why_set(&why, RT_EINVAL, "not a JSON object");
-    json_object_del(record, "auth_policies");
-    if (!err && record) broker_json_print(record, kept);
-    json_decref(record);
+    json_object_del(namespace->fresh, "auth_policies");
     if (!err) return RT_OK;
     rt_log_error("broker", "the record of a namespace is damaged namespace=%s why=%s",
                  namespace->name, why.text);
@@ -69,12 +60,9 @@ static enum broker_standby_role role_of(const struct broker_namespace *namespace
                                       (uint64_t)doubted >= namespace->standby->epoch);
 }
 
-static void settings_update(struct broker_namespace *namespace) {
-    json_t *record = NULL;
+static void settings_update(struct broker_namespace *namespace, const json_t *record) {
     namespace->settings = namespace->namespaces->settings;
     namespace->creation = namespace->namespaces->creation;
-    // record_check has accepted it.
-    RT_IGNORE(broker_json_parse(rt_buf_bytes(&namespace->record), &record, NULL));
     namespace->is_deleted = json_is_true(json_object_get(record, "deleted"));
     namespace->is_elsewhere = is_of_other_clusters(namespace, record);
     broker_policies_apply(record, namespace->namespaces->cluster, &namespace->settings,
@@ -83,14 +71,7 @@ static void settings_update(struct broker_namespace *namespace) {
     if (namespace->is_deleted || namespace->is_elsewhere) namespace->creation.is_allowed = false;
     json_decref(namespace->properties);
     namespace->properties = json_incref(json_object_get(record, "properties"));
-    json_object_del(namespace->properties, IS_INHERITED);
-    if (broker_record_is_inherited(record)) {
-        json_t *forced = json_pack("{sb ss}", IS_INHERITED, 1, BROKER_QUEUES_PROPERTY, "local");
-        json_object_update_missing(forced, namespace->properties);
-        json_decref(namespace->properties);
-        namespace->properties = forced;
-    }
-    json_decref(record);
+    namespace->sharing = broker_sharing_of(record);
 }
 
 static void watches_tell(const struct broker_namespace *namespace) {
@@ -106,12 +87,19 @@ static void change_report(const struct broker_namespace *namespace) {
     watches_tell(namespace);
 }
 
+static void settings_renew(struct broker_namespace *namespace) {
+    json_t *record = NULL;
+    // record_parse has accepted it.
+    RT_IGNORE(broker_json_parse(rt_buf_bytes(&namespace->record), &record, NULL));
+    settings_update(namespace, record);
+    json_decref(record);
+    change_report(namespace);
+}
+
 void broker_namespaces_rebase(struct broker_namespaces *namespaces) {
     struct broker_namespace *namespace, *next;
     HASH_ITER (hh, namespaces->items, namespace, next) {
-        if (namespace->record.size == 0) continue;
-        settings_update(namespace);
-        change_report(namespace);
+        if (namespace->record.size) settings_renew(namespace);
     }
 }
 
@@ -122,19 +110,18 @@ struct rt_bytes broker_namespace_record(const struct broker_namespaces *namespac
     return namespace ? rt_buf_bytes(&namespace->record) : RT_BYTES(NULL, 0);
 }
 
-bool broker_namespace_is_inherited(const struct broker_namespaces *namespaces,
-                                   struct rt_bytes full) {
-    const struct broker_namespace *namespace = NULL;
-    HASH_FIND(hh, namespaces->items, full.data, full.size, namespace);
-    return namespace && json_object_get(namespace->properties, IS_INHERITED);
-}
-
 static const struct broker_namespace *namespace_of(const struct broker_namespaces *namespaces,
                                                    const struct broker_name *topic) {
     const struct broker_namespace *namespace = NULL;
     size_t size = topic->tenant.size + 1 + topic->space.size;
     HASH_FIND(hh, namespaces->items, topic->tenant.data, size, namespace);
     return namespace;
+}
+
+struct broker_sharing broker_namespace_sharing(const struct broker_namespaces *namespaces,
+                                               const struct broker_name *topic) {
+    const struct broker_namespace *namespace = namespace_of(namespaces, topic);
+    return namespace ? namespace->sharing : (struct broker_sharing){0};
 }
 
 const json_t *broker_namespace_properties(const struct broker_namespaces *namespaces,
@@ -170,9 +157,8 @@ void broker_namespaces_doubt(struct broker_namespaces *namespaces, json_t *doubt
     json_decref(namespaces->doubts);
     namespaces->doubts = doubts;
     HASH_ITER (hh, namespaces->items, namespace, next) {
-        if (!namespace->standby || role_of(namespace) == namespace->settings.standby) continue;
-        settings_update(namespace);
-        change_report(namespace);
+        if (namespace->standby && role_of(namespace) != namespace->settings.standby)
+            settings_renew(namespace);
     }
 }
 
@@ -260,17 +246,20 @@ static bool needs_no_record(const struct broker_namespace *namespace) {
 static void records_take(struct broker_namespace *namespace, const struct broker_standby *standby,
                          rt_err err) {
     struct broker_namespaces *namespaces = namespace->namespaces;
+    json_t *fresh = namespace->fresh;
     bool is_first = namespace->record.size == 0;
     bool is_missing = err == RT_ENOTFOUND && needs_no_record(namespace);
     if (is_missing) err = RT_OK;
+    namespace->fresh = NULL;
     namespace->is_reading = false;
     if (namespaces->closed) err = RT_ECANCELED;
-    if (!err && namespace->reads_again) {
+    if ((!err || err == RT_ECORRUPT) && namespace->reads_again) {
+        json_decref(fresh);
         namespace_read(namespace);
         return reading_end(namespaces);
     }
     struct rt_buf kept = {0};
-    if (!err) err = record_check(namespace, namespace->fresh, &kept);
+    if (!err && fresh) broker_json_print(fresh, &kept);
     namespace->is_known = !err && !is_missing;
     struct rt_bytes record = kept.size ? rt_buf_bytes(&kept) : RT_BYTES_LITERAL("{}");
     const char *isolation =
@@ -283,11 +272,12 @@ static void records_take(struct broker_namespace *namespace, const struct broker
         namespace->isolation = isolation;
         rt_buf_clear(&namespace->record);
         rt_buf_append(&namespace->record, record);
-        settings_update(namespace);
+        settings_update(namespace, fresh);
         if (!is_first) change_report(namespace);
         if (is_first && namespace->standby) watches_tell(namespace);
     }
     rt_buf_fini(&kept);
+    json_decref(fresh);
     waiters_answer(namespace, err);
     // The known policies stay in force until the record can be read again, since the topics still
     // exist.
@@ -310,20 +300,13 @@ static void on_standby_read(struct meta_record_op *op, rt_err err) {
     records_take(namespace, &standby, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
-static bool has_several_clusters(struct rt_bytes data) {
-    json_t *record = NULL;
-    if (broker_json_parse(data, &record, NULL)) return false;
-    size_t count = json_array_size(json_object_get(record, "replication_clusters"));
-    json_decref(record);
-    return count > 1;
-}
-
 static void on_local_read(struct meta_record_op *op, rt_err err) {
     struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
     struct broker_namespaces *namespaces = namespace->namespaces;
     namespace->fresh_local = err ? RT_BYTES(NULL, 0) : op->data;
     if (err == RT_ENOTFOUND) err = RT_OK;
-    if (err || namespaces->closed || !has_several_clusters(namespace->fresh))
+    if (err || namespaces->closed ||
+        json_array_size(json_object_get(namespace->fresh, "replication_clusters")) < 2)
         return records_take(namespace, &(struct broker_standby){0}, err);
     const char *path =
         rt_arena_print(&namespace->arena, BROKER_STANDBY_PATH "/%s", namespace->name);
@@ -334,7 +317,7 @@ static void on_local_read(struct meta_record_op *op, rt_err err) {
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
     struct broker_namespaces *namespaces = namespace->namespaces;
-    namespace->fresh = err ? RT_BYTES(NULL, 0) : op->data;
+    if (!err) err = record_parse(namespace, op->data);
     namespace->fresh_local = RT_BYTES(NULL, 0);
     if (err || namespaces->closed) return records_take(namespace, &(struct broker_standby){0}, err);
     const char *path =

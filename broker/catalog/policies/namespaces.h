@@ -7,6 +7,7 @@
 
 #include "bookie/client/access.h"
 #include "broker/catalog/policies/policies.h"
+#include "broker/sharing.h"
 #include "runtime/hash.h"
 
 // Why clients are refused if broker_namespace_is_elsewhere.
@@ -22,6 +23,7 @@ struct broker_namespace {
     struct broker_creation creation;
     bool is_deleted;    // being deleted: topics are loaded only for that, and none is created
     bool is_elsewhere;  // see broker_namespace_is_elsewhere
+    struct broker_sharing sharing;
     struct broker_standby *standby;  // standby.h; NULL: it has no such record
 
     struct broker_namespaces *namespaces;  // private from here
@@ -32,7 +34,7 @@ struct broker_namespace {
     struct rt_arena arena;
     struct rt_buf record;         // the record as it was read last
     json_t *properties;           // of that record; NULL: none
-    struct rt_bytes fresh;        // the record, in the arena, while the local policies are read
+    json_t *fresh;                // the record while the local policies are read; NULL: it is empty
     struct rt_bytes fresh_local;  // these, while the standby record is read
     const char *isolation;        // see broker_namespace_isolation
     struct rt_task answer;
@@ -76,6 +78,9 @@ void broker_namespaces_rebase(struct broker_namespaces *namespaces);
 // is "tenant/namespace". Empty: not known. It lacks `auth_policies`. Valid during this turn.
 struct rt_bytes broker_namespace_record(const struct broker_namespaces *namespaces,
                                         struct rt_bytes full);
+// All zero if the namespace was not read.
+struct broker_sharing broker_namespace_sharing(const struct broker_namespaces *namespaces,
+                                               const struct broker_name *topic);
 // Returns the properties of a topic's namespace, valid during this turn. NULL: none, or not known.
 const json_t *broker_namespace_properties(const struct broker_namespaces *namespaces,
                                           const struct broker_name *topic);

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "broker/inherited.h"
 #include "broker/service/definitions/definitions.h"
 #include "broker/service/survey.h"
+#include "broker/sharing.h"
 #include "broker/topic_identity.h"
 
 struct definitions_call {
@@ -34,7 +34,7 @@ static void space_read(struct admin_call *call, rt_err err) {
     const char *cluster = admin_query(call, "cluster");
     bool is_deleted = json_is_true(json_object_get(record, "deleted"));
     self->lists_cluster = cluster && broker_json_has_text(partners, cluster);
-    self->is_inherited = broker_record_is_inherited(record);
+    self->is_inherited = broker_sharing_of(record).is_inherited;
     json_decref(partners);
     json_decref(record);
     if (is_deleted) return admin_refuse(call, 404, "The namespace is being deleted");
@@ -99,8 +99,8 @@ static const char *unknown_kind(struct admin_call *call, const char *member) {
 }
 
 static bool space_share(struct admin_call *call, json_t *record) {
-    (void)call;
-    broker_record_share(record);
+    if (broker_sharing_of(record).is_inherited)
+        broker_sharing_begin(record, broker_stats_now_ms(call->site->topics));
     return true;
 }
 

@@ -62,7 +62,14 @@ static bool fits_quotas(const json_t *record, const json_t *retention) {
     return broker_retention_fits(retention, json_object_get(record, "backlog_quota_map"));
 }
 
+// `former` is from before the properties of the record were changed.
+static void sharing_compare(struct admin_call *call, json_t *record, struct broker_sharing former) {
+    if (broker_sharing_of(record).keeps_queues_local != former.keeps_queues_local)
+        broker_sharing_note_change(record, broker_stats_now_ms(call->site->topics));
+}
+
 static bool policy_change(struct admin_call *call, json_t *record) {
+    const struct broker_sharing former = broker_sharing_of(record);
     const struct broker_policy *policy = policy_of(call);
     json_t *value = call->body ? json_incref(call->body) : json_null();
     admin_offload_set(record, policy->namespace.member, value);
@@ -88,6 +95,7 @@ static bool policy_change(struct admin_call *call, json_t *record) {
     } else {
         json_object_set_new(record, policy->namespace.member, value);
     }
+    sharing_compare(call, record, former);
     return true;
 }
 
@@ -169,9 +177,11 @@ static const char *key_of(struct admin_call *call) {
 }
 
 static bool property_set(struct admin_call *call, json_t *record) {
+    const struct broker_sharing former = broker_sharing_of(record);
     struct rt_bytes value = admin_param_text(call, "value");
     json_object_set_new(properties_of(record), key_of(call),
                         json_stringn((const char *)value.data, value.size));
+    sharing_compare(call, record, former);
     return true;
 }
 
@@ -204,11 +214,13 @@ static void get_property(struct admin_call *call) {
 }
 
 static bool property_delete(struct admin_call *call, json_t *record) {
+    const struct broker_sharing former = broker_sharing_of(record);
     json_t *pairs = properties_of(record);
     json_t *old = json_object_get(pairs, key_of(call));
     json_decref(call->body);
     call->body = old ? json_incref(old) : NULL;
     if (old) json_object_del(pairs, key_of(call));
+    sharing_compare(call, record, former);
     return true;
 }
 

@@ -8,8 +8,8 @@
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/http/namespaces/policy_check.h"
 #include "broker/http/topics/manage_call.h"
-#include "broker/inherited.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/sharing.h"
 
 // LISTING AND READING
 
@@ -50,6 +50,7 @@ static void space_read(struct admin_call *call, rt_err err) {
     if (!record) return;
     json_object_del(record, BROKER_NAMESPACE_ID);
     json_object_del(record, BROKER_NAMESPACE_SHARES);
+    json_object_del(record, BROKER_NAMESPACE_SHARING_CHANGED);
     json_object_set(record, "bundles", call->body);
     json_t *empty = json_pack("{s:[], s:{}, s:{}}", "allowed_clusters", "clusterDispatchRate",
                               "latency_stats_sample_rate");
@@ -184,7 +185,8 @@ static void space_create(struct admin_call *call) {
     }
     json_decref(call->body);
     call->body = space;
-    broker_record_share(space);
+    if (broker_sharing_of(space).is_inherited)
+        json_object_set_new(space, BROKER_NAMESPACE_SHARES, json_true());
     const json_t *clusters = json_object_get(space, "replication_clusters");
     bool is_nowhere = json_is_array(clusters) && json_array_size(clusters) == 0;
     if (is_nowhere && !admin_path_is_old(call))
@@ -225,19 +227,26 @@ static void get_replication(struct admin_call *call) {
     if (admin_space_path(call)) admin_read(call, replication_read);
 }
 
+static bool lists_differ(const json_t *a, const json_t *b) {
+    return broker_first_not_allowed(a, b) || broker_first_not_allowed(b, a);
+}
+
 static bool replication_change(struct admin_call *call, json_t *record) {
-    const bool is_inherited = broker_record_is_inherited(record);
+    const json_t *listed = json_object_get(record, "replication_clusters");
+    const uint64_t now_ms = broker_stats_now_ms(call->site->topics);
     if (!admin_space_allows_clusters(call, record, call->body)) return false;
+    if (json_array_size(listed) < 2 && json_array_size(call->body) > 1)
+        broker_sharing_begin(record, now_ms);
+    else if (lists_differ(listed, call->body))
+        broker_sharing_note_change(record, now_ms);
     json_object_set(record, "replication_clusters", call->body);
-    if (!is_inherited) broker_record_share(record);
     return true;
 }
 
 // With other clusters the standby record would not count, and both would accept producers.
 static bool replication_keep(struct admin_call *call, json_t *record) {
     const json_t *listed = json_object_get(record, "replication_clusters");
-    if (json_array_size(listed) != 2 || (!broker_first_not_allowed(listed, call->body) &&
-                                         !broker_first_not_allowed(call->body, listed)))
+    if (json_array_size(listed) != 2 || !lists_differ(listed, call->body))
         return replication_change(call, record);
     admin_refuse(call, 409,
                  "A standby namespace keeps its two clusters: run 'geminga region standby --off'");

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/inherited.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/sharing.h"
 #include "broker/storage/offload/custody.h"
 #include "runtime/log.h"
 
@@ -40,7 +40,7 @@ static void on_policies(struct broker_steps *steps, rt_err err) {
     json_t *policies = broker_steps_record(steps);
     if (!policies) return;
     const json_t *clusters = json_object_get(policies, "replication_clusters");
-    job->is_inherited = broker_record_is_inherited(policies);
+    job->is_inherited = broker_sharing_of(policies).is_inherited;
     job->peer[0] = '\0';
     for (size_t i = 0; i < 2; i++) {
         const char *name = json_string_value(json_array_get(clusters, i));
@@ -107,8 +107,8 @@ static void record_write(struct broker_steps *steps, rt_err err) {
 
 // A standby needs the queues, groups and definitions of the active cluster.
 static bool space_share(struct broker_steps *steps, json_t *record) {
-    (void)steps;
-    broker_record_share(record);
+    if (broker_sharing_of(record).is_inherited)
+        broker_sharing_begin(record, broker_stats_now_ms(job_of(steps)->site->topics));
     return true;
 }
 

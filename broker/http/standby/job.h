@@ -29,7 +29,7 @@ struct standby_job {
     struct broker_standby record;
     int32_t version;    // -1: there is no record
     bool is_stored;     // result of standby_store; false: the record had changed meanwhile
-    bool is_inherited;  // broker/inherited.h
+    bool is_inherited;  // broker/sharing.h
     // Results of standby_ask. The answer is valid until the next one.
     int status;  // 0: there was none
     json_t *answer;

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/inherited.h"
 #include "broker/service/definitions/state.h"
 #include "broker/service/rpc/brokers.h"
 #include "broker/topic/topic.h"
@@ -16,11 +15,6 @@ struct definitions_space *definitions_space_find(const struct broker_definitions
     struct definitions_space *space = NULL;
     HASH_FIND(hh, all->spaces, name.data, name.size, space);
     return space;
-}
-
-bool definitions_are_inherited(const struct definitions_space *space) {
-    return broker_namespace_is_inherited(&space->all->service->topics->spaces,
-                                         rt_bytes_of(space->name));
 }
 
 static void review_soon(struct definitions_space *self) {

@@ -132,8 +132,6 @@ struct definitions_space *definitions_space_find(const struct broker_definitions
                                                  struct rt_bytes name);
 // Opens the space if it is not open. Takes `clusters`.
 void definitions_space_set(struct broker_definitions *all, const char *name, json_t *clusters);
-// See broker/inherited.h.
-bool definitions_are_inherited(const struct definitions_space *space);
 void definitions_space_close(struct definitions_space *self);
 void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
                             bool is_explicit);
@@ -147,6 +145,10 @@ void definitions_survey_admit(struct broker_definitions *all, const char *space)
 
 static inline const char *definitions_cluster(const struct definitions_space *space) {
     return broker_service_cluster(space->all->service);
+}
+
+static inline bool definitions_are_inherited(const struct definitions_space *space) {
+    return space->regions.region.sharing.is_inherited;
 }
 
 static inline bool definitions_kind_travels(const struct definitions_space *space,

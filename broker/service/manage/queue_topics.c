@@ -1,10 +1,10 @@
 // Checks that a namespace will be empty once its queues are deleted, and that a queue gets no
 // clusters of its own. No topic is loaded.
 #include "broker/config/config.h"
-#include "broker/inherited.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/policy_rules.h"
+#include "broker/sharing.h"
 #include "broker/storage/log/record_codec.h"
 #include "broker/topic/queue_topic.h"
 
@@ -134,8 +134,8 @@ static void on_own_record(struct broker_steps *steps, rt_err err) {
 void manage_check_queue_clusters(struct manage_job *job, const json_t *space,
                                  const json_t *clusters, manage_fn *next) {
     const json_t *listed = json_object_get(space, "replication_clusters");
-    const bool is_local = json_array_size(listed) < 2 || broker_record_is_inherited(space) ||
-                          broker_queues_stay_local(json_object_get(space, "properties"));
+    const bool is_local =
+        json_array_size(listed) < 2 || broker_sharing_of(space).keeps_queues_local;
     const bool is_same = is_local
                              ? json_array_size(clusters) == 1 &&
                                    broker_json_has_text(clusters, job->service->config->cluster)

@@ -2,9 +2,9 @@
 
 #include "broker/config/config.h"
 #include "broker/definition.h"
-#include "broker/inherited.h"
 #include "broker/service/manage/stored_policies.h"
 #include "broker/service/survey.h"
+#include "broker/sharing.h"
 #include "broker/topic_identity.h"
 #include "runtime/machine.h"
 #include "runtime/utf8.h"
@@ -145,7 +145,7 @@ static void on_space(struct broker_steps *steps, rt_err err) {
     json_t *space;
     if (!record_take(steps, err, &space)) return;
     json_t *clusters = broker_definition_partners(space, broker_service_cluster(job->service));
-    const bool is_inherited = broker_record_is_inherited(space);
+    const bool is_inherited = broker_sharing_of(space).is_inherited;
     json_decref(space);
     job->scratch = json_pack("{so}", "clusters", clusters);
     if (!json_array_size(clusters) || is_inherited) return job->then(job);

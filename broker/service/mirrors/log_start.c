@@ -1,7 +1,6 @@
 #include "broker/service/mirrors/log_start.h"
 
 #include "broker/definition.h"
-#include "broker/inherited.h"
 #include "broker/mirror_names.h"
 #include "broker/parts/offsets/walk.h"
 #include "broker/parts/replication/positions/positions.h"
@@ -150,8 +149,7 @@ static void on_options(struct meta_record_op *op, rt_err err) {
     if (!err) err = broker_json_parse(op->data, &options, NULL);
     bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
     json_decref(options);
-    travels &= !broker_namespace_is_inherited(&self->topic->topics->spaces,
-                                              broker_name_namespace(&self->topic->name));
+    travels &= !replication_groups_stay_local(self->topic);
     // The active cluster of a standby namespace follows no deposed one.
     const enum broker_standby_role role = self->topic->settings.standby;
     travels &= self->asked || role == BROKER_STANDBY_OFF || role == BROKER_STANDBY_FOLLOWS;

@@ -32,7 +32,7 @@ struct rt_bytes amqp_vhost_metadata(const struct amqp_vhost *vhost) {
 
 bool amqp_vhost_is_local(const struct amqp_vhost *vhost) {
     const struct broker_region *region = &vhost->regions.region;
-    return region->is_known && (!region->replicates || region->keeps_queues_local);
+    return region->is_known && (!region->replicates || region->sharing.keeps_queues_local);
 }
 
 // Until the role is known, the topics of stored queues refuse by themselves.

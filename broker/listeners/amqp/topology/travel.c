@@ -50,7 +50,7 @@ static void offers_visit(const struct lane *self, amqp_definition_key_fn *visit)
 
 static void on_record(struct amqp_record_watch *watch, const struct amqp_item *item, bool goes) {
     const struct lane *self = rt_container_of(watch, struct lane, watch);
-    if (self->regions.region.keeps_queues_local) return;
+    if (self->regions.region.sharing.keeps_queues_local) return;
     amqp_definition_keys_visit(item, goes, key_report, self->outer);
     if (goes && item->kind != AMQP_RECORD_BINDING) offers_visit(self, key_report);
 }
@@ -168,7 +168,7 @@ static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
 static void on_step(struct rt_flush *flush) {
     struct lane *self = rt_container_of(flush, struct lane, step);
     if (!self->operation || self->is_waiting || !self->regions.region.is_known) return;
-    if (self->regions.region.keeps_queues_local)
+    if (self->regions.region.sharing.keeps_queues_local)
         return operation_end(self, self->operation == list_run ? RT_OK : RT_EUNSUPPORTED,
                              "the namespace keeps its queues local here");
     if (self->is_synced && !self->hold.vhost->end) return self->operation(self);
@@ -179,8 +179,9 @@ static void on_step(struct rt_flush *flush) {
 
 static void on_regions(struct broker_region_watch *watch) {
     struct lane *self = rt_container_of(watch, struct lane, regions);
-    if (self->was_local && !watch->region.keeps_queues_local) broker_definition_rescan(self->outer);
-    self->was_local = watch->region.keeps_queues_local;
+    if (self->was_local && !watch->region.sharing.keeps_queues_local)
+        broker_definition_rescan(self->outer);
+    self->was_local = watch->region.sharing.keeps_queues_local;
     rt_flush_later(self->server->loop, &self->step);
 }
 

@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "broker/inherited.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/topic.h"
@@ -93,8 +92,7 @@ static bool may_be_foreign(struct rt_bytes mirror) {
 }
 
 bool replication_groups_stay_local(const struct broker_topic *topic) {
-    return broker_namespace_is_inherited(&topic->topics->spaces,
-                                         broker_name_namespace(&topic->name));
+    return broker_namespace_sharing(&topic->topics->spaces, &topic->name).is_inherited;
 }
 
 bool replication_position_travels(const struct broker_subscription *subscription) {
