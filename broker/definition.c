@@ -71,6 +71,8 @@ static struct broker_definition_here here_read(const json_t *here) {
         .base = number_of(here, "base"),
         .next = number_of(here, "next"),
         .made_ms = number_of(here, "madeMs"),
+        .period_ms = number_of(here, "periodMs"),
+        .is_original = json_is_true(json_object_get(here, "original")),
         .is_pending = json_is_true(json_object_get(here, "pending")),
         .is_shared = json_is_true(json_object_get(here, "shared")),
         .is_own = json_is_true(json_object_get(here, "own"))};
@@ -96,7 +98,9 @@ rt_err broker_definition_read(const json_t *json, bool is_stored, struct broker_
         return RT_EINVAL;
     }
     self->digest = broker_definition_digest(self->value);
-    if (is_stored) self->here = here_read(json_object_get(json, "here"));
+    if (!is_stored) return RT_OK;
+    self->here = here_read(json_object_get(json, "here"));
+    self->local_ms = number_of(json_object_get(json, "here"), "ms");
     return RT_OK;
 }
 
@@ -107,11 +111,13 @@ json_t *broker_definition_json(const struct broker_definition *self, bool is_sto
                              "version", (json_int_t)self->version, "origin", self->origin, "ms",
                              (json_int_t)self->changed_ms, "first", (json_int_t)self->first);
     if (is_stored)
-        json_object_set_new(json, "here",
-                            json_pack("{sI sI sI sb sb sb}", "base", (json_int_t)here->base, "next",
-                                      (json_int_t)here->next, "madeMs", (json_int_t)here->made_ms,
-                                      "pending", here->is_pending, "shared", here->is_shared, "own",
-                                      here->is_own));
+        json_object_set_new(
+            json, "here",
+            json_pack("{sI sI sI sb sb sb sI sb sI}", "base", (json_int_t)here->base, "next",
+                      (json_int_t)here->next, "madeMs", (json_int_t)here->made_ms, "pending",
+                      here->is_pending, "shared", here->is_shared, "own", here->is_own, "periodMs",
+                      (json_int_t)here->period_ms, "original", here->is_original, "ms",
+                      (json_int_t)self->local_ms));
     return json;
 }
 
@@ -154,7 +160,7 @@ void broker_definition_change(struct broker_definition *self, enum broker_defini
     self->value = value;
     self->origin = rt_strdup(cluster);
     self->version = is_weak || now_ms <= self->version ? self->version + 1 : now_ms;
-    self->changed_ms = now_ms;
+    self->changed_ms = self->local_ms = now_ms;
     self->digest = broker_definition_digest(value);
     if (form == BROKER_DEFINITION_FOUND) self->first = self->digest;
     self->here.is_pending = false;

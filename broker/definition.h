@@ -9,7 +9,7 @@
 #define BROKER_DEFINITIONS_ROOT "/admin/listener-records"
 #define BROKER_DEFINITIONS_PREFIX "def."
 #define BROKER_DEFINITION_PREFIX BROKER_DEFINITIONS_PREFIX "r."
-// {"include": [KIND], "exclude": [KIND]}: the operator's choice of kinds.
+// {"include": [KIND], "exclude": [KIND], "ms": TIME}: the operator's choice of kinds.
 #define BROKER_DEFINITION_OPTIONS BROKER_DEFINITIONS_PREFIX "options"
 
 #define BROKER_KIND_TOPICS "topics"
@@ -39,9 +39,12 @@ struct broker_definition_here {
     int64_t base;     // the digest of the local value as it was last read; 0: it was never read
     int64_t next;     // the digest of the value that is being applied; 0: none
     int64_t made_ms;  // of the subject that had `base`
-    bool is_pending;  // the record has arrived, and is not applied yet
-    bool is_shared;   // the local value has been equal to that of the others
-    bool is_own;      // it never was, so changes neither arrive nor leave
+    // Of a guarded kind: when the period of sharing began in which the value was last read.
+    int64_t period_ms;
+    bool is_original;  // the value was there at its first read in that period
+    bool is_pending;   // the record has arrived, and is not applied yet
+    bool is_shared;    // the local value has been equal to that of the others
+    bool is_own;       // it never was, so changes neither arrive nor leave
 };
 
 struct broker_definition {
@@ -50,6 +53,9 @@ struct broker_definition {
     enum broker_definition_form form;
     int64_t version;  // 0: there is no record
     int64_t changed_ms;
+    // The same by this cluster's clock. It is stored, and sent as an age. 0: the change may have
+    // been made while the clusters did not share.
+    int64_t local_ms;
     int64_t digest;  // of the value
     int64_t first;   // the digest of the value that the changes began with; 0: not known
     struct broker_definition_here here;

@@ -206,6 +206,37 @@ Test(sim_definitions, two_clusters_go_on_while_the_third_is_away_and_pass_change
     rt_sim_free(regions.sim);
 }
 
+static void sharing_change(unsigned at, const char *clusters) {
+    struct region *region = &regions.items[at];
+    char text[TEXT_SIZE];
+    snprintf(
+        text, sizeof(text),
+        "{\"bundles\":{\"boundaries\":[\"0x00000000\",\"0xffffffff\"],\"numBundles\":1},"
+        "\"geminga_shares\":true,\"geminga_sharingChanged\":%llu,\"replication_clusters\":[%s]}",
+        (unsigned long long)(rt_machine_wall_ns(rt_loop_machine(region->broker.loop)) /
+                             RT_NS_PER_MS),
+        clusters);
+    CHECK(region_record_write(region, "/admin/policies/public/default", text));
+    rt_sim_run_for(regions.sim, 10 * RT_NS_PER_S);
+}
+
+// The clock of north is two minutes ahead of that of east.
+Test(sim_definitions,
+     deletion_by_a_cluster_that_was_off_the_list_is_taken_back_whatever_the_clocks) {
+    regions_build(3);
+    CHECK(create(EAST, "t0", 1, 1));
+    drain();
+    for (unsigned i = EAST; i <= WEST; i++) sharing_change(i, "\"east\",\"west\"");
+    CHECK(!ask(NORTH, BROKER_MANAGE_DELETE, "t0", 0, "")->error);
+    for (unsigned i = EAST; i <= WEST; i++) sharing_change(i, "\"east\",\"west\",\"north\"");
+    drain();
+    CHECK(retention_is(EAST, "t0", 1) && retention_is(WEST, "t0", 1));
+    CHECK(!ask(EAST, BROKER_MANAGE_DELETE, "t0", 0, "")->error);
+    drain();
+    CHECK(strcmp(configs(WEST, "t0"), "missing") == 0);
+    rt_sim_free(regions.sim);
+}
+
 static uint64_t disk_calls(void) {
     uint64_t count = 0;
     for (unsigned i = 0; i < REGIONS_MAX; i++)

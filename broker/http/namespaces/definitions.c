@@ -123,6 +123,8 @@ static void options_put(struct admin_call *call) {
     if (unknown)
         return admin_refuse(call, 412, "'%.100s' is no kind of definitions, or no list of them",
                             unknown);
+    json_object_set_new(call->body, "ms",
+                        json_integer((json_int_t)broker_stats_now_ms(call->site->topics)));
     if (options_path(call)) admin_put(call, json_incref(call->body), options_stored);
 }
 

@@ -34,6 +34,7 @@ struct broker_definition_lane {
     // RT_ENOTFOUND.
     int64_t made_ms;
     bool is_copy;
+    bool takes_back;  // `apply` of an event sets it if other clusters are to undo that, too
 };
 
 struct broker_definition_kind {
@@ -47,6 +48,10 @@ struct broker_definition_kind {
     // Whether `read` may give something else after `apply` of this key. That is then not sent, and
     // is no conflict. NULL: it never does.
     bool (*is_translated)(const char *key);
+    // Not NULL: the kind is guarded. A removal that was made while the clusters did not share is
+    // late, and is taken back. So is one from before the adoption of a restored cluster, if this
+    // returns true for its key.
+    bool (*has_messages)(const char *key);
 
     void (*open)(struct broker_definition_lane *lane);  // may be NULL
     // No operation follows, and broker_definition_changed must not be called any more. An operation
@@ -77,6 +82,17 @@ void broker_definition_found(struct broker_definition_lane *lane, const char *ke
 void broker_definition_changed(struct broker_definition_lane *lane, const char *key);
 // Any key may have changed: `list` runs again, and every key is read.
 void broker_definition_rescan(struct broker_definition_lane *lane);
+
+// What the table says about a key of a guarded kind. Not for a lane that is closed.
+struct broker_definition_state {
+    bool exists;   // some cluster has a value
+    bool is_late;  // its last change is, as described at `has_messages`
+    // The cluster whose value this one has got or is to get, valid during this turn. NULL: the
+    // value was here before, or that is not known yet.
+    const char *source;
+};
+struct broker_definition_state broker_definition_state(struct broker_definition_lane *lane,
+                                                       const char *key);
 
 // NOTES, for kinds that cannot watch their records. Any loop of any broker.
 

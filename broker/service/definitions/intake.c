@@ -49,6 +49,13 @@ static void record_take(struct taking *self, struct broker_definition *record,
     definitions_write_record(write, record);
 }
 
+// An age does not depend on the sender's clock.
+static int64_t local_ms_of(const struct taking *self, const json_t *age) {
+    const int64_t now_ms = definitions_now_ms(self->space->all->service);
+    const int64_t age_ms = json_is_integer(age) ? json_integer_value(age) : -1;
+    return age_ms >= 0 && age_ms < now_ms ? now_ms - age_ms : 0;
+}
+
 // A record that is not understood, as of a later release, holds no other one up. `names` has those
 // that were taken, since one write cannot have a record twice.
 static void json_take(struct taking *self, const json_t *json, json_t *names,
@@ -63,6 +70,7 @@ static void json_take(struct taking *self, const json_t *json, json_t *names,
                               BROKER_DEFINITION_BYTES_MAX);
     if (is_valid) {
         json_object_set_new(names, name, json_null());
+        record.local_ms = local_ms_of(self, json_object_get(json, "age"));
         record_take(self, &record, write);
     } else {
         json_object_set_new(self->refused, record.kind ? record.kind : "unknown",

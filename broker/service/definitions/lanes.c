@@ -110,6 +110,7 @@ static void apply_start(struct lane *self) {
     self->phase = APPLYING;
     self->face.value = self->record.value;
     self->face.changed_ms = self->record.changed_ms;
+    self->face.takes_back = false;
     self->kind->apply(&self->face);
 }
 
@@ -124,8 +125,8 @@ static void on_stored(void *owner, rt_err err) {
 static bool is_same(const struct broker_definition *a, const struct broker_definition *b) {
     const struct broker_definition_here *x = &a->here, *y = &b->here;
     return a->version == b->version && x->base == y->base && x->next == y->next &&
-           x->made_ms == y->made_ms && x->is_pending == y->is_pending &&
-           x->is_shared == y->is_shared && x->is_own == y->is_own;
+           x->made_ms == y->made_ms && x->period_ms == y->period_ms &&
+           x->is_pending == y->is_pending && x->is_shared == y->is_shared && x->is_own == y->is_own;
 }
 
 static bool is_translated(const struct lane *self, const char *key) {
@@ -180,13 +181,16 @@ static bool overrules(const struct lane *self) {
 static void event_settle(struct lane *self) {
     const struct broker_definition *stored = record_load(self);
     struct broker_definition *record = &self->record;
-    if (!record->value || record->digest == self->applied) record->here.is_pending = false;
-    if (record->here.is_pending && overrules(self) && json_object_size(record->value) &&
-        strcmp(record->origin, definitions_cluster(self->space)) != 0) {
+    const bool is_applied = record->digest == self->applied;
+    if (!record->value || is_applied) record->here.is_pending = false;
+    const bool is_overruled = record->here.is_pending && overrules(self) &&
+                              json_object_size(record->value) &&
+                              strcmp(record->origin, definitions_cluster(self->space)) != 0;
+    if (is_overruled || (is_applied && self->face.takes_back)) {
         json_t *nothing = json_object();
-        rt_log_warn("broker",
-                    "ignored a deletion by a cluster that is not active namespace=%s topic=%s "
-                    "cluster=%s",
+        rt_log_warn("broker", "ignored a deletion %s namespace=%s topic=%s cluster=%s",
+                    is_overruled ? "by a cluster that is not active"
+                                 : "from before this cluster shared it or was adopted",
                     self->face.space, self->key, record->origin);
         broker_definition_change(record, BROKER_DEFINITION_EVENT, nothing,
                                  definitions_cluster(self->space),
@@ -213,8 +217,19 @@ static void read_start(struct lane *self) {
     event_settle(self);
 }
 
+static bool is_late(const struct lane *self, const struct broker_definition *record) {
+    return self->kind->has_messages &&
+           record->local_ms <
+               definitions_period_ms(self->space, self->kind->has_messages(record->key));
+}
+
+// At the first read in a period, only a change that the kind has reported is known to be of it.
 static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
     const struct broker_definition *stored = record_load(self);
+    const struct broker_definition_here former = self->record.here;
+    const int64_t period_ms =
+        self->kind->has_messages ? definitions_period_ms(self->space, true) : 0;
+    const bool is_first = former.period_ms != period_ms;
     const struct definition_sight sight = {.value = value,
                                            .made_ms = self->face.made_ms,
                                            .lacks_subject = lacks_subject,
@@ -225,6 +240,9 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
                                            .is_applied = stored && stored->digest == self->applied,
                                            .overrules = overrules(self),
                                            .publishes = json_array_size(self->face.clusters) > 0,
+                                           .is_late = is_late(self, &self->record),
+                                           .may_be_old =
+                                               is_first && (!self->is_noted || former.is_pending),
                                            .cluster = definitions_cluster(self->space),
                                            .now_ms = definitions_now_ms(self->face.service)};
     if (value &&
@@ -233,6 +251,14 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
     // Another value than the applied one is a change of this cluster, and must not be overwritten.
     if (self->applied) self->record.here.base = self->record.here.next = self->applied;
     self->step = definition_settle(&self->record, &sight);
+    self->record.here.period_ms = period_ms;
+    self->record.here.is_original = is_first ? value != NULL : former.is_original;
+    if (sight.is_late && former.is_pending && !stored->value && self->record.value &&
+        rt_log_allows(&self->face.service->log_limit, "broker"))
+        rt_log_warn("broker",
+                    "ignored a deletion from before this cluster shared it or was adopted "
+                    "namespace=%s key=%s cluster=%s",
+                    self->face.space, self->key, stored->origin);
     record_store(self, stored);
 }
 
@@ -302,6 +328,22 @@ void broker_definition_changed(struct broker_definition_lane *lane, const char *
 void broker_definition_rescan(struct broker_definition_lane *lane) {
     lane_of(lane)->wants_list = true;
     step_soon(lane_of(lane));
+}
+
+const struct definitions_table *definitions_lane_table(struct broker_definition_lane *lane) {
+    return &lane_of(lane)->space->table;
+}
+
+struct broker_definition_state broker_definition_state(struct broker_definition_lane *lane,
+                                                       const char *key) {
+    const struct lane *self = lane_of(lane);
+    const struct broker_definition *record =
+        definitions_find(&self->space->table, self->kind->name, key);
+    if (!record || !record->value) return (struct broker_definition_state){0};
+    const bool is_copied = !record->here.is_original &&
+                           record->here.period_ms == definitions_period_ms(self->space, true);
+    return (struct broker_definition_state){true, is_late(self, record),
+                                            is_copied ? record->origin : NULL};
 }
 
 // THE LIFE OF A LANE

@@ -56,6 +56,9 @@ static json_t *batch_take(struct peer *self) {
         const struct definitions_entry *entry = definitions_entry(&self->space->table, name);
         if (entry && entry->record.version) {
             json_t *record = broker_definition_json(&entry->record, false);
+            const int64_t age_ms = definitions_now_ms(self->service) - entry->record.local_ms;
+            if (entry->record.local_ms)
+                json_object_set_new(record, "age", json_integer(age_ms > 0 ? age_ms : 0));
             size += json_dumpb(record, NULL, 0, JSON_COMPACT);
             json_array_append_new(records, record);
             json_object_set_new(self->flying, name, json_null());

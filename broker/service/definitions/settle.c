@@ -17,6 +17,7 @@ static enum definition_step publish(const struct comparison *c, enum broker_defi
     if (!sight->publishes) return DEFINITION_REST;
     broker_definition_change(c->record, form, sight->value, sight->cluster, sight->now_ms);
     c->record->here.is_shared |= is_change;
+    if (sight->may_be_old) c->record->local_ms = 0;
     return DEFINITION_REST;
 }
 
@@ -64,9 +65,18 @@ static bool follows(const struct comparison *c) {
            record->first == c->local;
 }
 
+// The clusters that have removed the value get it as one from before they shared it.
+static enum definition_step removal_take_back(const struct comparison *c) {
+    const enum definition_step step = publish(c, BROKER_DEFINITION_FOUND);
+    c->record->local_ms = 0;
+    return step;
+}
+
 // There is a local value, and the record is missing or a tombstone.
 static enum definition_step value_announce(const struct comparison *c) {
     enum broker_definition_form form = c->record->form;
+    if (c->has_arrived && form == BROKER_DEFINITION_REMOVED && c->sight->is_late)
+        return removal_take_back(c);
     if (c->has_arrived && form == BROKER_DEFINITION_REMOVED)
         return follows(c) ? apply(c) : keep_own(c);
     if (c->has_arrived && form == BROKER_DEFINITION_ENDED) return DEFINITION_REST;

@@ -15,6 +15,8 @@ struct definition_sight {
     bool is_applied;     // the record has just been applied
     bool overrules;      // this is the active cluster of a standby namespace
     bool publishes;      // the namespace lists other clusters
+    bool is_late;     // the record is from before the clusters shared it, and must remove nothing
+    bool may_be_old;  // a change of the local value may be from that time
     const char *cluster;
     int64_t now_ms;
 };

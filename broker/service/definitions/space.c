@@ -6,6 +6,7 @@
 
 #include "broker/service/definitions/state.h"
 #include "broker/service/rpc/brokers.h"
+#include "broker/storage/offload/custody.h"
 #include "broker/topic/topic.h"
 
 enum { TICK_MS = 1000, SCAN_MS = 10 * 60 * 1000 };
@@ -15,6 +16,20 @@ struct definitions_space *definitions_space_find(const struct broker_definitions
     struct definitions_space *space = NULL;
     HASH_FIND(hh, all->spaces, name.data, name.size, space);
     return space;
+}
+
+// The list of clusters and the property for queues come by two reads, of which either may be first.
+int64_t definitions_period_ms(const struct definitions_space *self, bool since_adoption) {
+    const json_t *options = definitions_json(&self->table, BROKER_DEFINITION_OPTIONS);
+    const struct offload_storage *storage = self->all->service->topics->storage->offload;
+    const int64_t times[] = {self->changed_ms, self->regions.region.sharing.changed_ms,
+                             json_integer_value(json_object_get(options, "ms")),
+                             since_adoption ? offload_custody_adopted_ms(storage) : 0};
+    int64_t latest = 1;
+    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
+        if (times[i] > latest) latest = times[i];
+    }
+    return latest;
 }
 
 static void review_soon(struct definitions_space *self) {
@@ -179,10 +194,12 @@ static struct definitions_space *space_open(struct broker_definitions *all, cons
     return self;
 }
 
-void definitions_space_set(struct broker_definitions *all, const char *name, json_t *clusters) {
+void definitions_space_set(struct broker_definitions *all, const char *name, json_t *clusters,
+                           int64_t changed_ms) {
     struct definitions_space *self = definitions_space_find(all, rt_bytes_of(name));
     if (!self) self = space_open(all, name);
     if (!json_equal(self->clusters, clusters)) definitions_lanes_rescan(self);
+    self->changed_ms = changed_ms;
     json_array_clear(self->clusters);
     json_array_extend(self->clusters, clusters);
     json_decref(clusters);

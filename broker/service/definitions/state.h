@@ -61,7 +61,8 @@ struct definitions_table {
 struct definitions_space {
     UT_hash_handle hh;
     struct broker_definitions *all;
-    json_t *clusters;  // the others that it lists and that its tenant may use
+    json_t *clusters;    // the others that it lists and that its tenant may use
+    int64_t changed_ms;  // of broker/sharing.h, from the same record as `clusters`
     struct definitions_table table;
     struct broker_region_watch regions;
     struct rt_flush review;
@@ -106,6 +107,7 @@ void definitions_write_start(struct definitions_write *write, definitions_writte
 
 // lanes.c
 
+const struct definitions_table *definitions_lane_table(struct broker_definition_lane *lane);
 // Opens and closes lanes, so that a keeper has one for each kind that travels.
 void definitions_lanes_review(struct definitions_space *space);
 void definitions_lanes_rescan(struct definitions_space *space);
@@ -131,7 +133,11 @@ void definitions_peers_tell(const struct definitions_space *space,
 struct definitions_space *definitions_space_find(const struct broker_definitions *all,
                                                  struct rt_bytes name);
 // Opens the space if it is not open. Takes `clusters`.
-void definitions_space_set(struct broker_definitions *all, const char *name, json_t *clusters);
+void definitions_space_set(struct broker_definitions *all, const char *name, json_t *clusters,
+                           int64_t changed_ms);
+// Returns when the list of clusters or the choice of what is shared last changed; at least 1.
+// `since_adoption`: or when this cluster was adopted, if that is later.
+int64_t definitions_period_ms(const struct definitions_space *self, bool since_adoption);
 void definitions_space_close(struct definitions_space *self);
 void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
                             bool is_explicit);

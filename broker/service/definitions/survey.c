@@ -79,7 +79,9 @@ static void on_space(void *owner, const struct meta_record_op *op) {
     bool is_open = !json_is_true(json_object_get(record, "deleted")) &&
                    (json_array_size(clusters) || self->is_admitted);
     struct definitions_space *space = definitions_space_find(self->all, rt_bytes_of(self->name));
-    if (is_open) definitions_space_set(self->all, self->name, json_incref(clusters));
+    if (is_open)
+        definitions_space_set(self->all, self->name, json_incref(clusters),
+                              broker_sharing_of(record).changed_ms);
     if (!is_open && space) definitions_space_close(space);
     json_decref(clusters);
     json_decref(record);

@@ -2,6 +2,7 @@
 // configs of a topic are one value, since a mix of old and new ones could delete messages.
 #include "broker/config/config.h"
 #include "broker/service/definitions/kinds.h"
+#include "broker/service/definitions/state.h"
 #include "broker/service/definitions/subject.h"
 #include "broker/topic_identity.h"
 
@@ -89,6 +90,18 @@ static void on_deleted(struct subject *self) {
     subject_end(self, RT_OK, NULL);
 }
 
+// The topic is replicated again, unless its messages could then go to a successor.
+static void deletion_decline(struct subject *self) {
+    struct broker_definition_lane *lane = self->lane;
+    const struct broker_definition *configs =
+        definitions_find(definitions_lane_table(lane), BROKER_KIND_TOPICS, lane->key);
+    lane->takes_back = !configs || !configs->value;
+    subject_end(
+        self, lane->takes_back ? RT_OK : RT_EREFUSED,
+        "another cluster has deleted it before this one shared that or was adopted, and may have "
+        "created it again; save its messages, and delete it here with 'geminga admin topics'");
+}
+
 // A partitioned topic whose deletion was interrupted reads as missing. The request compares the
 // identity again when it marks the record.
 static void topic_delete(struct subject *self) {
@@ -97,6 +110,9 @@ static void topic_delete(struct subject *self) {
     if (self->exists &&
         (self->is_apart || !broker_deletion_covers(self->lane->value, self->scratch)))
         return subject_end(self, RT_OK, NULL);
+    if (self->is_canceled) return subject_end(self, RT_ECANCELED, NULL);
+    if (self->exists && broker_definition_state(self->lane, self->lane->key).is_late)
+        return deletion_decline(self);
     bool is_plain = self->exists && !self->record.partitions;
     const struct broker_manage_request request = {
         .action = is_plain ? BROKER_MANAGE_DELETE_PLAIN : BROKER_MANAGE_DELETE_PARTITIONED,
@@ -109,5 +125,12 @@ static void deletion_apply(struct broker_definition_lane *lane) {
     topic_read(lane, topic_delete);
 }
 
-const struct broker_definition_kind definitions_of_deletions = {
-    .name = BROKER_KIND_DELETIONS, .close = subject_cancel, .apply = deletion_apply};
+static bool has_messages(const char *key) {
+    (void)key;
+    return true;
+}
+
+const struct broker_definition_kind definitions_of_deletions = {.name = BROKER_KIND_DELETIONS,
+                                                                .has_messages = has_messages,
+                                                                .close = subject_cancel,
+                                                                .apply = deletion_apply};

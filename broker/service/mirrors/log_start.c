@@ -142,6 +142,16 @@ static void offset_ask(struct cut *self) {
 
 // WHETHER DELETIONS TRAVEL. Reports do not name compacted records.
 
+// A restore may be meant to undo the deletion, and a cluster that was off the list may have cleaned
+// up. The time of the deletion is by the other cluster's clock.
+static bool is_late(const struct cut *self) {
+    const struct broker_topic *topic = self->topic;
+    const struct broker_subscription *mirror = mirror_of(self);
+    const int64_t deleted_ms = mirror ? replication_group_load(mirror).heard_ms : 0;
+    return deleted_ms < broker_namespace_sharing(&topic->topics->spaces, &topic->name).changed_ms ||
+           deleted_ms < offload_custody_adopted_ms(topic->topics->storage->offload);
+}
+
 static void on_options(struct meta_record_op *op, rt_err err) {
     struct cut *self = rt_container_of(op, struct cut, options);
     json_t *options = NULL;
@@ -153,6 +163,7 @@ static void on_options(struct meta_record_op *op, rt_err err) {
     // The active cluster of a standby namespace follows no deposed one.
     const enum broker_standby_role role = self->topic->settings.standby;
     travels &= self->asked || role == BROKER_STANDBY_OFF || role == BROKER_STANDBY_FOLLOWS;
+    travels &= self->asked || !is_late(self);
     // A rehearsal on a copy of the cluster must delete nothing elsewhere.
     travels &= !self->asked || !offload_custody_is_denied(self->topic->topics->storage->offload);
     if ((err && err != RT_ENOTFOUND) || self->topic->state != BROKER_TOPIC_READY)

@@ -38,6 +38,11 @@ bool offload_custody_is_watching(const struct offload_storage *storage) {
            rt_loop_now(storage->loop) - self->opened_ns < 2 * offload_custody_watch_ns(self);
 }
 
+int64_t offload_custody_adopted_ms(const struct offload_storage *storage) {
+    const json_t *record = storage && storage->custody ? storage->custody->record : NULL;
+    return json_integer_value(json_object_get(record, "epoch"));
+}
+
 bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance) {
     const json_t *record = storage->custody ? storage->custody->record : NULL;
     const json_t *formers = json_object_get(record, "formers");

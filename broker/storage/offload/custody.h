@@ -37,6 +37,8 @@ bool offload_custody_is_denied(const struct offload_storage *storage);
 const char *offload_custody_reason(const struct offload_storage *storage);
 // Whether the cluster has started a short time ago, and is not proven yet.
 bool offload_custody_is_watching(const struct offload_storage *storage);
+// When `geminga restore adopt` last ran, in ms since 1970. 0: never.
+int64_t offload_custody_adopted_ms(const struct offload_storage *storage);
 // Whether this cluster has taken the place of the one with this instance id.
 bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance);
 // Changes the record before the first ledger of that cluster is borrowed (routes.h). Pure.

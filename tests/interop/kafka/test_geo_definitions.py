@@ -340,15 +340,22 @@ class Definitions(TopicCase):
         self.assertIn("unknown", self.west.ask("POST", f"{SPACE}/definitions/east", [{"format": 2}])["refused"])
         self.assert_refused(404, "POST", "namespaces/public/missing/definitions/east", [])
 
-    def test_a_restored_region_gets_what_it_has_missed_also_its_own_changes(self):
+    def test_a_restored_region_gets_what_it_has_missed_also_its_own_changes_but_no_deletion(self):
         data, backup = (f"{self.west.folder.name}/{name}" for name in ("data", "backup"))
         self.create(1, {"retention.ms": "1000"})
         self.create(1, name="deleted")
+        self.create(1, name="replaced")
+        self.produce([(b"a", b"v"), (b"b", b"v")])
+        wait_until("they have arrived", lambda: self.keys(self.west) == b"ab")
         self.west.end(signal.SIGKILL)
         shutil.copytree(data, backup)
         self.west.start()
         self.west.ask("PUT", f"{PATH}/{self.topic}/properties", {"kafka.retention.ms": "-1"})
-        result(self.admin.delete_topics(["deleted"]))
+        for name in ("deleted", "replaced"):
+            result(self.admin.delete_topics([name]))
+        self.create(2, name="replaced")
+        self.delete_below(-1)
+        wait_until("west has followed", lambda: not self.keys(self.west))
         self.await_config(self.east, "-1")
         self.await_value(self.west, f"{PATH}/deleted/partitions", None)
         self.west.end(signal.SIGKILL)
@@ -359,5 +366,12 @@ class Definitions(TopicCase):
         self.assertIsNotNone(get(self.west, f"{PATH}/deleted/partitions"))
         self.west.ask("POST", "restore/adopt?force=true")
         self.await_config(self.west, "-1")
-        self.await_value(self.west, f"{PATH}/deleted/partitions", None)
-        self.assertIsNone(get(self.east, f"{PATH}/deleted/partitions"))
+        wait_until("the topic is back", lambda: get(self.east, f"{PATH}/deleted/partitions"))
+        wait_until("the other one is reported", lambda: "deletions replaced" in str(get(self.west, "region/status")))
+        self.assertEqual([get(region, f"{PATH}/replaced/partitions")["partitions"] for region in self.regions], [2, 1])
+        self.assertEqual(self.keys(self.west), b"ab")
+        self.west.ask("DELETE", f"{PATH}/replaced/partitions?force=true")
+        self.topic = "replaced"
+        self.produce([(b"k", b"v")])
+        wait_until("its successor arrives",
+                   lambda: (get(self.west, f"{PATH}/replaced/partitions") or {}).get("partitions") == 2)

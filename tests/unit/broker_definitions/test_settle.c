@@ -14,6 +14,7 @@ struct cluster {
     int64_t made_ms;  // of its subject; 0: the kind has no subjects
     int64_t clock_ms;
     bool lacks_subject, is_copy, lists_nobody, is_active;
+    int64_t period_ms;  // earlier records are late
 };
 static struct cluster clusters[CLUSTERS];
 static int64_t now_ms = 100 * MINUTE_MS;
@@ -41,6 +42,7 @@ static bool step(int at, bool is_explicit) {
                                            .is_explicit = is_explicit,
                                            .overrules = self->is_active,
                                            .publishes = !self->lists_nobody,
+                                           .is_late = self->record.local_ms < self->period_ms,
                                            .cluster = names[at],
                                            .now_ms = ++now_ms + self->clock_ms};
     bool applies = definition_settle(&self->record, &sight) == DEFINITION_APPLY;
@@ -161,6 +163,16 @@ Test(definition_settle, active_cluster_takes_back_a_removal_and_a_change_of_anot
     values_are(1, 1, 1);
     set(EAST, 2);
     values_are(1, 1, 1);
+}
+
+Test(definition_settle, removal_from_before_a_cluster_returned_is_taken_back) {
+    set(EAST, 1);
+    exchange();
+    set(EAST, NONE);
+    clusters[WEST].period_ms = ++now_ms;
+    values_are(1, 1, 1);
+    set(EAST, NONE);
+    values_are(NONE, NONE, NONE);
 }
 
 Test(definition_settle, record_ends_when_no_cluster_has_the_subject) {
