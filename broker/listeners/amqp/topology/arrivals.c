@@ -34,7 +34,10 @@ static enum amqp_arrival_step twin_confirm(struct amqp_arrival *self,
                                            uint64_t other) {
     const struct amqp_end *end = amqp_definition_end(model, other);
     if (!end) return AMQP_ARRIVAL_WAITS;
-    return amqp_model_end(model, own) ? AMQP_ARRIVAL_DONE : alias_change(self, AMQP_BIND, end, own);
+    if (amqp_model_end(model, own)) return AMQP_ARRIVAL_DONE;
+    self->twin = end->queue;
+    self->twin_id = own;
+    return alias_change(self, AMQP_BIND, end, own);
 }
 
 static bool is_twin(const struct amqp_item *item, const struct amqp_record *record) {
@@ -48,8 +51,7 @@ static bool is_twin(const struct amqp_item *item, const struct amqp_record *reco
 static bool drops_at_limit(const struct amqp_queue_item *queue) {
     const struct amqp_queue_terms terms =
         amqp_queue_terms_of(queue->queue.arguments, (struct amqp_queue_policies){0});
-    return terms.overflow == AMQP_OVERFLOW_DROP_HEAD &&
-           (terms.length_max != AMQP_NO_LIMIT || terms.bytes_max != AMQP_NO_LIMIT);
+    return amqp_terms_drop_head(&terms);
 }
 
 static bool has_tombstone(const struct amqp_model *model, const struct amqp_record *record) {
@@ -69,6 +71,8 @@ static enum amqp_arrival_step end_add(struct amqp_arrival *self, const struct am
         if (!is_twin(queue ? &queue->item : &exchange->item, record)) return AMQP_ARRIVAL_CONFLICTS;
         if (queue && drops_at_limit(queue)) return AMQP_ARRIVAL_CONFLICTS;
         amqp_twin_key(queue ? queue->end->id : exchange->end->id, record->id, &self->offer);
+        self->twin = queue;
+        self->twin_id = record->id;
         return AMQP_ARRIVAL_OFFERS;
     }
     // The discard of the tombstone would delete the new topic.

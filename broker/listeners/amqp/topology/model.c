@@ -267,14 +267,18 @@ static void queue_remove(struct amqp_model *model, struct amqp_queue_item *self,
     rt_buf_fini(&self->pulsar_topic);
 }
 
+struct amqp_policy amqp_policy_of(const struct amqp_record *record) {
+    return (struct amqp_policy){.name = record->name,
+                                .pattern = record->pattern,
+                                .apply_to = record->apply_to,
+                                .definition = record->arguments,
+                                .priority = record->priority,
+                                .is_of_operator = record->flags & AMQP_RECORD_OF_OPERATOR};
+}
+
 static void policy_add(struct amqp_model *model, struct amqp_policy_item *self,
                        const struct amqp_record *record) {
-    self->policy = (struct amqp_policy){.name = record->name,
-                                        .pattern = record->pattern,
-                                        .apply_to = record->apply_to,
-                                        .definition = record->arguments,
-                                        .priority = record->priority,
-                                        .is_of_operator = record->flags & AMQP_RECORD_OF_OPERATOR};
+    self->policy = amqp_policy_of(record);
     self->pattern = rt_search_new(record->pattern, NULL);
     assert(self->pattern);
     model->resident_size += rt_search_size(self->pattern);

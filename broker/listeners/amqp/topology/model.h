@@ -125,9 +125,20 @@ uint64_t amqp_end_next_id(const struct amqp_end *end, uint64_t after);
 // The rule by which an exchange with this type and these arguments routes.
 enum amqp_router_kind amqp_exchange_router_kind(struct rt_bytes type, struct rt_bytes arguments);
 
+struct amqp_policy amqp_policy_of(const struct amqp_record *record);  // it borrows from the record
+
+static inline bool amqp_terms_drop_head(const struct amqp_queue_terms *terms) {
+    return terms->overflow == AMQP_OVERFLOW_DROP_HEAD &&
+           (terms->length_max != AMQP_NO_LIMIT || terms->bytes_max != AMQP_NO_LIMIT);
+}
+
 // policies.c. These two choose the policies of a new item, and derive what follows from them.
 void amqp_policies_govern_queue(const struct amqp_model *model, struct amqp_queue_item *item);
 void amqp_policies_govern_exchange(const struct amqp_model *model, struct amqp_exchange_item *item);
+// Returns the terms that the queue would have if `policy` were put.
+struct amqp_queue_terms amqp_policies_preview(const struct amqp_model *model,
+                                              const struct amqp_queue_item *item,
+                                              const struct amqp_policy_item *policy);
 // Called when `former` has left the model's list and `added` has joined it. Either may be NULL.
 void amqp_policies_replace(const struct amqp_model *model, const struct amqp_policy_item *former,
                            const struct amqp_policy_item *added);

@@ -34,13 +34,20 @@ static bool outranks(const struct amqp_policy_item *a, const struct amqp_policy_
     return rt_bytes_compare(a->policy.name, b->policy.name) <= 0;
 }
 
+static bool is_namesake(const struct amqp_policy_item *a, const struct amqp_policy_item *b) {
+    return a && b && a->policy.is_of_operator == b->policy.is_of_operator &&
+           rt_bytes_equal(a->policy.name, b->policy.name);
+}
+
+// `put` may be NULL. It takes the place of the model's policy with its name.
 static const struct amqp_policy_item *policy_choose(const struct amqp_model *model,
-                                                    struct subject subject) {
-    const struct amqp_policy_item *best = NULL;
+                                                    struct subject subject,
+                                                    const struct amqp_policy_item *put) {
+    const struct amqp_policy_item *best = put && applies(put, subject) ? put : NULL;
     rt_list_each (node, &model->policies) {
         const struct amqp_policy_item *item =
             rt_container_of(node, struct amqp_policy_item, item.link);
-        if (outranks(item, best) && applies(item, subject)) best = item;
+        if (!is_namesake(item, put) && outranks(item, best) && applies(item, subject)) best = item;
     }
     return best;
 }
@@ -65,14 +72,27 @@ static void alternate_derive(struct amqp_exchange_item *item) {
 }
 
 void amqp_policies_govern_queue(const struct amqp_model *model, struct amqp_queue_item *item) {
-    item->policy = policy_choose(model, queue_subject(item, false));
-    item->operator_policy = policy_choose(model, queue_subject(item, true));
+    item->policy = policy_choose(model, queue_subject(item, false), NULL);
+    item->operator_policy = policy_choose(model, queue_subject(item, true), NULL);
     if (item->policy || item->operator_policy) terms_derive(item);
+}
+
+struct amqp_queue_terms amqp_policies_preview(const struct amqp_model *model,
+                                              const struct amqp_queue_item *item,
+                                              const struct amqp_policy_item *policy) {
+    const bool is_of_operator = policy->policy.is_of_operator;
+    const struct subject subject = queue_subject(item, is_of_operator);
+    const struct amqp_policy_item *chosen[] = {item->policy, item->operator_policy};
+    if (is_namesake(chosen[is_of_operator], policy) || applies(policy, subject))
+        chosen[is_of_operator] = policy_choose(model, subject, policy);
+    return amqp_queue_terms_of(
+        item->queue.arguments,
+        (struct amqp_queue_policies){definition_of(chosen[0]), definition_of(chosen[1])});
 }
 
 void amqp_policies_govern_exchange(const struct amqp_model *model,
                                    struct amqp_exchange_item *item) {
-    item->policy = policy_choose(model, exchange_subject(item));
+    item->policy = policy_choose(model, exchange_subject(item), NULL);
     alternate_derive(item);
 }
 
@@ -99,7 +119,7 @@ static bool choice_revise(const struct replacement *change, struct subject subje
     if (change->added && outranks(change->added, *chosen) && applies(change->added, subject))
         *chosen = change->added;
     else if (change->former && *chosen == change->former)
-        *chosen = policy_choose(change->model, subject);
+        *chosen = policy_choose(change->model, subject, NULL);
     else
         return false;
     return true;

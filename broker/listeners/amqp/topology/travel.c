@@ -2,7 +2,7 @@
 // of the queues that do not. An operation opens and syncs the vhost if the lane has none.
 #include "broker/listeners/amqp/topology/arrivals.h"
 #include "broker/listeners/amqp/topology/keeper.h"
-#include "broker/service/definitions/definitions.h"
+#include "broker/listeners/amqp/topology/limits.h"
 
 enum { CHANGES_MAX = 3 };  // for one arrival; more mean that clients work against it
 
@@ -21,6 +21,10 @@ struct lane {
     unsigned change_count;                 // of the operation
     bool is_waiting, is_synced, was_local;
 };
+
+static bool has_prefix(const char *key, const char *prefix) {
+    return rt_bytes_starts_with(rt_bytes_of(key), rt_bytes_of(prefix));
+}
 
 static void operation_end(struct lane *self, rt_err err, const char *why) {
     self->operation = NULL;
@@ -52,10 +56,13 @@ static void on_record(struct amqp_record_watch *watch, const struct amqp_item *i
     const struct lane *self = rt_container_of(watch, struct lane, watch);
     if (self->regions.region.sharing.keeps_queues_local) return;
     amqp_definition_keys_visit(item, goes, key_report, self->outer);
+    if (item->kind == AMQP_RECORD_POLICY) amqp_held_key_visit(self->outer, item, key_report);
     if (goes && item->kind != AMQP_RECORD_BINDING) offers_visit(self, key_report);
 }
 
 static void list_run(struct lane *self) {
+    rt_list_each (node, &self->hold.vhost->model.policies)
+        amqp_held_key_visit(self->outer, rt_container_of(node, struct amqp_item, link), key_list);
     for (const struct amqp_item *item = self->hold.vhost->model.items; item; item = item->hh.next) {
         const struct amqp_binding_item *binding = (const void *)item;
         // The ends of a binding list it, unless both are built in.
@@ -80,6 +87,8 @@ static void read_run(struct lane *self) {
     uint64_t own, other;
     if (amqp_twin_key_parse(outer->key, &own, &other)) {
         outer->value = twin_read(self, own, other);
+    } else if (has_prefix(outer->key, AMQP_HELD_PREFIX)) {
+        outer->value = amqp_held_read(outer, model);
     } else {
         const struct amqp_definition found = amqp_definition_find(model, outer->key);
         if (found.item) outer->value = amqp_definition_value(&found.record);
@@ -117,7 +126,15 @@ static void apply_run(struct lane *self) {
         .value = self->outer->value,
         .unused_id =
             rt_random_between(rt_loop_random(self->server->loop), AMQP_BUILT_IN_IDS, INT64_MAX)};
-    const enum amqp_arrival_step step = amqp_arrival_decide(&arrival, &self->hold.vhost->model);
+    const struct amqp_model *model = &self->hold.vhost->model;
+    struct rt_why why = {{0}};
+    if (has_prefix(arrival.key, AMQP_HELD_PREFIX)) return operation_end(self, RT_OK, NULL);
+    const enum amqp_arrival_step step = amqp_arrival_decide(&arrival, model);
+    const rt_err err = amqp_limits_check(self->outer, model, &arrival, &why);
+    if (err) {
+        amqp_arrival_fini(&arrival);
+        return operation_end(self, err, why.text);
+    }
     if (step == AMQP_ARRIVAL_OFFERS) offer_add(self, (const char *)arrival.offer.data);
     switch (step) {
     case AMQP_ARRIVAL_DONE: operation_end(self, RT_OK, NULL); break;
@@ -248,13 +265,18 @@ static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report
 }
 
 static bool is_translated(const char *key) {
-    return rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL("twin/")) ||
-           rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL("vhost/"));
+    return has_prefix(key, "twin/") || has_prefix(key, "vhost/");
+}
+
+// A merged queue needs its twins to return with all its ids.
+static bool has_messages(const char *key) {
+    return has_prefix(key, "queue/") || has_prefix(key, "twin/");
 }
 
 void amqp_travel_open(struct amqp_server *server) {
     static const struct broker_definition_kind kind = {.name = AMQP_LISTENER,
                                                        .is_translated = is_translated,
+                                                       .has_messages = has_messages,
                                                        .open = lane_open,
                                                        .close = lane_close,
                                                        .list = lane_list,

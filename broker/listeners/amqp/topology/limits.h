@@ -1,0 +1,27 @@
+// Keeps a policy from removing the messages of a queue that another cluster has had without it. A
+// policy may limit a copied queue only if the queue's cluster has that policy, too. A policy from
+// before the clusters shared it limits no queue that was here first. Private to this folder.
+//
+// Loop: the first.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_LIMITS_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_LIMITS_H
+
+#include "broker/listeners/amqp/topology/arrivals.h"
+#include "broker/service/definitions/definitions.h"
+
+// The keys that begin so say which policies a cluster has. Only that cluster sets them.
+#define AMQP_HELD_PREFIX "held/"
+
+// Visits this cluster's key for a policy.
+void amqp_held_key_visit(struct broker_definition_lane *lane, const struct amqp_item *policy,
+                         amqp_definition_key_fn *visit);
+// Returns the value of the lane's key, which is such a key, or NULL.
+json_t *amqp_held_read(struct broker_definition_lane *lane, const struct amqp_model *model);
+
+// Checks an arrival that has been decided. RT_EREFUSED: it could remove
+// messages. RT_ENOTFOUND: that is not known yet.
+RT_CHECK
+rt_err amqp_limits_check(struct broker_definition_lane *lane, const struct amqp_model *model,
+                         const struct amqp_arrival *arrival, struct rt_why *why);
+
+#endif
