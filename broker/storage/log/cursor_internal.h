@@ -44,6 +44,7 @@ struct managed_cursor {
     int64_t former;  // id of the cursor ledger before the change under way
     int32_t version;
     int64_t made_zxid;  // tells it from the record of a later cursor with the same name
+    int64_t made_ms;
     enum proto_ml_compression compression;
     unsigned deletions;
     struct rt_arena arena;

@@ -260,6 +260,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (err) return opened(cursor, err);
     cursor->version = op->version;
     cursor->made_zxid = op->made_zxid;
+    cursor->made_ms = op->made_ms;
     if (cursor->stored == CURSOR_NO_LEDGER) return load_record(cursor);
     ledger_recover(cursor);
 }

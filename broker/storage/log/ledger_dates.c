@@ -3,11 +3,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "broker/storage/log/cursor_internal.h"
 #include "broker/storage/log/managed_internal.h"
 
 #define CREATED RT_BYTES_LITERAL("geminga.created")
 
-enum { DIGITS_MAX = 18 };
+enum { DIGITS_MAX = 18, CLOCK_MARGIN_MS = 5 * 60 * 1000 };
 
 void managed_ledger_date_new_ledgers(struct managed_ledger *ledger) {
     ledger->dates_ledgers = true;
@@ -53,4 +54,14 @@ uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id)
     const struct proto_ml_ledger *item =
         bsearch(&id, info->ledgers, info->ledger_count, sizeof(*item), id_compare);
     return item ? managed_ledger_date(item) : 0;
+}
+
+// The time of a record is by the clock of a metadata server.
+int64_t managed_ledger_first_after(const struct managed_cursor *cursor) {
+    const struct proto_ml_info *info = managed_ledger_info(cursor->ledger);
+    for (size_t i = 0; cursor->made_ms > 0 && i < info->ledger_count; i++) {
+        if (managed_ledger_date(&info->ledgers[i]) > (uint64_t)cursor->made_ms + CLOCK_MARGIN_MS)
+            return info->ledgers[i].ledger;
+    }
+    return -1;
 }

@@ -8,11 +8,17 @@
 
 #include "broker/storage/log/managed.h"
 
+struct managed_cursor;
+
 // Ledgers that are created from now on get a date. Other topics save the room in their records.
 void managed_ledger_date_new_ledgers(struct managed_ledger *ledger);
 // Returns milliseconds of the wall clock. 0: the topic has no such ledger, or it has no date.
 uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id);
 uint64_t managed_ledger_date(const struct proto_ml_ledger *item);  // the same for its record; pure
+
+// Returns the first ledger that was certainly created after the record of a cursor that was loaded,
+// or -1.
+int64_t managed_ledger_first_after(const struct managed_cursor *cursor);
 
 // INTERNAL: gives the last ledger of the draft, which is new, its date.
 void managed_draft_date_last(struct managed_draft *draft);

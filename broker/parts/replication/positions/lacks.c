@@ -13,8 +13,7 @@
 #include "runtime/log.h"
 
 #define UNSENT "geminga.unsent"
-#define UNKNOWN "geminga.maybeUnsent"
-#define HAS_START "geminga.hasStart"  // one of the two above is set, if anything is unsent
+#define HAS_START "geminga.hasStart"  // UNSENT is set, if anything is unsent
 #define LOST "geminga.lost"
 #define LOST_SOURCE "geminga.lostSource"  // the last lost message, in the former log
 #define BIRTH "geminga.birth"
@@ -81,10 +80,12 @@ void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t s
 void replication_lacks_note_cursor(struct broker_subscription *cursor) {
     int64_t has_start = 0;
     if (!cursor->cursor || managed_cursor_number(cursor->cursor, HAS_START, &has_start)) return;
-    managed_cursor_set_number(cursor->cursor, HAS_START, &yes);
-    replication_cursor_position_set(cursor->cursor, UNKNOWN,
-                                    broker_position_of(managed_ledger_spans(cursor->topic->log),
-                                                       broker_subscription_acks(cursor)->done));
+    const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
+    const struct proto_ml_position sent = {managed_ledger_first_after(cursor->cursor), -1};
+    uint64_t start = broker_subscription_acks(cursor)->done;
+    if (sent.ledger >= 0 && broker_ordinal_upto(spans, sent) < start)
+        start = broker_ordinal_upto(spans, sent);
+    replication_lacks_note_start(cursor, start);
 }
 
 struct broker_subscription *replication_cursor_of(const struct broker_producer *producer) {
@@ -118,9 +119,7 @@ void replication_lacks_note_refill(struct broker_subscription *cursor, bool is_w
     const struct proto_ml_position none = {-1, -1};
     if (!broker_position_compare(replication_cursor_position(cursor->cursor, LOST_SOURCE), adopted))
         replication_cursor_position_set(cursor->cursor, LOST, none);
-    if (!is_whole) return;
-    replication_cursor_position_set(cursor->cursor, UNSENT, none);
-    replication_cursor_position_set(cursor->cursor, UNKNOWN, none);
+    if (is_whole) replication_cursor_position_set(cursor->cursor, UNSENT, none);
 }
 
 struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
@@ -172,8 +171,6 @@ uint64_t replication_lacks_until(const struct broker_subscription *subscription,
             !rt_bytes_equal(origin, sender) && rt_bytes_equal(sender, rt_bytes_of(cluster));
         bool has_lost = !origin.size || rt_bytes_equal(origin, rt_bytes_of(cluster));
         uint64_t unsent = has_unsent ? ordinal_of(at, UNSENT) : 0;
-        if (has_unsent && !unsent && replication_is_group(subscription))
-            unsent = ordinal_of(at, UNKNOWN);
         uint64_t lost = has_lost ? ordinal_of(at, LOST) : 0;
         if (unsent > until) until = unsent;
         if (lost > until) until = lost;

@@ -32,8 +32,8 @@ struct broker_subscription *replication_cursor_of(const struct broker_producer *
 
 // The new cursor of a replicator begins behind this ordinal.
 void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start);
-// A replicator begins to use its cursor. An earlier release has not noted where that began. For
-// groups, which did not travel then, all that it has passed counts as unsent.
+// A replicator begins to use its cursor. An earlier release has not noted where that began. Then
+// all that it has passed counts as unsent, but for the ledgers that are younger than the cursor.
 void replication_lacks_note_cursor(struct broker_subscription *cursor);
 // Returns the cursor that has got a new loss from the producer of a replicator, or NULL. It has to
 // be stored before that producer publishes. The arguments are those of broker_replication_admits.
