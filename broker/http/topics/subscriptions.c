@@ -263,6 +263,8 @@ static const struct rt_bytes replicated_number = RT_BYTES_LITERAL("pulsar.replic
 // Kafka's groups travel by themselves, if their topic does.
 static bool is_replicated(const struct broker_subscription *subscription) {
     return replication_position_travels(subscription) &&
+           !(subscription->cursor &&
+             replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE) &&
            (subscription->topic->settings.replicates || !replication_is_group(subscription));
 }
 

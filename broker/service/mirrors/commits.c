@@ -1,5 +1,5 @@
 // A commit travels as a byte for the act, one that is 1 on standby, be64 shown offset, be64 offset,
-// be32 partition, and the topic's name.
+// be64 earliest birth, be32 partition, and the topic's name.
 #include "broker/service/mirrors/commits.h"
 
 #include "broker/mirror_names.h"
@@ -20,6 +20,7 @@ bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_com
     commit->is_on_standby = rt_read_u8(&reader);
     commit->shown = (int64_t)rt_read_be64(&reader);
     commit->offset = (int64_t)rt_read_be64(&reader);
+    commit->born_min_ms = (int64_t)rt_read_be64(&reader);
     commit->partition = rt_read_be32(&reader);
     commit->topic = rt_read_rest(&reader);
     return commit->topic.size && act <= BROKER_MIRROR_REMOVES && commit->partition < INT32_MAX &&
@@ -62,9 +63,11 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
     struct replication_group group = replication_group_load(mirror);
     if (self->commit.act == BROKER_MIRROR_COMMITS && group.arrived == self->commit.offset) {
         if (verdict == BROKER_MIRROR_CHANGED) group.flags |= REPLICATION_GROUP_HAS_COMMITTED;
-        if (verdict == BROKER_MIRROR_UNCHANGED) group.arrived = -1;
+        if (verdict == BROKER_MIRROR_UNCHANGED || verdict == BROKER_MIRROR_SEPARATE)
+            group.arrived = -1;
         replication_group_store(mirror, &group);
     }
+    if (verdict == BROKER_MIRROR_SEPARATE) replication_note_conflict(mirror);
     if (verdict == BROKER_MIRROR_ABSENT && (group.flags & REPLICATION_GROUP_IS_DELETED) &&
         !mirror->is_fenced)
         broker_topic_unsubscribe(mirror, NULL);
@@ -73,6 +76,7 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
 
 static void coordinator_ask(struct committing *self, const struct broker_subscription *mirror) {
     const struct broker_name *topic = &mirror->topic->name;
+    const bool is_tentative = replication_group_load(mirror).flags & REPLICATION_GROUP_IS_TENTATIVE;
     struct rt_buf key = {0}, bytes = {0};
     struct rt_writer writer = rt_writer_into(&bytes);
     rt_buf_append(&key, broker_name_namespace(topic));
@@ -81,6 +85,11 @@ static void coordinator_ask(struct committing *self, const struct broker_subscri
     rt_write_u8(&writer, mirror->topic->settings.standby == BROKER_STANDBY_FOLLOWS);
     rt_write_be64(&writer, (uint64_t)broker_mirror_state(mirror).offset);
     rt_write_be64(&writer, (uint64_t)self->commit.offset);
+    rt_write_be64(
+        &writer,
+        is_tentative
+            ? (uint64_t)broker_namespace_sharing(&mirror->topic->topics->spaces, topic).began_ms
+            : 0);
     rt_write_be32(&writer, topic->partition < 0 ? 0 : (uint32_t)topic->partition);
     rt_write_bytes(&writer, broker_partitions_local(topic));
     self->call = (struct broker_remote_call){.handler = BROKER_MIRROR_COMMIT_HANDLER,

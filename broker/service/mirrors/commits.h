@@ -22,7 +22,8 @@ enum broker_mirror_verdict {
     BROKER_MIRROR_CHANGED,    // and stored; a move follows
     BROKER_MIRROR_UNCHANGED,  // there is nothing to do, or the group has members
     BROKER_MIRROR_ABSENT,     // the group has no offset that could be removed
-    BROKER_MIRROR_OUTDATED    // the mirror does not show the group's offset; a move follows
+    BROKER_MIRROR_OUTDATED,   // the mirror does not show the group's offset; a move follows
+    BROKER_MIRROR_SEPARATE    // the group is older than `born_min_ms`
 };
 
 struct broker_mirror_commit {
@@ -30,6 +31,7 @@ struct broker_mirror_commit {
     bool is_on_standby;  // the topic's namespace is
     int64_t shown;       // the offset that the mirror shows; -1: none
     int64_t offset;
+    int64_t born_min_ms;  // a group from before this time is another one than is meant
     uint32_t partition;
     struct rt_bytes topic;  // Kafka's name, in the namespace of the group
 };

@@ -1,4 +1,5 @@
-// A move travels as a be64 offset, a byte with flags, and the subscription's name.
+// A move travels as a be64 offset, a byte with flags, and the subscription's name. The key of the
+// call, which release 0.3 ignores, is the be64 birth of the group.
 #include "broker/service/mirrors/mirrors.h"
 
 #include "broker/parts/offsets/offsets.h"
@@ -18,10 +19,12 @@ void broker_mirror_move_start(struct broker_service *service, const struct broke
                               struct broker_remote_call *call) {
     struct rt_buf bytes = {0};
     struct rt_writer writer = rt_writer_into(&bytes);
+    const uint64_t born_ms = RT_BIG_ENDIAN(64, (uint64_t)move->born_ms);
     rt_write_be64(&writer, (uint64_t)move->offset);
     rt_write_u8(&writer, (move->is_idle ? IS_IDLE : 0) | (move->is_deleted ? IS_DELETED : 0));
     rt_write_bytes(&writer, move->subscription);
     *call = (struct broker_remote_call){.handler = HANDLER,
+                                        .key = RT_BYTES(&born_ms, sizeof(born_ms)),
                                         .topic = move->topic,
                                         .bytes = rt_buf_bytes(&bytes),
                                         .done = call->done};
@@ -36,6 +39,7 @@ struct move {
     struct rt_bytes name;
     struct broker_mirror_state state;
     bool is_deleted;
+    int64_t born_ms;
     struct broker_topic *topic;
     struct broker_wait wait;
     struct broker_offset_query query;
@@ -100,10 +104,29 @@ static void travelling_place(struct move *move, struct broker_subscription *mirr
     replication_group_moved(mirror, goes_back);
 }
 
+// Whether the group is from before its namespace shared groups.
+static bool is_older_than_sharing(const struct move *move) {
+    const struct broker_topic *topic = move->topic;
+    return move->born_ms < broker_namespace_sharing(&topic->topics->spaces, &topic->name).began_ms;
+}
+
+// An older group takes the mirror for itself, without what the other group has consumed.
+static void tentative_decide(struct move *move, struct broker_subscription *mirror) {
+    const int64_t flags = replication_group_load(mirror).flags;
+    if (!(flags & REPLICATION_GROUP_IS_TENTATIVE)) return;
+    replication_group_flag(mirror, REPLICATION_GROUP_IS_TENTATIVE, false);
+    if (!is_older_than_sharing(move))
+        return replication_group_flag(mirror, REPLICATION_GROUP_IS_COMMON, true);
+    replication_group_store(mirror, &(struct replication_group){
+                                        .flags = flags & REPLICATION_GROUP_IS_KEPT, .arrived = -1});
+    cursor_place(move, mirror, true);
+}
+
 static void mirror_place(struct move *move, struct broker_subscription *mirror) {
     const struct broker_offset_answer *answer = &move->query.answer;
     if (!mirror->is_mirror) return move_end(move, RT_OK);
     if (mirror->is_fenced) return move_end(move, RT_EAGAIN);
+    tentative_decide(move, mirror);
     if (mirror->topic->settings.replicates && replication_position_travels(mirror)) {
         travelling_place(move, mirror);
     } else {
@@ -119,7 +142,7 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     if (err || move->topic->state != BROKER_TOPIC_READY)
         return move_end(move, err ? err : RT_EAGAIN);
     if (wait->subscription->is_mirror && move->topic->settings.replicates &&
-        !replication_groups_stay_local(move->topic))
+        !replication_groups_stay_local(move->topic) && !is_older_than_sharing(move))
         replication_group_flag(wait->subscription, REPLICATION_GROUP_IS_COMMON, true);
     mirror_place(move, wait->subscription);
 }
@@ -166,7 +189,9 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
 static void move_run(struct broker_remote_request *request) {
     struct rt_reader reader = rt_reader_over(request->bytes);
     struct move *move = RT_NEW(struct move);
+    struct rt_reader key = rt_reader_over(request->key);
     move->request = request;
+    move->born_ms = (int64_t)rt_read_be64(&key);
     move->state.offset = (int64_t)rt_read_be64(&reader);
     uint8_t flags = rt_read_u8(&reader);
     move->state.is_idle = flags & IS_IDLE;

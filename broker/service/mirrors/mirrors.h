@@ -11,6 +11,7 @@ struct broker_mirror_move {
     struct rt_bytes topic;  // the full name of a partition, or of a topic that has none
     struct rt_bytes subscription;
     int64_t offset;   // of the next message that the group reads; negative: the mirror is removed
+    int64_t born_ms;  // when the group got its first offset; less if release 0.3 stored that
     bool is_idle;     // the group has no members
     bool is_deleted;  // a client has asked for the removal, so other clusters follow
 };

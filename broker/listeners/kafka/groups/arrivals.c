@@ -77,7 +77,8 @@ static void offset_change(struct arrival *self, struct kafka_group *group,
     else
         self->verdict = BROKER_MIRROR_CHANGED;
     offset.committed_ms = now_ms;
-    offset.order = ++group->commits;
+    const uint64_t born_min_ms = (uint64_t)self->commit.born_min_ms;
+    offset.order = kafka_group_next_order(group, now_ms > born_min_ms ? now_ms : born_min_ms);
     if (act == BROKER_MIRROR_REMOVES)
         kafka_changes_remove_offset(changes, former, KAFKA_REMOVAL_STAYS_HERE);
     else
@@ -110,6 +111,11 @@ static void on_topic(struct kafka_lookup *lookup) {
         self->verdict = BROKER_MIRROR_OUTDATED;
         kafka_group_mirror_later(group, former.committed_ms);
         kafka_mirroring_hurry(group->coordinator);
+        return arrival_end(&self->write, NULL);
+    }
+    if (kafka_group_born_ms(group) < commit->born_min_ms &&
+        (has_former || commit->act != BROKER_MIRROR_REMOVES)) {
+        self->verdict = BROKER_MIRROR_SEPARATE;
         return arrival_end(&self->write, NULL);
     }
     offset_change(self, group, offset, has_former ? &former : NULL);

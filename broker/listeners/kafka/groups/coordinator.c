@@ -7,6 +7,7 @@
 #include "broker/service/identity/space_account.h"
 
 enum { GROUP_BYTES = 1024 };  // what a group and its tables count for in the budget
+enum { ORDERS_PER_MS_BITS = 20 };
 
 uint64_t kafka_server_now_ms(const struct kafka_server *server) {
     return rt_loop_now(server->loop) / RT_NS_PER_MS;
@@ -192,6 +193,20 @@ bool kafka_group_offset(struct kafka_group *group, const struct kafka_offset *wa
     return stored != NULL;
 }
 
+static bool has_offsets(const struct kafka_group *group) {
+    return group->records[KAFKA_SECTION_OFFSETS] || group->records[KAFKA_SECTION_PENDING];
+}
+
+uint64_t kafka_group_next_order(struct kafka_group *group, uint64_t now_ms) {
+    const uint64_t first = now_ms << ORDERS_PER_MS_BITS;
+    if (!has_offsets(group) && group->commits < first) group->commits = first;
+    return ++group->commits;
+}
+
+int64_t kafka_group_born_ms(const struct kafka_group *group) {
+    return has_offsets(group) ? (int64_t)(group->commits >> ORDERS_PER_MS_BITS) : INT64_MAX;
+}
+
 struct rt_bytes kafka_group_config(const struct kafka_group *group, const char *name) {
     const struct kafka_stored *stored =
         kafka_group_record(group, KAFKA_SECTION_CONFIGS, rt_bytes_of(name));
@@ -280,8 +295,7 @@ struct kafka_group *kafka_group_open(struct kafka_coordinator *coordinator, stru
 }
 
 bool kafka_group_exists(const struct kafka_group *group) {
-    return group->kind || group->records[KAFKA_SECTION_OFFSETS] ||
-           group->records[KAFKA_SECTION_PENDING];
+    return group->kind || has_offsets(group);
 }
 
 bool kafka_group_is_former(struct kafka_group *group) {

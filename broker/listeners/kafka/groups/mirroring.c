@@ -107,6 +107,7 @@ static void sending_start(struct kafka_mirroring *mirroring, const struct kafka_
     sending->move = (struct broker_mirror_move){
         .subscription = mirror_name(group, offset.topic, arena),
         .offset = removes ? -1 : offset.offset,
+        .born_ms = kafka_group_born_ms(group),
         .is_deleted = section == KAFKA_SECTION_UNMIRRORED && offset.offset >= 0,
         .is_idle = group->records[KAFKA_SECTION_EMPTINESS] != NULL};
     sending->key = (struct kafka_topic_key){.name = rt_arena_copy(arena, offset.topic),

@@ -166,7 +166,8 @@ static void commit_run(struct kafka_group_call *call) {
         is_pending || group->records[KAFKA_SECTION_PENDING] || !kafka_group_exists(group);
     struct kafka_changes *changes = kafka_changes_begin(
         group, is_exclusive ? KAFKA_CHANGES_EXCLUSIVE : KAFKA_CHANGES_OVERLAPPING);
-    uint64_t now_ms = kafka_server_wall_ms(group->server), order = ++group->commits;
+    uint64_t now_ms = kafka_server_wall_ms(group->server),
+             order = kafka_group_next_order(group, now_ms);
     int64_t retention_ms = change->retention_ms;
     for (const struct item *item = change->items; item; item = item->next) {
         if (*item->error) continue;

@@ -6,7 +6,6 @@
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/topic/mirror.h"
-#include "runtime/log.h"
 
 enum { SKEW_MAX_MS = 300000 };
 
@@ -45,22 +44,13 @@ void arrival_created(const struct arrival *self, struct broker_subscription *sub
         (void)replicated_subscription_mark(subscription);
         return;
     }
-    replication_group_flag(subscription,
-                           REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_COPY |
-                               (subscription->is_mirror ? REPLICATION_GROUP_ADVANCES : 0),
-                           true);
+    const bool is_tentative = subscription->is_mirror && !self->head.subscription.is_common;
+    replication_group_flag(
+        subscription,
+        (is_tentative ? REPLICATION_GROUP_IS_TENTATIVE : REPLICATION_GROUP_IS_COMMON) |
+            REPLICATION_GROUP_IS_COPY | (subscription->is_mirror ? REPLICATION_GROUP_ADVANCES : 0),
+        true);
     replication_cursor_flush(subscription->cursor);
-}
-
-static void conflict_note(const struct arrival *self, struct broker_subscription *subscription) {
-    struct traveller *traveller = traveller_get(subscription);
-    if (!traveller->is_in_conflict)
-        rt_log_warn("broker",
-                    "another cluster has another subscription of this name, whose position is "
-                    "ignored; delete one of them topic=%s subscription=%s cluster=%.*s",
-                    subscription->topic->full, subscription->name, (int)self->cluster.size,
-                    (const char *)self->cluster.data);
-    traveller->is_in_conflict = true;
 }
 
 // The group begins again at the start of the log, and the sender tells it all that it has consumed.
@@ -115,17 +105,26 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
         broker_label_is_own(rt_bytes_of(subscription->name)))
         return false;
     if (positions_class_of(subscription) != head->subscription.class) {
-        conflict_note(self, subscription);
+        replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, !self->deleted_ms);
+        replication_note_conflict(subscription);
         return false;
     }
+    if (self->deleted_ms || head->subscription.is_common || !replication_is_group(subscription))
+        replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, false);
     if (!replication_is_group(subscription)) return plain_admit(self, subscription);
     if (!replication_position_travels(subscription)) return false;
     struct replication_group group = replication_group_load(subscription);
-    if (!head->subscription.is_common && !(group.flags & REPLICATION_GROUP_IS_COMMON)) {
-        conflict_note(self, subscription);
+    if (head->subscription.is_common && (group.flags & REPLICATION_GROUP_IS_TENTATIVE)) {
+        group.flags = (group.flags & ~REPLICATION_GROUP_IS_TENTATIVE) | REPLICATION_GROUP_IS_COMMON;
+        replication_group_store(subscription, &group);
+    }
+    if (!head->subscription.is_common &&
+        !(group.flags & (REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_TENTATIVE))) {
+        replication_note_conflict(subscription);
         return false;
     }
-    traveller_get(subscription)->is_in_conflict = false;
+    if (!(group.flags & REPLICATION_GROUP_IS_TENTATIVE))
+        traveller_get(subscription)->is_in_conflict = false;
     if (self->deleted_ms) group_delete(self, subscription, &group);
     if (self->deleted_ms || head->subscription.epoch >= INT64_MAX) return false;
     int64_t epoch = (int64_t)head->subscription.epoch;

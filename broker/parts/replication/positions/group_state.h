@@ -13,8 +13,9 @@
 
 // The values are stored.
 enum replication_group_flag {
-    // It was created while its topic was replicated. Two groups of one name that both lack the flag
-    // may have nothing to do with each other, and are left alone.
+    // It was created while its topic was replicated; a mirror's group is not older than the sharing
+    // of its namespace, either. Two groups of one name that both lack the flag may have nothing to
+    // do with each other, and are left alone.
     REPLICATION_GROUP_IS_COMMON = 1 << 0,
     REPLICATION_GROUP_IS_COPY = 1 << 1,  // another cluster has moved it last
     REPLICATION_GROUP_IS_KEPT = 1 << 2,  // an operator keeps it here
@@ -29,6 +30,14 @@ enum replication_group_flag {
     REPLICATION_GROUP_IS_DELETED = 1 << 8,
     REPLICATION_GROUP_HAS_WAITED = 1 << 9,      // a commit was ignored because of the last two
     REPLICATION_GROUP_HAS_COMMITTED = 1 << 10,  // the coordinator has stored `arrived`
+    // A mirror that was created for another cluster's group without IS_COMMON. It follows that
+    // group
+    // until the coordinator shows whether this cluster has such a group, too.
+    REPLICATION_GROUP_IS_TENTATIVE = 1 << 11,
+    // Of any subscription: another cluster has reported one of its name and of another class. It
+    // stays
+    // when a switch makes their classes equal, so that they do not share settings.
+    REPLICATION_GROUP_IS_SEPARATE = 1 << 12,
 };
 
 struct replication_group {

@@ -10,6 +10,7 @@
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
+#include "runtime/log.h"
 
 enum { CONFIRMING_TICK_MS = 50, MS_PER_S = 1000 };
 
@@ -105,6 +106,17 @@ void replication_note_retry(struct broker_subscription *subscription, uint64_t o
     traveller->has_news = traveller->has_changed = true;
 }
 
+void replication_note_conflict(struct broker_subscription *subscription) {
+    struct traveller *traveller =
+        positions_of(subscription->topic) ? traveller_get(subscription) : NULL;
+    if (!traveller || traveller->is_in_conflict) return;
+    rt_log_warn("broker",
+                "another cluster has another subscription of this name, whose position is "
+                "ignored; delete one of them topic=%s subscription=%s",
+                subscription->topic->full, subscription->name);
+    traveller->is_in_conflict = true;
+}
+
 // GROUPS
 
 void replication_group_moved(struct broker_subscription *subscription, bool goes_back) {
@@ -115,6 +127,9 @@ void replication_group_moved(struct broker_subscription *subscription, bool goes
 void replication_group_replicate(struct broker_subscription *subscription, bool is_wanted) {
     replication_group_flag(subscription, REPLICATION_GROUP_IS_KEPT, !is_wanted);
     if (is_wanted) replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON, true);
+    if (is_wanted)
+        replication_group_flag(
+            subscription, REPLICATION_GROUP_IS_TENTATIVE | REPLICATION_GROUP_IS_SEPARATE, false);
     if (!ready_of(subscription)) return;
     traveller_get(subscription)->is_in_conflict = false;
     traveller_repeat(traveller_get(subscription));

@@ -49,4 +49,7 @@ bool replication_positions_need_snapshots(const struct broker_topic *topic);
 void replication_positions_searched(
     struct broker_topic *topic);  // a search for snapshots has ended
 
+// Another cluster has an independent subscription of this name. That is logged and reported.
+void replication_note_conflict(struct broker_subscription *subscription);
+
 #endif
