@@ -1,6 +1,7 @@
 #include "broker/parts/replication/queue_copies.h"
 
 #include "broker/parts/parts.h"
+#include "broker/parts/replication/feed_starts.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/topic/queue_topic.h"
@@ -12,8 +13,9 @@ enum { QUESTION = 0, YES = 1, PAYLOAD_SIZE = 9 };
 struct copies {
     struct broker_part part;
     struct broker_producer producer;  // of markers; the topic does not know it
-    json_t *senders;                  // keys: the clusters whose replicators have come
-    uint64_t doubted_ns;              // when a sender was first missed; 0: never
+    json_t *senders;                  // the queue's id in each cluster whose replicator has come
+    struct feed_starts starts;
+    uint64_t doubted_ns;  // when a sender was first missed; 0: never
     bool is_unused;
     uint64_t question, asked_ns;  // 0: none was asked since the queue was last used
     uint64_t pause_ms;            // before the next one
@@ -25,23 +27,20 @@ static struct copies *copies_of(const struct broker_topic *topic) {
     return part ? rt_container_of(part, struct copies, part) : NULL;
 }
 
-static bool names_have(const json_t *names, struct rt_bytes name) {
-    return json_object_getn(names, (const char *)name.data, name.size) != NULL;
-}
-
 static void names_add(json_t *names, struct rt_bytes name) {
     json_object_setn_new_nocheck(names, (const char *)name.data, name.size, json_true());
 }
 
-// Returns false if the topic is not replicated to the cluster.
-static bool view_of(const struct broker_topic *topic, struct rt_bytes cluster,
-                    struct broker_replication_view *view) {
+// Returns the cursor of the replicator, or NULL if the topic is not replicated to the cluster.
+static const struct broker_subscription *view_of(const struct broker_topic *topic,
+                                                 struct rt_bytes cluster,
+                                                 struct broker_replication_view *view) {
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         const char *name = broker_replication_cluster(at);
         if (name && rt_bytes_equal(rt_bytes_of(name), cluster))
-            return broker_replication_view(at, view);
+            return broker_replication_view(at, view) ? at : NULL;
     }
-    return false;
+    return NULL;
 }
 
 // ORIGINS OF MESSAGES
@@ -64,12 +63,28 @@ bool queue_copies_reach_origin(const struct broker_topic *topic, struct rt_bytes
     return view.held_up_ns < (has_clients ? LOST_MS : LOST_UNUSED_MS) * RT_NS_PER_MS;
 }
 
-rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes cluster) {
+static rt_err start_check(struct copies *self, const struct broker_subscription *cursor,
+                          uint64_t queue_id, const char *partition, struct rt_bytes entry) {
+    struct broker_entry_facts facts;
+    struct proto_ml_position source;
+    int64_t first = 0;
+    const rt_err err = feed_starts_find(&self->starts, cursor, queue_id, partition, &first);
+    if (err) return err == RT_EBUSY ? err : RT_ENOTFOUND;
+    return !broker_entry_facts(entry, &facts) &&
+                   broker_entry_source(facts.parts.metadata, &source) && source.ledger >= first
+               ? RT_OK
+               : RT_ENOTFOUND;
+}
+
+rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes cluster,
+                                 const char *partition, struct rt_bytes entry) {
     struct copies *self = copies_of(topic);
     struct broker_replication_view view;
-    if (!self || !view_of(topic, cluster, &view) || view.queue >= REPLICATED_QUEUE_REFUSED)
-        return RT_ENOTFOUND;
-    if (names_have(self->senders, cluster)) return RT_OK;
+    const struct broker_subscription *cursor = self ? view_of(topic, cluster, &view) : NULL;
+    if (!cursor || view.queue >= REPLICATED_QUEUE_REFUSED) return RT_ENOTFOUND;
+    const json_t *id = json_object_getn(self->senders, (const char *)cluster.data, cluster.size);
+    if (id && broker_settings_are_passive(&topic->settings)) return RT_OK;
+    if (id) return start_check(self, cursor, (uint64_t)json_integer_value(id), partition, entry);
     if (topic->settings.standby && view.queue == REPLICATED_QUEUE_UNREFUSED) return RT_OK;
     const uint64_t now_ns = rt_loop_now(topic->loop);
     if (!self->doubted_ns) self->doubted_ns = now_ns;
@@ -84,7 +99,10 @@ static void copies_arrives(struct broker_topic *topic, const struct broker_produ
         return;
     const struct rt_bytes route = rt_bytes_skip(producer->name, prefix.size);
     const uint8_t *arrow = memmem(route.data, route.size, "-->", strlen("-->"));
-    if (arrow) names_add(self->senders, RT_BYTES(route.data, (size_t)(arrow - route.data)));
+    if (arrow)
+        json_object_setn_new_nocheck(self->senders, (const char *)route.data,
+                                     (size_t)(arrow - route.data),
+                                     json_integer((json_int_t)queue_copies_id_of(producer)));
 }
 
 // ASKING WHETHER THE QUEUE IS UNUSED
@@ -220,8 +238,14 @@ static void copies_configure(struct broker_topic *topic) {
     broker_part_add(topic, &self->part, &broker_part_queue_copies);
 }
 
+static void copies_close(struct broker_part *part, bool deletes) {
+    (void)deletes;
+    feed_starts_cancel(&rt_container_of(part, struct copies, part)->starts);
+}
+
 static void copies_end(struct broker_part *part) {
     struct copies *self = rt_container_of(part, struct copies, part);
+    feed_starts_fini(&self->starts);
     json_decref(self->senders);
     json_decref(self->agreed);
     rt_free(self->producer.in);
@@ -231,5 +255,7 @@ static void copies_end(struct broker_part *part) {
 const struct broker_part_kind broker_part_queue_copies = {.name = "queue copies",
                                                           .configure = copies_configure,
                                                           .arrives = copies_arrives,
+                                                          .opened = feed_start_note,
+                                                          .close = copies_close,
                                                           .publish = copies_publish,
                                                           .end = copies_end};

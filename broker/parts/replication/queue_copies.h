@@ -24,10 +24,12 @@ uint64_t queue_copies_id_of(const struct broker_producer *producer);
 bool queue_copies_reach_origin(const struct broker_topic *topic, struct rt_bytes metadata,
                                bool has_clients);
 
-// Whether `cluster` sends the messages of its copy here. RT_OK: it does. RT_ENOTFOUND: it does not.
-// RT_EAGAIN: that is not known yet; this answer lasts for at most 15 s.
+// Whether the copy in `cluster` moves this entry of the queue's x-pulsar-topic into the queue, and
+// sends it here. RT_OK: it does. RT_ENOTFOUND: it may not. RT_EAGAIN, and RT_EBUSY while the
+// cluster is being asked: that is not known yet; each lasts for about 15 s at most.
 RT_CHECK
-rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes cluster);
+rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes cluster,
+                                 const char *partition, struct rt_bytes entry);
 
 // Sets what the other clusters are told when they ask.
 void queue_copies_set_unused(struct broker_topic *topic, bool is_unused);

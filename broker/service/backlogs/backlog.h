@@ -176,10 +176,10 @@ enum broker_standby_role broker_backlog_role(const struct broker_backlog *backlo
 void broker_backlog_note_client(struct broker_backlog *backlog);
 bool broker_backlog_is_judged_elsewhere(const struct broker_backlog *backlog,
                                         const struct broker_backlog_message *message);
-// Whether the messages that the queue gets in `cluster` come here. RT_OK: they do. RT_ENOTFOUND:
-// they do not. RT_EAGAIN: that is not known yet.
+// As queue_copies_check_sender (broker/parts/replication/queue_copies.h).
 RT_CHECK
-rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_bytes cluster);
+rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_bytes cluster,
+                                   const char *partition, struct rt_bytes entry);
 // For a queue that deletes itself when it is not used. With `asks` it returns whether the queue is
 // unused in all regions; if not, the caller asks again at `changed`, and after some seconds.
 bool broker_backlog_note_unused(struct broker_backlog *backlog, bool is_unused, bool asks);

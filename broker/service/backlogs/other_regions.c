@@ -19,8 +19,10 @@ bool broker_backlog_is_judged_elsewhere(const struct broker_backlog *backlog,
            queue_copies_reach_origin(topic, message->parts->metadata, backlog->has_clients);
 }
 
-rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_bytes cluster) {
-    return backlog->topic ? queue_copies_check_sender(backlog->topic, cluster) : RT_EAGAIN;
+rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_bytes cluster,
+                                   const char *partition, struct rt_bytes entry) {
+    return backlog->topic ? queue_copies_check_sender(backlog->topic, cluster, partition, entry)
+                          : RT_EAGAIN;
 }
 
 bool broker_backlog_note_unused(struct broker_backlog *backlog, bool is_unused, bool asks) {

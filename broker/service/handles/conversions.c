@@ -70,6 +70,7 @@ struct broker_message broker_message_of_client(const struct client_message *mess
     record.is_null = message->is_null;
     record.producer_name = message->producer_name;
     record.replicated_from = message->replicated_from;
+    record.entry = message->entry;
     record.schema_version = message->schema_version;
     record.publish_time_ms = message->publish_time_ms;
     record.broker_time_ms = message->broker_time_ms;

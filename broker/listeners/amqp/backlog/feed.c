@@ -8,6 +8,7 @@
 
 // A backlog recalls more entries of its former owner than can be under way.
 enum { TRANSFERS_MAX = 500, TRANSFER_BYTES_MAX = 8 << 20, DOUBTFUL_MAX = 2000 };
+enum { ASKING_MS = 50 };
 enum { RETRY_MS = 1000, START_MS = 100, START_MAX_MS = 3000, DOUBT_MS = 60000, CLOSE_MS = 2000 };
 
 struct transfer {
@@ -118,18 +119,19 @@ static void trouble_log(struct amqp_feed *self, const char *why) {
 }
 
 // A message enters the queue in the region where it was published, and the queue takes it to the
-// others. Returns false if it has to be moved here.
+// others, unless that region had deleted it before. Returns false if it has to be moved here.
 static bool other_region_moves(struct amqp_feed *self, const struct broker_message *source) {
     struct broker_backlog *backlog = self->store->backlog;
     rt_err err = source->replicated_from.size
-                     ? broker_backlog_check_sender(backlog, source->replicated_from)
+                     ? broker_backlog_check_sender(backlog, source->replicated_from, source->topic,
+                                                   source->entry)
                      : RT_ENOTFOUND;
     const enum broker_standby_role role = broker_backlog_role(backlog);
     if (err == RT_ENOTFOUND && role != BROKER_STANDBY_ASKS && role != BROKER_STANDBY_FOLLOWS)
         return false;
     if (err) {
         broker_subscriber_give_back(self->subscriber, &source->id);
-        rt_timer_after(&self->pause, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_after(&self->pause, (err == RT_EBUSY ? ASKING_MS : RETRY_MS) * RT_NS_PER_MS);
     } else {
         broker_subscriber_ack(self->subscriber, &source->id, NULL);
     }

@@ -1,0 +1,37 @@
+// Where the copies of a queue have begun to read its x-pulsar-topic. Each copy moves the messages
+// of its own cluster into the queue, but cannot move those that were deleted there before it
+// subscribed. So its subscription stores the ledger from which the log had no gap, and other
+// clusters ask for that number.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_REPLICATION_FEED_STARTS_H
+#define GEMINGA_BROKER_PARTS_REPLICATION_FEED_STARTS_H
+
+#include "broker/parts/replication/remote.h"
+#include "broker/parts/replication/web_request.h"
+
+// Of a queue's topic. Zeroed at first.
+struct feed_starts {
+    json_t *known;                  // the ledger for each "CURSOR/ID/PARTITION"
+    struct broker_topic *topic;     // held during the request
+    struct replication_peer *peer;  // NULL: no request is in flight
+    struct replication_web_request request;
+    struct rt_buf key;  // of the request, like the next
+    uint64_t queue_id;
+    uint64_t failing_ns;  // when the requests began to fail; 0: they do not
+    uint64_t paused_ns;   // no request is sent before this time
+};
+
+// For any subscription that is opened.
+void feed_start_note(struct broker_subscription *subscription);
+
+// Finds the first ledger of `partition`, a full name, that the queue with this id has read in the
+// cluster of `cursor`, a replicator's cursor on the queue's topic. RT_EBUSY: the cluster is being
+// asked. RT_ETIMEDOUT: it has given no answer for 15 s.
+RT_CHECK
+rt_err feed_starts_find(struct feed_starts *self, const struct broker_subscription *cursor,
+                        uint64_t queue_id, const char *partition, int64_t *ledger);
+void feed_starts_cancel(struct feed_starts *self);  // the topic closes
+void feed_starts_fini(struct feed_starts *self);
+
+#endif
