@@ -1,9 +1,11 @@
 // The routes of partitioned topics.
 #include <stdlib.h>
 
+#include "broker/definition.h"
 #include "broker/http/topics/manage_call.h"
 #include "broker/http/topics/topic_call.h"
 #include "broker/service/resolve.h"
+#include "broker/storage/offload/custody.h"
 
 struct partitions_call {
     struct admin_call call;
@@ -74,6 +76,33 @@ static void delete_partitions(struct admin_call *call) {
     admin_manage_run(request, admin_manage_reply);
 }
 
+// A cluster that excludes deletions keeps its partitions.
+static void options_read(struct admin_call *call, rt_err err) {
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    json_t *options = err ? NULL : admin_record(call);
+    if (!err && !options) return;
+    const bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
+    json_decref(options);
+    if (!travels || offload_custody_is_denied(call->site->topics->storage->offload))
+        return admin_reply_empty(call);
+    struct broker_manage_request *request =
+        admin_manage_topic(call, BROKER_MANAGE_DELETE_PARTITIONED);
+    if (!request) return;
+    request->is_forced = request->is_local = true;
+    request->key = admin_query(call, "madeMs");
+    admin_manage_run(request, admin_manage_reply);
+}
+
+static void delete_shared_partitions(struct admin_call *call) {
+    struct broker_name name;
+    if (!admin_topic(call, &name)) return;
+    if (!admin_query(call, "madeMs")) return admin_refuse(call, 400, "The query lacks madeMs");
+    const struct rt_bytes space = broker_name_namespace(&name);
+    if (admin_path(call, BROKER_DEFINITIONS_ROOT "/%.*s/" BROKER_DEFINITION_OPTIONS,
+                   (int)space.size, (const char *)space.data))
+        admin_read(call, options_read);
+}
+
 static void post_missed(struct admin_call *call) {
     struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_CREATE_MISSING);
     if (request) admin_manage_run(request, admin_manage_reply);
@@ -88,6 +117,8 @@ static const struct admin_route routes[] = {
      "Increase the number of partitions of a topic"},
     {"DELETE", TOPIC_PATH "/partitions", ADMIN_DELETE_TOPIC, delete_partitions, 0,
      "Delete a partitioned topic"},
+    {"DELETE", TOPIC_PATH "/sharedPartitions", ADMIN_SUPERUSER, delete_shared_partitions, 0,
+     "For another cluster with this configuration store: delete the partitions of a deleted topic"},
     {"POST", TOPIC_PATH "/createMissedPartitions", ADMIN_CREATE_TOPIC, post_missed, 0,
      "Create the missing partitions of a topic"},
 };

@@ -1,6 +1,9 @@
 // Deletes topics. For a partitioned topic the owners of all partitions are asked first whether a
 // client uses one, so that nothing has changed if the request is refused for this. Its record is
 // marked as deleted before the partitions are, so that clients cannot create them again meanwhile.
+#include <inttypes.h>
+
+#include "broker/config/config.h"
 #include "broker/config/log_configs.h"
 #include "broker/machine_names.h"
 #include "broker/own_names.h"
@@ -8,6 +11,7 @@
 #include "broker/service/manage/bulk_end.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
+#include "broker/service/manage/remote_partitions.h"
 #include "broker/service/manage/shared_deletion.h"
 #include "broker/service/manage/topic_cleanup.h"
 #include "broker/service/manage/topic_walk.h"
@@ -18,7 +22,8 @@ struct deletion {
     struct manage_job job;
     bool is_used, is_replicated;  // a partition is, and the deletion is not forced
     bool is_whole_current;
-    uint32_t listed;  // partitions whose cursors were looked at
+    const char *made_ms;  // of the record that was marked
+    uint32_t listed;      // partitions whose cursors were looked at
     struct broker_name partition;
     struct bulk_end bulk;
 };
@@ -133,6 +138,7 @@ static void on_record_deleted(struct broker_steps *steps, rt_err err) {
 }
 
 static void record_delete(struct manage_job *job) {
+    if (job->request->is_local) return topic_cleanup_run(job);
     if (manage_partitions_path(job)) broker_steps_delete(&job->steps, on_record_deleted);
 }
 
@@ -194,12 +200,17 @@ static bool is_meant(struct manage_job *job, const json_t *record) {
     return is;
 }
 
+static const char *made_ms_of(struct manage_job *job) {
+    return rt_arena_print(job->arena, "%" PRId64, job->steps.record.made_ms);
+}
+
 static bool mark_set(struct broker_steps *steps, json_t *record) {
     if (!is_meant(manage_job_of(steps), record)) {
         broker_steps_refuse(steps, BROKER_MANAGE_EXISTS, "Another topic has the name now");
         return false;
     }
     manage_job_of(steps)->partitions = broker_partitions_read(steps->record.data).count;
+    deletion_of(manage_job_of(steps))->made_ms = made_ms_of(manage_job_of(steps));
     json_object_set_new(record, "deleted", json_true());
     return true;
 }
@@ -243,6 +254,8 @@ static void on_marked(struct broker_steps *steps, rt_err err) {
     job->undo = unmark;  // also after an error: the record may have been written
     if (err) return broker_steps_refuse_err(steps, err, NULL);
     if (!job->partitions) return record_delete(job);
+    if (job->deletes_in_sharers)
+        return remote_partitions_delete(job, deletion_of(job)->made_ms, partitions_delete);
     partitions_delete(job);
 }
 
@@ -346,6 +359,21 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     manage_visit_all(job, loaded_partitions_look, next_owner_ask);
 }
 
+// The copy of a shared store may lag behind the mark.
+static void on_shared_record(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
+    if (err || !job->service->config->locations.shared ||
+        strcmp(made_ms_of(job), job->request->key) != 0)
+        return manage_finish(job);
+    const struct broker_partitions whole = broker_partitions_read(steps->record.data);
+    if (!whole.is_deleted)
+        return manage_refuse(job, BROKER_MANAGE_UNAVAILABLE,
+                             "The topic is not marked as deleted here");
+    job->partitions = whole.count;
+    (job->partitions ? partitions_delete : manage_finish)(job);
+}
+
 // A deletion from another cluster may arrive long after it was made, so it leaves the policies and
 // grants of a missing topic alone.
 static void deletion_begin(struct manage_job *job) {
@@ -365,6 +393,11 @@ static void delete_run(struct manage_job *job) {
         return manage_refuse(job, BROKER_MANAGE_IN_USE,
                              "The topic is the log of a state machine. Use force to delete it with "
                              "all of its state");
+    if (request->is_local) {
+        if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_shared_record);
+        return;
+    }
+    job->deletes_in_sharers = request->value && job->service->config->locations.shared;
     if (request->is_global) return shared_deletion_announce(job, deletion_begin);
     deletion_begin(job);
 }

@@ -54,6 +54,7 @@ struct manage_job {
     struct topic_walk *walk;
     struct broker_name source;  // of shadow_source_check
     json_t *shadow_properties;  // borrowed while the permission for `source` is checked
+    bool deletes_in_sharers;    // the clusters with this configuration store delete partitions, too
     manage_fn *then;            // for helpers that need no other state
 
     // owner.h

@@ -46,9 +46,12 @@ enum broker_manage_action {
     // with it. With a deletion of broker/topic_identity.h as `value`, another partitioned topic
     // than that one is refused with BROKER_MANAGE_EXISTS.
     BROKER_MANAGE_DELETE,
-    BROKER_MANAGE_DELETE_PLAIN,        // the same, but refuses a partitioned topic
-    BROKER_MANAGE_DELETE_PARTITIONED,  // the same, but refuses any other
-    BROKER_MANAGE_DELETE_RECORDS,      // `topic`: deletes only its schema, policies and grants
+    BROKER_MANAGE_DELETE_PLAIN,  // the same, but refuses a partitioned topic
+    // The same, but refuses any other. With `is_local`, another cluster is deleting the record that
+    // was
+    // made at the time `key`. If this cluster shares that record, it deletes only its partitions.
+    BROKER_MANAGE_DELETE_PARTITIONED,
+    BROKER_MANAGE_DELETE_RECORDS,  // `topic`: deletes only its schema, policies and grants
 
     BROKER_MANAGE_SET_PROPERTIES,   // `topic`, `value`; keeps the properties that it does not name
     BROKER_MANAGE_REMOVE_PROPERTY,  // `topic`, `key`

@@ -10,7 +10,7 @@
 #include "broker/topic_identity.h"
 #include "runtime/log.h"
 
-enum { PATIENCE_MS = 5000 };
+enum { PATIENCE_MS = 5000, RETRY_MS = 100 };
 
 struct remote {
     struct remote_partitions *all;
@@ -18,6 +18,7 @@ struct remote {
     struct replication_cluster_data cluster;  // without web_url: it is not asked
     struct rt_why why;
     struct replication_web_request request;
+    struct rt_timer retry;
     bool is_requesting, sends_configs;
 };
 
@@ -25,7 +26,9 @@ struct remote {
 struct remote_partitions {
     struct manage_job *job;
     bool grows;
-    const char *query;  // names the id of a new topic
+    const char *query;   // names the id of a new topic, or the record of a deleted one
+    manage_fn *deleted;  // follows a deletion; NULL: it is none
+    const char *failed;  // a cluster that has not deleted its partitions
     struct remote *remotes;
     size_t count, read, running;
     struct rt_timer patience;
@@ -43,10 +46,18 @@ static void failure_log(const struct manage_job *job, const char *cluster, const
 
 // THE REQUESTS, to all clusters at the same time
 
+static void all_end(struct remote_partitions *all) {
+    if (!all->failed) return (all->deleted ? all->deleted : manage_finish)(all->job);
+    manage_refuse(all->job, BROKER_MANAGE_UNAVAILABLE,
+                  "The partitions in cluster %s could not be deleted. Try again, or take that "
+                  "cluster off the list of the namespace",
+                  all->failed);
+}
+
 static void request_end(struct remote_partitions *all) {
     if (--all->running) return;
     rt_timer_cancel(&all->patience);
-    manage_finish(all->job);
+    all_end(all);
 }
 
 static void request_send(struct remote *remote, bool sends_configs);
@@ -98,6 +109,34 @@ static void request_send(struct remote *remote, bool sends_configs) {
     rt_buf_fini(&body);
 }
 
+// Apache's brokers and earlier releases lack the route.
+static void on_deleted(struct replication_web_request *request) {
+    struct remote *remote = rt_container_of(request, struct remote, request);
+    struct remote_partitions *all = remote->all;
+    const int status = request->status;
+    remote->is_requesting = false;
+    rt_buf_fini(&request->answer);
+    if (status == 503 && rt_timer_is_armed(&all->patience))
+        return rt_timer_after(&remote->retry, RETRY_MS * RT_NS_PER_MS);
+    if (status < 200 || status >= 300)
+        failure_log(all->job, remote->name,
+                    rt_arena_print(all->job->arena, "the deletion got the status %d", status));
+    if (status < 200 || (status >= 300 && status != 404 && status != 405))
+        all->failed = remote->name;
+    request_end(all);
+}
+
+static void deletion_send(struct rt_timer *timer) {
+    struct remote *remote = rt_container_of(timer, struct remote, retry);
+    struct manage_job *job = remote->all->job;
+    remote->is_requesting = true;
+    remote->request = (struct replication_web_request){.done = on_deleted};
+    replication_web_request(&remote->request, job->service->loop, &remote->cluster, "DELETE",
+                            rt_arena_print(job->arena, "%s/sharedPartitions?madeMs=%s",
+                                           manage_admin_path(job), remote->all->query),
+                            "");
+}
+
 static void patience_fire(struct rt_timer *timer) {
     struct remote_partitions *all = rt_container_of(timer, struct remote_partitions, patience);
     for (size_t i = 0; i < all->count; i++) {
@@ -115,7 +154,11 @@ static void requests_send(struct remote_partitions *all) {
         struct remote *remote = &all->remotes[i];
         if (!remote->cluster.web_url) continue;
         all->running++;
-        request_send(remote, !all->grows && json_object_size(job->scratch));
+        rt_timer_init(&remote->retry, loop, deletion_send, "manage.remote_deletion");
+        if (all->deleted)
+            deletion_send(&remote->retry);
+        else
+            request_send(remote, !all->grows && json_object_size(job->scratch));
     }
     request_end(all);
 }
@@ -136,6 +179,8 @@ static void on_cluster(struct broker_steps *steps, rt_err err) {
     struct remote *remote = &all->remotes[all->read++];
     if (offload_custody_is_denied(job->service->topics->storage->offload))
         return cluster_skip(remote, offload_custody_reason(job->service->topics->storage->offload));
+    if (err && err != RT_ENOTFOUND && all->deleted)
+        return broker_steps_refuse_err(steps, err, NULL);
     if (err) return cluster_skip(remote, "its record cannot be read");
     if (replication_cluster_data_read(steps->record.data, job->service->config, job->arena,
                                       &remote->cluster, &remote->why))
@@ -163,12 +208,15 @@ static json_t *list_of(const struct manage_job *job, rt_err err, const char *mem
     return list;
 }
 
-// Returns true after finishing the job, if a record could not be read.
+// Returns true after ending the job, if a record could not be read.
 static bool has_failed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (!err || err == RT_ENOTFOUND) return false;
     failure_log(job, "*", "the list of clusters cannot be read");
-    manage_finish(job);
+    if (state_of(job)->deleted)
+        broker_steps_refuse_err(steps, err, NULL);
+    else
+        manage_finish(job);
     return true;
 }
 
@@ -202,7 +250,7 @@ static void on_tenant(struct broker_steps *steps, rt_err err) {
     }
     all->count = kept;
     json_decref(allowed);
-    if (all->grows) return cluster_next(all);
+    if (all->grows || all->deleted) return cluster_next(all);
     if (manage_partitions_path(job)) broker_steps_read(steps, on_own_record);
 }
 
@@ -219,7 +267,7 @@ static void clusters_found(struct manage_job *job, json_t *list) {
         all->remotes[all->count++].name = rt_arena_text(job->arena, rt_bytes_of(name));
     }
     json_decref(list);
-    if (!all->count) return manage_finish(job);
+    if (!all->count) return all_end(all);
     if (manage_tenant_path(job)) broker_steps_read(&job->steps, on_tenant);
 }
 
@@ -267,4 +315,11 @@ void remote_partitions_create(struct manage_job *job) {
 void remote_partitions_grow(struct manage_job *job) {
     if (job->request->is_local) return manage_finish(job);
     begin(job, true);
+}
+
+void remote_partitions_delete(struct manage_job *job, const char *made_ms, manage_fn *next) {
+    job->remote_partitions = rt_arena_zero(job->arena, 1, sizeof(struct remote_partitions));
+    *job->remote_partitions =
+        (struct remote_partitions){.job = job, .query = made_ms, .deleted = next};
+    space_ask(job);
 }

@@ -1,5 +1,5 @@
-// Passes the creation and the growth of a partitioned topic on to the other clusters that it is
-// replicated to: docs/protocols/pulsar-geo-replication.md, 8. Private to broker/service/manage.
+// Passes the creation, growth and deletion of a partitioned topic on to the other clusters that it
+// is replicated to: docs/protocols/pulsar-geo-replication.md, 8. Private to broker/service/manage.
 //
 // Loop: the first.
 #ifndef GEMINGA_BROKER_SERVICE_MANAGE_REMOTE_PARTITIONS_H
@@ -12,5 +12,9 @@
 // replicators of the topic ask it again.
 void remote_partitions_create(struct manage_job *job);
 void remote_partitions_grow(struct manage_job *job);
+// A step of a deletion whose record, made at `made_ms`, is marked in a shared configuration store.
+// Continues with `next` when the clusters that share it have deleted their partitions. Refuses the
+// job if one does not answer, since nothing could find its partitions after the record is gone.
+void remote_partitions_delete(struct manage_job *job, const char *made_ms, manage_fn *next);
 
 #endif

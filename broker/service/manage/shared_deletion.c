@@ -81,9 +81,8 @@ static void on_topic(struct broker_record_watch *watch, rt_err err,
     struct manage_job *job = rt_container_of(watch, struct shared_deletion, watch)->job;
     broker_record_watch_end(watch);
     // With a shared configuration store, this deletion removes the record for all clusters.
-    if (err == RT_ENOTFOUND ||
-        (!err && record->partitions && job->service->config->locations.shared))
-        return job->then(job);
+    job->deletes_in_sharers = job->service->config->locations.shared && (err || record->partitions);
+    if (err == RT_ENOTFOUND || (!err && job->deletes_in_sharers)) return job->then(job);
     if (err)
         return broker_steps_refuse_err(&job->steps, err == RT_ECORRUPT ? err : RT_ETIMEDOUT, NULL);
     json_object_set_new(job->scratch, "topic",

@@ -8,10 +8,11 @@ import unittest
 import urllib.error
 
 import pulsar
+from confluent_kafka import KafkaException, admin
 
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import Address, Broker
-from tests.interop.support.servers import START_TIMEOUT_S, Ensemble, program, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, Ensemble, free_ports, program, wait_until
 
 PATIENCE_MS = 60000
 ONE_COPY = tuple(f"managedLedgerDefault{key}=1" for key in ("EnsembleSize", "WriteQuorum", "AckQuorum"))
@@ -66,7 +67,8 @@ class SharedStore(Case):
     def setUpClass(cls):
         cls.store = cls.enterClassContext(Ensemble())
         cls.clusters = {name: cls.enterClassContext(Cluster(1)) for name in ("east", "west")}
-        cls.east = cls.start_broker("east")
+        cls.kafka = f"127.0.0.1:{free_ports(1)[0]}"
+        cls.east = cls.start_broker("east", f"kafkaListeners=PLAINTEXT://{cls.kafka}")
         cls.west = cls.start_broker("west", "numIOThreads=2")
         for name, broker in (("east", cls.east), ("west", cls.west)):
             urls = {"serviceUrl": broker.address.http, "brokerServiceUrl": broker.address.url}
@@ -113,6 +115,22 @@ class SharedStore(Case):
         self.east.address.ask("POST", f"persistent/{space}/t/partitions", 4)
         self.publish(self.east, f"{space}/t", range(40))
         self.assertEqual(self.receive(self.west, f"{space}/t", 40), list(range(40)))
+
+    def test_kafka_deletes_the_partitions_in_all_clusters_or_says_which_one_is_away(self):
+        space = self.namespace("deleting", ["east", "west"])
+        kafka = admin.AdminClient({"bootstrap.servers": self.kafka, "log_level": 0})
+        self.east.address.ask("PUT", f"persistent/{space}/t/partitions", 2)
+        self.publish(self.west, f"{space}/t", range(4))
+        self.west.end(signal.SIGTERM)
+        try:
+            with self.assertRaises(KafkaException):
+                kafka.delete_topics([f"{space}/t"])[f"{space}/t"].result(START_TIMEOUT_S)
+        finally:
+            self.west.start()
+        kafka.delete_topics([f"{space}/t"])[f"{space}/t"].result(START_TIMEOUT_S)
+        for broker in (self.east, self.west):
+            topics = broker.address.ask("GET", f"persistent/{space}")
+            self.assertEqual([name for name in topics if "/t-" in name], [])
 
     def test_cluster_off_the_list_refuses_clients_and_keeps_its_messages(self):
         space = self.namespace("leaving", ["west"])

@@ -16,6 +16,7 @@ static const char *const superuser_routes[] = {
     "POST " N "/replicatedDefinitions",
     "GET " N "/definitions/:sender",
     "POST " N "/definitions/:sender",
+    "DELETE " T "/sharedPartitions",
     "GET /admin/v3/amqp/vhosts",
     "GET /admin/v3/amqp/definitions",
     "POST /admin/v3/amqp/definitions",
