@@ -20,10 +20,12 @@ def numbered(count, first=0):
     return [b"%d" % number for number in range(first, first + count)]
 
 
-class Regions(unittest.TestCase):
+class RegionsCase(unittest.TestCase):
+    config = tuple(CONFIG)
+
     @classmethod
     def setUpClass(cls):
-        cls.east, cls.west = cls.both = [cls.enterClassContext(AmqpStandalone(CONFIG, name, management=True))
+        cls.east, cls.west = cls.both = [cls.enterClassContext(AmqpStandalone(cls.config, name, management=True))
                                          for name in ("east", "west")]
         introduce(cls.both)
         replicate(cls.both)
@@ -67,6 +69,8 @@ class Regions(unittest.TestCase):
             error.close()
             return []
 
+
+class Regions(RegionsCase):
     def test_a_queue_goes_on_in_the_other_region_with_its_bindings_and_acknowledgements(self):
         east = self.channel(self.east)
         east.declare(self.queue)
