@@ -18,16 +18,19 @@
 #define LOST_SOURCE "geminga.lostSource"  // the last lost message, in the former log
 #define BIRTH "geminga.birth"
 
-enum { LEDGERS_MAX = 16 };
+enum { LEDGERS_MAX = 16 };  // at each end
 
 static const int64_t yes = 1;
 
+// The other cluster's last message lies near `confirmed`, or near the end if a crash has set the
+// cursor back over ledgers of copies.
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position confirmed,
                               struct rt_buf *text) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     unsigned count = 0;
     rt_buf_print(text, "%" PRId64 " %" PRId64 " ", confirmed.ledger, confirmed.entry);
-    for (size_t i = 0; i < spans->count && count < LEDGERS_MAX; i++) {
+    for (size_t i = 0; i < spans->count; i++) {
+        if (count == LEDGERS_MAX && spans->count - i > LEDGERS_MAX) i = spans->count - LEDGERS_MAX;
         const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
         if (span->ledger < confirmed.ledger || !span->entries) continue;
         rt_buf_print(text, "%" PRId64 " %" PRIu64 " %" PRIu64 " ", span->ledger,
