@@ -5,6 +5,7 @@
 #include "broker/own_names.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/mirror.h"
 
 enum { SKEW_MAX_MS = 300000 };
@@ -99,11 +100,26 @@ static bool plain_admit(const struct arrival *self, struct broker_subscription *
     return true;
 }
 
+// A crash can take the mark from a subscription that has begun to travel in a standby namespace. If
+// a client or its dead letters then make it a replicated one, its copy follows.
+static void class_follow(const struct arrival *self, struct broker_subscription *subscription) {
+    const struct rt_bytes name = rt_bytes_of(subscription->name);
+    if (self->head.subscription.class != REPORT_OF_PULSAR ||
+        positions_class_of(subscription) != REPORT_OF_SHARE_GROUP ||
+        rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX)) ||
+        !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COMMON))
+        return;
+    managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, NULL);
+    (void)replicated_subscription_mark(subscription);
+    replication_cursor_flush(subscription->cursor);
+}
+
 bool arrival_admit(const struct arrival *self, struct broker_subscription *subscription) {
     const struct report_item *head = &self->head;
     if (is_deposed(self, subscription->topic) || !subscription->cursor || subscription->is_system ||
         broker_label_is_own(rt_bytes_of(subscription->name)))
         return false;
+    class_follow(self, subscription);
     if (positions_class_of(subscription) != head->subscription.class) {
         replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, !self->deleted_ms);
         replication_note_conflict(subscription);
