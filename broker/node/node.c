@@ -82,6 +82,7 @@ static void shard_serve(struct rt_task *task) {
     shard->service.management = &part->node->management;
     broker_backlog_removals_serve(&shard->service);
     broker_holds_serve(&shard->service);  // also for the listeners of other brokers
+    broker_definitions_serve(&shard->service);
     broker_reach_serve(&shard->service);
     broker_user_source_serve(&shard->service);
     part_done(part);

@@ -124,6 +124,8 @@ json_t *broker_definitions_kinds(const struct broker_service *service);
 
 // FOR broker/node
 
+// For each service: it notes the subscriptions that begin to travel in a standby namespace.
+void broker_definitions_serve(struct broker_service *service);
 // Before the listeners open. The result is in the service's `management`.
 struct broker_definitions;
 void broker_definitions_open(struct broker_service *first);

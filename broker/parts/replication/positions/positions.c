@@ -140,6 +140,14 @@ void replication_group_deleted(struct broker_subscription *subscription) {
     if (replication_is_group(subscription)) deletion_tell(subscription);
 }
 
+void replication_serve_settings(struct broker_topics *topics, replication_travels_fn *note,
+                                void *context) {
+    struct positions_common *self = positions_common_of(topics);
+    if (!self) return;
+    self->note = note;
+    self->note_context = context;
+}
+
 void replication_serve_mirrors(struct broker_topics *topics, replication_commit_fn *commit,
                                void *context) {
     struct positions_common *self = positions_common_of(topics);

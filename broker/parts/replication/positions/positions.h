@@ -17,6 +17,12 @@ void replication_group_replicate(struct broker_subscription *subscription, bool 
 // A client of this cluster deletes a group. To be called before its subscription is deleted.
 void replication_group_deleted(struct broker_subscription *subscription);
 
+// In a standby namespace all subscriptions begin to travel by themselves. `note` hears of each that
+// has properties, since its settings have to follow.
+typedef void replication_travels_fn(void *context, const struct broker_subscription *subscription);
+void replication_serve_settings(struct broker_topics *topics, replication_travels_fn *note,
+                                void *context);
+
 // MIRRORS. Their offsets belong to coordinators, which only the service can reach.
 
 enum replication_commit {

@@ -79,6 +79,8 @@ struct positions_common {
     struct broker_gap_source gaps;
     replication_commit_fn *commit;  // NULL: this broker has no coordinators of groups
     void *context;
+    replication_travels_fn *note;  // or NULL
+    void *note_context;
 };
 
 // These three return NULL if there is none.

@@ -33,16 +33,24 @@ int64_t positions_epoch_min(const struct broker_topic *topic) {
     return record ? (int64_t)(record->forced_epoch << TIME_BITS) : 0;
 }
 
+static void travel_begin(struct broker_subscription *subscription) {
+    static const int64_t yes = 1;
+    const struct positions_common *common = positions_common_of(subscription->topic->topics);
+    size_t property_count = 0;
+    managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
+    (void)managed_cursor_properties(subscription->cursor, &property_count);
+    if (property_count && common && common->note) common->note(common->note_context, subscription);
+}
+
 // They travel as share groups do. So one that the other cluster has made itself is left alone.
 void positions_replicate_all(struct broker_topic *topic) {
-    static const int64_t yes = 1;
     if (!positions_lead(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         const struct rt_bytes name = rt_bytes_of(at->name);
-        if (at->cursor && !at->is_system && !at->is_mirror && !broker_label_is_own(name) &&
-            !broker_subscription_is_replicated(at) &&
+        if (at->cursor && !at->is_system && !replication_is_group(at) &&
+            !broker_label_is_own(name) && !broker_subscription_is_replicated(at) &&
             !rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX)))
-            managed_cursor_set_number(at->cursor, REPLICATION_SHARE_MARK, &yes);
+            travel_begin(at);
     }
 }
 
