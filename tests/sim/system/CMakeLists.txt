@@ -12,7 +12,8 @@ gem_sim_test(system
         mqtt/setup.c mqtt/stored_rules.c mqtt/test_mqtt.c ../mqtt/device.c ../mqtt/device_session.c
         amqp/acts.c amqp/applications.c amqp/connection.c amqp/ending.c amqp/flows.c amqp/probes.c amqp/rules.c
         amqp/bindings.c amqp/setup.c amqp/test_amqp.c
-        standby/acts.c standby/devices.c standby/rules.c standby/test_standby.c standby/unsent.c
+        standby/acts.c standby/devices.c standby/jobs.c standby/jobs_amqp.c standby/jobs_pulsar.c
+        standby/roles.c standby/rules.c standby/test_standby.c standby/unsent.c
         standby/test_devices.c
         together/amqp_guest.c together/mqtt_guest.c together/search.c together/setup.c together/test_together.c
         together/test_bugs.c together/trends.c

@@ -12,6 +12,7 @@
 #include "tests/sim/system/mqtt/acts.h"
 #include "tests/sim/system/nng_clients.h"
 #include "tests/sim/system/nng_one_way.h"
+#include "tests/sim/system/standby/standby.h"
 #include "tests/sim/system/together/together.h"
 
 enum { OUTAGE_NOTICED_S = 25, ACK_TRAVEL_MS = 200, RECOVERY_S = 10 };
@@ -30,6 +31,10 @@ static struct audience_place subscription_choose(const struct step *step, unsign
 
 static const char *partition_choose(const struct step *step) {
     return partition_name(step->topic, step->number % partition_count(step->topic));
+}
+
+bool backup_exists(unsigned region) {
+    return has_backup[region];
 }
 
 void backup_forget(unsigned region) {
@@ -254,9 +259,13 @@ static void partitions_add(const struct step *step) {
 
 // POLICIES. The oracle hears of a limit before it is set, and of its end after brokers have.
 
-// With all protocols the limits are policies of topics, since MQTT's rules excuse no message.
+// The rules of MQTT's devices and of a standby's jobs excuse no message.
+static bool limits_are_of_topics(void) {
+    return uses(TOGETHER) || standby_has_devices() || standby_has_jobs();
+}
+
 static void limit_call(unsigned region, const char *method, const char *body, const char *policy) {
-    if (!uses(TOGETHER)) return rest_insist(region, method, body, SPACE_PATH "/%s", policy);
+    if (!limits_are_of_topics()) return rest_insist(region, method, body, SPACE_PATH "/%s", policy);
     for (unsigned t = 0; t < TOPICS; t++)
         rest_insist(region, method, body, TOPIC_PATH "/%s", topic_names[t], policy);
 }
@@ -267,7 +276,7 @@ static void ttl_set(const struct step *step) {
     oracle_limit(step->region, limits);
     has_backup[step->region] = false;
     limit_call(step->region, "POST", "3",
-               uses(TOGETHER) ? "messageTTL?messageTTL=3" : "messageTTL");
+               limits_are_of_topics() ? "messageTTL?messageTTL=3" : "messageTTL");
 }
 
 static void quota_set(const struct step *step) {
@@ -350,7 +359,6 @@ static void region_halt(unsigned region, enum disk_job job) {
     }
     oracle_fault(region, SECONDS(3), now_ns() + SECONDS(RECOVERY_S));
     run.has_lost_server |= job != DISKS_ERASE;
-    if (job != DISKS_BACK_UP) last_values_excuse();
     region_disks(region, job);
 }
 
@@ -360,8 +368,10 @@ void back_up_running(const struct step *step) {
     limits_lift(step->region);
     oracle_back_up(step->region);
     machines_back_up(step->region);
+    last_values_back_up(step->region);
     has_backup[step->region] = backup_take(step->region);
     is_in_bucket[step->region] = true;
+    oracle_backup_ends(step->region);
 }
 
 static void restore_from_bucket(const struct step *step) {
@@ -369,6 +379,7 @@ static void restore_from_bucket(const struct step *step) {
     run.has_lost_server = true;
     oracle_restore(step->region);
     machines_restore(step->region);
+    last_values_restore(step->region);
     store_disown();
     backup_restore(step->region, step->number);
     oracle_fault(step->region, 0, now_ns() + SECONDS(RECOVERY_S));
@@ -383,6 +394,7 @@ static void back_up(const struct step *step) {
     region_halt(step->region, DISKS_BACK_UP);
     oracle_back_up(step->region);
     machines_back_up(step->region);
+    last_values_back_up(step->region);
     store_back_up(step->region);
     has_backup[step->region] = true;
     region_start(step->region);
@@ -394,6 +406,7 @@ void restore(const struct step *step) {
     region_halt(step->region, DISKS_RESTORE);
     oracle_restore(step->region);
     machines_restore(step->region);
+    last_values_restore(step->region);
     store_restore(step->region);
     region_start(step->region);
     rest_insist(step->region, "POST", NULL, "/admin/v2/restore/adopt?force=true");
@@ -406,6 +419,7 @@ static void reinstall(const struct step *step) {
     for (unsigned t = 0; t < TOPICS; t++) oracle_log_replaced(region, t, true);
     oracle_limit(region, (struct limits){.ttl_s = 0});
     machines_erase(region);
+    last_values_erase(region);
     store_disown();
     has_backup[region] = false;
     regions_separate(true);

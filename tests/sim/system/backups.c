@@ -76,6 +76,7 @@ bool backup_take(unsigned region) {
     if (error && region_was_faultless(region, before_ns, now_ns()))
         rule_broken("backups succeed", "in %s: %s", region_names[region], error);
     if (error) return false;
+    run.verdict->backups++;
     const char *instance = store_last_below(region_names[region], "manifests");
     snprintf(self.instances[region], sizeof(self.instances[0]), "%.*s", (int)strcspn(instance, "/"),
              instance);

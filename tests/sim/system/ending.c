@@ -157,10 +157,19 @@ static void inactive_topic_await(unsigned region) {
     }
 }
 
-static void features_check(unsigned region) {
+static void all_backlogs_await(unsigned region) {
     for (unsigned t = 0; t < TOPICS; t++) {
         for (unsigned p = 0; p < partition_count(t); p++) backlogs_await(region, t, p);
     }
+}
+
+// A standby's own subscriptions keep what has expired or failed too often, until the mode ends.
+static bool keeps_backlogs(unsigned region) {
+    return has_trait(STANDBY) && region != standby_active() && (uses(EXPIRY) || uses(RETRIES));
+}
+
+static void features_check(unsigned region) {
+    if (!keeps_backlogs(region)) all_backlogs_await(region);
     for (unsigned f = 0; f < FEATURES; f++) {
         if (uses((enum feature)f) && feature_rows[f].check_end) feature_rows[f].check_end(region);
     }
@@ -215,8 +224,8 @@ void ending_run(void) {
     trace("ENDING");
     faults_repair_all();
     kafka_switch_on();
-    if (has_trait(STANDBY)) standby_settle();
     for (unsigned r = 0; r < run.regions; r++) limits_lift(r);
+    if (has_trait(STANDBY)) standby_settle();
     halves_settle();
     if (uses(TOGETHER)) together_settle();
     clients_end();
@@ -227,6 +236,11 @@ void ending_run(void) {
     deliveries_await(true);
     for (unsigned r = 0; r < run.regions; r++) features_check(r);
     if (has_trait(STANDBY)) standby_end();
-    if (standby_has_devices()) return;  // their shards stay
+    for (unsigned r = 0; r < run.regions; r++) {
+        if (!keeps_backlogs(r)) continue;
+        deliveries_await(false);
+        all_backlogs_await(r);
+    }
+    unsent_readers_stop();
     (uses(TOGETHER) ? together_finish : everything_delete)();
 }

@@ -265,6 +265,8 @@ void fault_begin(const struct step *step) {
     run.has_lost_server |= step->act->is_local && step->act->run != connections_reset;
     if (step->act->is_local)
         oracle_fault(step->region, SECONDS(UNSTORED_S), fault->until_ns + SECONDS(RECOVERY_S));
+    if (step->act->run == regions_cut)
+        disturbance_note(BETWEEN_REGIONS, fault->until_ns + SECONDS(RECOVERY_S), true);
     rt_sim_schedule(run.sim, &fault->begin, delay_ns);
 }
 

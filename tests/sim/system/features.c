@@ -6,6 +6,7 @@
 #include "tests/sim/system/last_values.h"
 #include "tests/sim/system/machines.h"
 #include "tests/sim/system/queues.h"
+#include "tests/sim/system/standby/standby.h"
 #include "tests/sim/system/together/together.h"
 
 static const char earliest[] = "{\"ledgerId\":-1,\"entryId\":-1}";
@@ -122,10 +123,9 @@ static const char *clusters_text(void) {
     return lists[run.regions - 1];
 }
 
-// The model changes the settings of each region on its own (queue_changes.c).
 static void replication_prepare_space(unsigned region) {
-    if (uses(CHANGES))
-        rest_insist(region, "POST", "{\"exclude\":[\"topics\",\"settings\",\"subscriptions\"]}",
+    if (!settings_travel())
+        rest_insist(region, "POST", "{\"exclude\":[\"topics\",\"settings\"]}",
                     SPACE_PATH "/replicatedDefinitions");
     rest_insist(region, "POST", clusters_text(), SPACE_PATH "/replication");
 }
@@ -280,7 +280,8 @@ void space_prepare(unsigned region) {
         rest_insist(region, "PUT", body, "/admin/v2/clusters/%s", region_names[other]);
     }
     // Clients of Kafka and AMQP also create and change topics, which only an administrator may.
-    bool administers = has_trait(AUTHORIZATION) && (uses(KAFKA) || uses(AMQP));
+    bool administers =
+        has_trait(AUTHORIZATION) && (uses(KAFKA) || uses(AMQP) || standby_has_amqp());
     snprintf(body, sizeof(body), "{\"allowedClusters\":%s,\"adminRoles\":[%s]}", clusters_text(),
              administers ? "\"application\"" : "");
     rest_insist(region, "PUT", body, "/admin/v2/tenants/shop");

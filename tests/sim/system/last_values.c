@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tests/sim/system/library.h"
+#include "tests/sim/system/standby/standby.h"
 
 #define TOPIC "persistent://" SPACE "/prices"
 
@@ -14,9 +15,12 @@ static struct value {
     unsigned region, key;
     bool deletes, is_sent, is_answered;
     uint64_t queued_ns, confirmed_ns;  // confirmed_ns UINT64_MAX: it may have been stored
+    bool may_lack[REGIONS];            // after a restore or a new installation
+    bool has_travelled;                // by a switch
+    bool may_be_unsent;                // after a promotion: both regions have it, or none
 } values[STEPS_MAX];
 static unsigned value_count;
-static bool is_excused;
+static uint64_t backups_ns[REGIONS];
 
 static struct writer {
     struct rt_sim_program program;
@@ -53,8 +57,34 @@ void last_values_prepare(unsigned region) {
                 LAST_VALUES_PATH "/subscription/keeper");
 }
 
-void last_values_excuse(void) {
-    is_excused = true;
+// WHAT IS EXCUSED
+
+void last_values_back_up(unsigned region) {
+    backups_ns[region] = now_ns();
+}
+
+// The model does not know which values had been replicated, and nobody sends them again.
+void last_values_restore(unsigned region) {
+    for (struct value *value = values; value < values + value_count; value++) {
+        if (value->region == region && value->confirmed_ns < backups_ns[region]) continue;
+        for (unsigned r = 0; r < run.regions; r++)
+            value->may_lack[r] |= r == region || value->region == region;
+    }
+}
+
+void last_values_erase(unsigned region) {
+    backups_ns[region] = 0;
+    last_values_restore(region);
+}
+
+void last_values_note_switch(unsigned from) {
+    for (struct value *value = values; value < values + value_count; value++)
+        value->has_travelled |= value->region == from && value->confirmed_ns != UINT64_MAX;
+}
+
+void last_values_note_promotion(unsigned to) {
+    for (struct value *value = values; value < values + value_count; value++)
+        value->may_be_unsent |= value->region != to && !value->has_travelled;
 }
 
 // WRITING
@@ -100,16 +130,27 @@ static void writer_boot(struct rt_sim_program *program, struct rt_machine *machi
     self->producer = application_producer_open(client, TOPIC, NULL, NO_SCHEMA, &self->owner);
 }
 
+// A standby has refused it, or it waits there until its region is active again.
+static void writer_end(struct writer *self) {
+    if (self->node) rt_sim_crash(self->node, RT_SIM_KILL);
+    self->is_open = self->is_posted = self->has_failed = false;
+    for (struct value *value = values; value < values + value_count; value++) {
+        if (&writers[value->region] == self) value->is_sent = value->is_answered = true;
+    }
+}
+
 void last_value_write(const struct step *step) {
     struct writer *self = &writers[step->region];
     char name[32];
     if (!is_used()) return;
+    if (self->has_failed) writer_end(self);
     values[value_count++] =
         (struct value){.region = step->region,
                        .key = step->number % LAST_VALUE_KEYS,
                        .deletes = step->number >= LAST_VALUE_DELETES || step->number / 100 % 4 == 3,
                        .queued_ns = now_ns(),
-                       .confirmed_ns = UINT64_MAX};
+                       .confirmed_ns = UINT64_MAX,
+                       .may_be_unsent = standby_was_deposed_since(step->region, now_ns())};
     snprintf(name, sizeof(name), "prices.%s", region_names[step->region]);
     self->program.boot = writer_boot;
     if (!self->node) self->node = rt_sim_node_add(run.sim, name, 1, &self->program);
@@ -133,10 +174,9 @@ static void receipts_find_lack(struct lack *lack) {
 }
 
 void last_values_settle(void) {
+    if (has_trait(STANDBY)) writer_end(&writers[!standby_active()]);
     lack_await(receipts_find_lack);
-    for (unsigned r = 0; r < run.regions; r++) {
-        if (writers[r].node) rt_sim_crash(writers[r].node, RT_SIM_KILL);
-    }
+    for (unsigned r = 0; r < run.regions; r++) writer_end(&writers[r]);
 }
 
 // READING
@@ -225,9 +265,10 @@ static void compaction_await(unsigned region) {
 }
 
 // NULL stands for the time before the first value.
-static bool is_replaced(const struct value *value, unsigned key) {
+static bool is_replaced(const struct value *value, unsigned key, unsigned region) {
     for (const struct value *other = values; other < values + value_count; other++) {
         if (other->key != key || other->confirmed_ns == UINT64_MAX) continue;
+        if (other->may_lack[region] || other->may_be_unsent) continue;
         if (!value) return true;
         if (value->confirmed_ns == UINT64_MAX) continue;
         if (other->region == value->region
@@ -238,25 +279,37 @@ static bool is_replaced(const struct value *value, unsigned key) {
     return false;
 }
 
-static bool is_newest(int number, unsigned key) {
-    if (number != NO_VALUE) return !is_replaced(&values[number], key);
+static bool is_newest(int number, unsigned key, unsigned region) {
+    if (number != NO_VALUE) return !is_replaced(&values[number], key, region);
     for (const struct value *value = values; value < values + value_count; value++) {
-        if (value->key == key && value->deletes && !is_replaced(value, key)) return true;
+        if (value->key == key && value->deletes && !is_replaced(value, key, region)) return true;
     }
-    return !is_replaced(NULL, key);
+    return !is_replaced(NULL, key, region);
+}
+
+// Whether the region may lack what another one has for the key: that value, or a deletion.
+static bool may_lack(unsigned region, int number, unsigned key) {
+    if (number != NO_VALUE) return values[number].may_lack[region];
+    for (const struct value *value = values; value < values + value_count; value++) {
+        if (value->key == key && value->deletes && value->may_lack[region]) return true;
+    }
+    return false;
 }
 
 // A hasty run may have separated the regions before they had caught up.
 void last_values_check_end(unsigned region) {
-    if (!value_count || is_excused) return;
+    if (!value_count) return;
     compaction_await(region);
     table_read(region);
     for (unsigned key = 0; key < LAST_VALUE_KEYS; key++) {
         int number = reader.tables[region][key];
-        if (number != reader.tables[EAST][key])
-            rule_overdue("last values end equal", "key %c has value %d in east and %d in %s",
-                         'a' + key, reader.tables[EAST][key], number, region_names[region]);
-        if (!is_newest(number, key))
+        for (unsigned r = 0; r < region; r++) {
+            int other = reader.tables[r][key];
+            if (number != other && !may_lack(r, number, key) && !may_lack(region, other, key))
+                rule_overdue("last values end equal", "key %c has value %d in %s and %d in %s",
+                             'a' + key, other, region_names[r], number, region_names[region]);
+        }
+        if (!is_newest(number, key, region))
             rule_overdue("the newest value wins", "key %c has value %d in %s", 'a' + key, number,
                          region_names[region]);
     }

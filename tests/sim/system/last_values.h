@@ -12,7 +12,11 @@ void last_values_prepare(unsigned region);
 // `number` chooses the key. From LAST_VALUE_DELETES on, and in each fourth hundred, it is deleted.
 void last_value_write(const struct step *step);
 void last_values_compact(const struct step *step);
-void last_values_excuse(void);  // a region has lost messages that were confirmed
+void last_values_back_up(unsigned region);
+void last_values_restore(unsigned region);
+void last_values_erase(unsigned region);
+void last_values_note_switch(unsigned from);
+void last_values_note_promotion(unsigned to);
 void last_values_settle(void);  // waits for the receipts, and ends the writers
 void last_values_check_end(unsigned region);
 

@@ -5,6 +5,7 @@
 
 #include "tests/sim/system/kafka/offsets.h"
 #include "tests/sim/system/queues.h"
+#include "tests/sim/system/standby/standby.h"
 
 enum {
     RECEIPT_PATIENCE_S = 15,
@@ -66,6 +67,7 @@ static void outcome_await(struct audience_place place) {
 
 // A time to live or a quota takes messages from subscriptions and from the replicator.
 static void backlogs_excuse(struct message *message, unsigned region) {
+    message->in[region].may_be_dropped = true;
     for (unsigned a = 0; a < AUDIENCES; a++)
         message->in[region].fates[a].is_excused |= !audience_rows[a].is_reader;
     EACH_OTHER(r, region) message->in[r].is_excused |= message->region == region;
@@ -74,7 +76,7 @@ static void backlogs_excuse(struct message *message, unsigned region) {
 void oracle_limits_apply(void) {
     for (unsigned r = 0; r < run.regions; r++) {
         uint64_t ttl_ns = SECONDS(facts[r].limits.ttl_s);
-        if (!ttl_ns) continue;
+        if (!ttl_ns || standby_is_passive_since(r, now_ns())) continue;
         EACH_MESSAGE(m) {
             if (now_ns() - m->queued_ns + MILLISECONDS(CLOCK_SKEW_MS) >= ttl_ns)
                 backlogs_excuse(m, r);
@@ -193,8 +195,12 @@ struct rt_bytes oracle_payload(const struct message *message, char text[PAYLOAD_
     return RT_BYTES(text, at);
 }
 
+static bool may_refuse(unsigned region, uint64_t since_ns) {
+    return facts[region].limits.refuses || standby_may_refuse(region, since_ns);
+}
+
 static bool is_excused_since(unsigned region, uint64_t time_ns) {
-    return facts[region].limits.refuses || facts[region].calm_ns > time_ns;
+    return may_refuse(region, time_ns) || facts[region].calm_ns > time_ns;
 }
 
 static void receipt_check_time(const struct message *message) {
@@ -247,7 +253,8 @@ static void pushes_settle(void) {
             continue;
         m->is_settled = true;
         m->was_undisturbed = !is_excused_since(m->region, m->queued_ns);
-        bool may_be_dropped = region->limits.refuses || region->faultless_ns > m->queued_ns;
+        bool may_be_dropped =
+            may_refuse(m->region, m->queued_ns) || region->faultless_ns > m->queued_ns;
         if (!may_be_dropped) push_confirm(m);
         if (m->state != CONFIRMED) m->state = UNKNOWN;
     }
@@ -358,7 +365,7 @@ static void delivery_check_count(struct message *message, struct audience_place 
     const struct fate *fate = fate_of(message, place);
     bool is_stored = fate->txn || now_ns() > fate->done_ns + MILLISECONDS(ACK_TRAVEL_MS);
     // After a forced promotion the deposed region takes over the other one's acknowledgements.
-    if (place.audience == ROAMING && run.verdict->standby_reached[STANDBY_PROMOTION])
+    if (place.audience == ROAMING && standby_was_deposed_since(place.region, fate->done_ns))
         is_stored = false;
     if (position_is_at(fate->stored, id) && is_stored && !oracle_is_lenient(message, place))
         rule_broken("acknowledgements last", "%s got %s again, which it had left at %llu ms",
@@ -632,6 +639,12 @@ void oracle_back_up(unsigned region) {
         *saved = m->in[region];
         bool is_there = saved->position.is_known || (m->is_idempotent && m->region == region);
         saved->is_excused |= !oracle_must_have(m, region) || !is_there;
+    }
+}
+
+void oracle_backup_ends(unsigned region) {
+    EACH_MESSAGE(m) {
+        facts[region].backup[m - messages].is_dead_letter |= m->in[region].is_dead_letter;
     }
 }
 

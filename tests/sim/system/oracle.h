@@ -94,6 +94,7 @@ struct presence {
     struct position position;
     int64_t schema_version;        // as delivered; -1: none
     unsigned failures;             // rejections, crashes and transactions of SHARED's consumers
+    bool may_be_dropped;           // from backlogs, by a time to live or a quota
     bool may_be_purged;            // by Kafka's DeleteRecords
     bool may_be_purged_elsewhere;  // which also takes it from a group that has not read it here
     bool is_dead_letter;
@@ -189,6 +190,7 @@ void oracle_skip(struct audience_place place, uint64_t asked_ns, bool is_confirm
 void oracle_log_replaced(unsigned region, unsigned topic, bool drops_unsent);
 void oracle_sent_back(struct message *message, struct audience_place place);  // its dead letter
 void oracle_back_up(unsigned region);
+void oracle_backup_ends(unsigned region);  // of one during which clients have gone on
 void oracle_restore(unsigned region);
 
 // Policies of a region that excuse something while they are set.

@@ -80,6 +80,7 @@ enum feature {
 #define WITH(feature) (UINT64_C(1) << (feature))
 #define SIX_FEATURES \
     (WITH(FILTERS) | WITH(RETRIES) | WITH(EXPIRY) | WITH(PRIORITIES) | WITH(HALVES) | WITH(TRACE))
+#define STANDBY_FEATURES (WITH(REPLICATION) | WITH(REPLICATED_SUBSCRIPTIONS) | WITH(RETENTION))
 #define FOUR_NEIGHBOURS (WITH(COMPACTION) | WITH(OFFLOAD) | WITH(REPLICATION) | WITH(TRANSACTIONS))
 
 // The shape of the regions. Without any trait a region has one metadata server and one replica.
@@ -221,6 +222,9 @@ enum standby_reached {
     STANDBY_HALF,
     STANDBY_OFFSET,
     STANDBY_DEVICE,
+    STANDBY_JOB,
+    STANDBY_JOB_LETTER,
+    STANDBY_RETRY,
     STANDBY_REACHED_KINDS
 };
 
@@ -239,7 +243,7 @@ struct verdict {
     bool is_hasty;  // the run has waited less than the rules allow, so this is only a suspicion
     unsigned recovery_ms[RECOVERIES];  // the longest wait that was in vain
     unsigned deliveries, damages;
-    unsigned restores;  // from a bucket
+    unsigned backups, restores;  // in and from a bucket
     bool has_thinned;
     unsigned direct_entries;  // that the bookies have written directly since their last start
     unsigned reached[REACHED_KINDS], kafka_reached[KAFKA_REACHED_KINDS];

@@ -1,5 +1,7 @@
 // What operators do to queues while messages flow: they change settings and send dead letters back.
 // Consumers stay connected. A backup has the former settings, so a change makes it useless.
+#include <string.h>
+
 #include "tests/sim/system/clients.h"
 
 enum { CHANGE_MS = 1000 };  // until brokers and consumers have heard of a change
@@ -54,6 +56,14 @@ void retries_switch(const struct step *step) {
 
 // TOPICS AND THE NAMESPACE
 
+static unsigned changed_region;
+
+// A cluster with a separate configuration store does not send the settings that are in it.
+bool settings_travel(void) {
+    if (!uses(REPLICATION) || !uses(CHANGES)) return uses(REPLICATION);
+    return !uses(OTHER_STORES) && (has_trait(STANDBY) || run.plan->seed % 4);
+}
+
 static void setting_remove(unsigned region, const char *key) {
     if (uses(QUEUES_BY_NAMESPACE))
         return rest_insist(region, "DELETE", NULL, SPACE_PATH "/property/%s", key);
@@ -61,25 +71,63 @@ static void setting_remove(unsigned region, const char *key) {
         rest_insist(region, "DELETE", NULL, TOPIC_PATH "/properties?key=%s", topic_names[t], key);
 }
 
-static void topics_update(unsigned region) {
+static bool has_setting(const char *key, bool is_on) {
+    const char *value = json_string_value(rest_json(key, NULL));
+    return (value && strcmp(value, "false") != 0) == is_on;
+}
+
+static void settings_lack_find(struct lack *lack) {
+    const struct topic_changes *wanted = &topic_changes[changed_region];
+    for (unsigned i = 0; i < run.regions * TOPICS; i++) {
+        int status =
+            uses(QUEUES_BY_NAMESPACE)
+                ? rest(i / TOPICS, "GET", NULL, SPACE_PATH "/properties")
+                : rest(i / TOPICS, "GET", NULL, TOPIC_PATH "/properties", topic_names[i % TOPICS]);
+        if (status != 200 || !has_setting("queue.mode", uses(SPLIT) && !wanted->has_no_split) ||
+            !has_setting("queue.trace", uses(TRACE) && !wanted->has_no_trace) ||
+            !has_setting("queue.priority.max", uses(PRIORITIES) && !wanted->has_no_priorities))
+            lack_note(lack, "settings travel", "%s has %d %.200s for %s", region_names[i / TOPICS],
+                      status, rest_text(), topic_names[i % TOPICS]);
+    }
+}
+
+// The rule of priorities rests in the other regions until they have the change. A change whose
+// broker dies before it answers may take 10 minutes to travel, so its region has no fault.
+static void topics_change_begin(unsigned region) {
+    if (settings_travel()) faults_await_repair(region);
+    for (unsigned r = region_next(region); settings_travel() && r != region; r = region_next(r))
+        topic_changes[r].has_no_priorities = topic_changes[r].has_no_trace = true;
     change_begin(region);
+}
+
+static void topics_update(unsigned region) {
     queues_prepare_space(region);
     for (unsigned t = 0; t < TOPICS; t++) queues_prepare_topic(region, t);
     clients_disturb(region);
     run.verdict->reached[REACHED_CHANGE]++;
+    if (!settings_travel()) return;
+    time_pass_until(regions_outage_end());
+    for (unsigned r = 0; r < run.regions; r++) faults_await_repair(r);
+    changed_region = region;
+    lack_await(settings_lack_find);
+    for (unsigned r = region_next(region); r != region; r = region_next(r)) {
+        change_begin(r);
+        topic_changes[r] = topic_changes[region];
+    }
 }
 
 void priorities_switch(const struct step *step) {
     static const char *const keys[] = {"queue.priority.fairness", "queue.priority.default",
                                        "queue.priority.max"};
     bool *is_off = &topic_changes[step->region].has_no_priorities;
+    topics_change_begin(step->region);
     *is_off = !*is_off;
-    change_begin(step->region);
     for (unsigned i = 0; *is_off && i < COUNT_OF(keys); i++) setting_remove(step->region, keys[i]);
     topics_update(step->region);
 }
 
 void trace_switch(const struct step *step) {
+    topics_change_begin(step->region);
     topic_changes[step->region].has_no_trace ^= true;
     topics_update(step->region);
 }
@@ -87,6 +135,7 @@ void trace_switch(const struct step *step) {
 // The rules of expiry, retries and priorities are those for single messages.
 void split_switch(const struct step *step) {
     if (uses(EXPIRY) || uses(RETRIES) || uses(PRIORITIES)) return;
+    topics_change_begin(step->region);
     topic_changes[step->region].has_no_split ^= true;
     topics_update(step->region);
 }

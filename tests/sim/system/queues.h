@@ -96,6 +96,8 @@ bool queue_excuses(const struct message *message, struct audience_place place);
 
 // queue_changes.c
 
+// False: in some seeds with changes, each region keeps its own settings.
+bool settings_travel(void);
 void filter_change(const struct step *step);
 void retries_switch(const struct step *step);
 void priorities_switch(const struct step *step);

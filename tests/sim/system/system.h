@@ -107,6 +107,7 @@ bool offload_request(unsigned region, const char *partition);  // false: it has 
 extern const struct act act_rows[], fault_rows[], replica_fault_rows[];
 extern const unsigned act_row_count, fault_row_count, replica_fault_row_count;
 void limits_lift(unsigned region);  // time to live and quotas
+bool backup_exists(unsigned region);
 void backup_forget(unsigned region);
 void back_up_running(const struct step *step);
 void restore(const struct step *step);  // or makes a backup, if there is none
@@ -123,10 +124,14 @@ uint64_t regions_outage_end(void);         // of the faults that separate them n
 
 // disturbances.c
 
+enum { BETWEEN_REGIONS = REGIONS };  // in the place of a region
 void disturbance_note(unsigned region, uint64_t until_ns, bool is_fault);  // it begins now
 // Whether no disturbance, or no fault, overlaps the time. Both include the recovery.
 bool region_was_calm(unsigned region, uint64_t from_ns, uint64_t until_ns);
 bool region_was_faultless(unsigned region, uint64_t from_ns, uint64_t until_ns);
+// A broker that starts in a standby namespace refuses producers until it reaches the other region.
+// Returns the time until which that may last.
+uint64_t region_doubt_end(unsigned region);
 // No step causes the moves of the load manager, so the model learns of them from the brokers' logs.
 void disturbance_read_log(const char *line);
 bool region_moved_bundle(unsigned region, uint64_t from_ns, uint64_t until_ns);

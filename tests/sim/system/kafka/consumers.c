@@ -180,8 +180,8 @@ static void on_start(struct channel *channel, const void *answer) {
     assert(response->topics_count == 1 && response->topics->partitions_count == 1);
     if (!channel_accepts(channel, response->topics->partitions->error_code)) return;
     int64_t start = response->topics->partitions->offset;
-    if (start <= stream->position ||
-        (stream->position != NO_POSITION && start > offsets_purged(channel)))
+    if (start <= stream->position || (stream->position != NO_POSITION &&
+                                      !offsets_may_be_purged(channel, stream->position, start)))
         rule_broken("positions last", "%s: %lld is out of range, and partition %u starts at %lld",
                     audience_text(consumer_of(channel)->place), (long long)stream->position,
                     channel->index, (long long)start);

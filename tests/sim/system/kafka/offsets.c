@@ -9,6 +9,7 @@ enum { RECORDS_MAX = 4 * MESSAGES_MAX, COMMITS_MAX = 2048 };
 
 static struct log {
     int64_t end, purged;
+    bool is_purged_elsewhere;
     int32_t end_epoch;     // of the leader that has shown `end`
     int32_t leader_epoch;  // the highest in Metadata
     uint64_t leader_epoch_ns;
@@ -215,15 +216,22 @@ void offsets_purge(const struct channel *channel, int64_t offset) {
             presence->may_be_purged_elsewhere |= r != channel->process->region;
         }
     }
-    // Other regions have other offsets. Their readers are still owed every other record.
-    for (unsigned r = 0; r < run.regions; r++) {
-        if (r != channel->process->region)
-            logs[r][channel->process->topic][channel->index].purged = INT64_MAX;
-    }
+    for (unsigned r = 0; r < run.regions; r++)
+        logs[r][channel->process->topic][channel->index].is_purged_elsewhere |=
+            r != channel->process->region;
 }
 
-int64_t offsets_purged(const struct channel *channel) {
-    return log_of(channel)->purged;
+// Another region has other offsets, so its deletions are judged by their records.
+bool offsets_may_be_purged(const struct channel *channel, int64_t first, int64_t end) {
+    struct log *log = log_of(channel);
+    const unsigned region = channel->process->region;
+    if (end <= log->purged) return true;
+    EACH_RECORD(known, log) {
+        if (known->offset >= first && known->offset < end &&
+            !known->message->in[region].may_be_purged && !may_be_gap(known->message, region))
+            return false;
+    }
+    return log->is_purged_elsewhere;
 }
 
 void offsets_forget(unsigned region, unsigned topic) {
@@ -262,9 +270,24 @@ void commit_fetch(struct kafka_process *process, unsigned partition, channel_ans
                  answered);
 }
 
+// After a switch the region may have made the commit anew: without its metadata, and at the first
+// record that was not consumed. Returns the commit that it stands for, or NULL.
+static const struct commit *commit_find_travelled(const struct kafka_process *process,
+                                                  unsigned partition, int64_t offset) {
+    for (const struct commit *c = commits + commit_count; c-- > commits;) {
+        if (c->partition != partition || strcmp(c->group, process->group) != 0 ||
+            c->offset > offset || (c->txn && c->txn->state == TXN_ABORTED))
+            continue;
+        offsets_check_gap(&process->channels[partition], c->offset, offset);
+        return c;
+    }
+    return NULL;
+}
+
 // A commit without a response may take effect at any later time, unless it is in a transaction.
-static void commit_check_latest(const char *group,
+static void commit_check_latest(const struct kafka_process *process,
                                 const struct proto_kafka_offset_fetch_response_partition *fetched) {
+    const char *group = process->group;
     const struct commit *found = NULL, *latest = NULL;
     for (const struct commit *c = commits; c < commits + commit_count; c++) {
         if ((int32_t)c->partition != fetched->partition_index || strcmp(c->group, group) != 0)
@@ -272,7 +295,13 @@ static void commit_check_latest(const char *group,
         if (rt_bytes_equal(fetched->metadata, rt_bytes_of(c->metadata))) found = c;
         if (c->txn ? c->txn->state == TXN_COMMITTED : c->is_confirmed) latest = c;
     }
-    if (fetched->committed_offset != (found ? found->offset : -1) ||
+    int64_t expected = found ? found->offset : -1;
+    if (has_trait(STANDBY) && !fetched->metadata.size) {
+        found = commit_find_travelled(process, (unsigned)fetched->partition_index,
+                                      fetched->committed_offset);
+        if (found) expected = fetched->committed_offset;
+    }
+    if (fetched->committed_offset != expected ||
         (found && found->txn && !oracle_txn_shows(found->txn)))
         rule_broken("only committed offsets are given", "%s has %lld for partition %d", group,
                     (long long)fetched->committed_offset, fetched->partition_index);
@@ -287,7 +316,7 @@ bool commit_check_fetched(struct channel *channel, const void *answer, int64_t *
     if (response->error_code) return channel_accepts(channel, response->error_code);
     assert(response->topics_count == 1 && response->topics->partitions_count == 1);
     if (!channel_accepts(channel, response->topics->partitions->error_code)) return false;
-    commit_check_latest(channel->process->group, response->topics->partitions);
+    commit_check_latest(channel->process, response->topics->partitions);
     *offset = response->topics->partitions->committed_offset;
     return true;
 }

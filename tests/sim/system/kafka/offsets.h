@@ -32,9 +32,9 @@ void offsets_check_gap(const struct channel *channel, int64_t first, int64_t end
 void offsets_check_acquired(const struct channel *channel, const struct message *message,
                             int64_t offset);
 void offsets_accept(const struct channel *channel, int64_t offset);
-// A client asks to delete the records before `offset`; the highest such offset.
+// A client asks to delete the records before `offset`.
 void offsets_purge(const struct channel *channel, int64_t offset);
-int64_t offsets_purged(const struct channel *channel);
+bool offsets_may_be_purged(const struct channel *channel, int64_t first, int64_t end);
 // The topic was deleted or restored. Its offsets begin anew, and its applications use new groups.
 void offsets_forget(unsigned region, unsigned topic);
 

@@ -2,16 +2,10 @@
 #include <string.h>
 
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/last_values.h"
 #include "tests/sim/system/standby/standby.h"
 
-#define STANDBY_PATH SPACE_PATH "/standby"
-enum { SWITCH_S = 8, PAUSE_MAX_MS = 5000, ACK_TRAVEL_MS = 300 };
-
-static unsigned active = EAST;
-
-unsigned standby_active(void) {
-    return active;
-}
+enum { PAUSE_MAX_MS = 5000, ACK_TRAVEL_MS = 300, LEFT_OPEN = 0 };
 
 static json_int_t number_of(const char *member) {
     return json_integer_value(rest_json(member, NULL));
@@ -34,11 +28,11 @@ bool standby_was_calm(uint64_t since_ns) {
 
 // Returns whether this request has handed the namespace over.
 static bool switch_request(unsigned asked, unsigned to) {
+    char request[48];
+    snprintf(request, sizeof(request), "switch?to=%s&timeout=%d", region_names[to],
+             STANDBY_SWITCH_S);
     standby_note_attempt(to);
-    int status = rest(asked, "POST", NULL, STANDBY_PATH "/switch?to=%s&timeout=%d",
-                      region_names[to], SWITCH_S);
-    if (status == 200) active = to;
-    if (status != 200 || !rest_json("pauseMs", NULL)) return false;
+    if (roles_request(asked, request) != 200 || !rest_json("pauseMs", NULL)) return false;
     standby_note_switch(to);
     run.verdict->standby_reached[STANDBY_SWITCH]++;
     run.verdict->standby_reached[STANDBY_ABORTED_TXN] += (unsigned)number_of("abortedTransactions");
@@ -48,13 +42,15 @@ static bool switch_request(unsigned asked, unsigned to) {
 // The consumer of the replicated subscription stops before the switch, and goes on in the other
 // region. It gets nothing that it had acknowledged.
 static void switch_with_consumer(const struct step *step) {
-    unsigned from = active, to = !active, topic = step->topic;
+    unsigned from = standby_active(), to = !from, topic = step->topic;
     bool was_done[MESSAGES_MAX] = {false};
     uint64_t began_ns = now_ns();
     if (roamer_place(topic).region != from) roamer_move(topic);
     consumer_grant(roamer_place(topic), step->number % 20);
+    jobs_work(step);
     time_pass(MILLISECONDS(ACK_TRAVEL_MS));
     consumer_stop(roamer_place(topic));
+    jobs_stop_worker();
     for (unsigned i = 0; i < message_count; i++) {
         const struct fate *fate = &messages[i].in[from].fates[ROAMING];
         was_done[i] = messages[i].topic == topic && fate->is_done && fate->stored.is_known &&
@@ -62,11 +58,15 @@ static void switch_with_consumer(const struct step *step) {
                       !messages[i].in[to].fates[ROAMING].has_come;
     }
     devices_act(step);
+    jobs_publish(&(struct step){.region = from, .number = step->number});
+    if (uses(TRANSACTIONS) && step->number % 3 == 0) worker_transact(from, topic, LEFT_OPEN);
+    standby_note_messages();
     if (!switch_request(step->region, to)) return;
     if (number_of("pauseMs") > PAUSE_MAX_MS && standby_was_calm(began_ns))
         rule_broken("a switch pauses briefly", "%.200s", rest_text());
     roamer_move(topic);
     consumer_grant(roamer_place(topic), 30);
+    jobs_work(step);
     time_pass(SECONDS(1));
     for (unsigned i = 0; i < message_count && standby_was_calm(began_ns); i++) {
         run.verdict->standby_reached[STANDBY_POSITION] += was_done[i];
@@ -80,11 +80,12 @@ static void switch_with_consumer(const struct step *step) {
 static void switch_interrupt(const struct step *step) {
     struct rt_random random;
     struct step fault = *step;
-    unsigned from = active, to = !active;
+    unsigned from = standby_active(), to = !from;
     rt_random_seed(&random, run.plan->seed + step->number);
     fault.act =
         rt_random_below(&random, 2) ? fault_draw_local(&random, 0) : act_find("kill a broker");
     fault.number = 3 * (unsigned)rt_random_below(&random, rt_random_below(&random, 2) ? 333 : 3333);
+    jobs_stop_worker();
     fault_begin(&fault);
     if (switch_request(from, to)) return;
     run.verdict->standby_reached[STANDBY_INTERRUPTED]++;
@@ -102,8 +103,8 @@ static void promote_in(unsigned region) {
     uint64_t began_ns = now_ns();
     standby_note_promotion(region);
     devices_note_promotion();
-    if (rest(region, "POST", NULL, STANDBY_PATH "/promote?force=true") != 200) return;
-    active = region;
+    last_values_note_promotion(region);
+    if (roles_request(region, "promote?force=true") != 200) return;
     run.verdict->standby_reached[STANDBY_PROMOTION]++;
     bool has_all_ends = rest_json("ends", NULL) && !rest_json("objection", NULL);
     json_int_t epoch = number_of("epoch");
@@ -118,8 +119,11 @@ static void promote(const struct step *step) {
 
 static void in_active(const struct step *step, const char *name) {
     struct step moved = *step;
-    if (step->number % 5) moved.region = active;
+    roles_learn();
+    if (step->number % 5) moved.region = standby_active();
     devices_act(step);
+    if (step->number % 2) jobs_publish(&moved);
+    if (step->number % 3 == 0) jobs_work(step);
     act_find(name)->run(&moved);
     standby_note_messages();
 }
@@ -130,13 +134,23 @@ static void promote_in_outage(const struct step *step) {
     outage.act = act_find("cut the regions apart");
     outage.number = 1;
     outage.duration_ms = 8000;
-    writing.region = active;
+    writing.region = standby_active();
     fault_begin(&outage);
     in_active(step, uses(HALVES) && step->number % 2 ? "prepare half messages" : "publish");
     time_pass(MILLISECONDS(step->number % 50));
-    promote_in(!active);
+    promote_in(!writing.region);
     act_find("publish")->run(&writing);
     standby_note_messages();
+    jobs_publish(&writing);
+    last_value_write(&writing);
+}
+
+// The active cluster takes no change of the settings from the other one.
+static void change_in_active(const struct step *step, const char *name) {
+    struct step moved = *step;
+    roles_learn();
+    moved.region = standby_active();
+    if (!standby_may_refuse(moved.region, now_ns())) act_find(name)->run(&moved);
 }
 
 // APPLICATIONS
@@ -148,6 +162,11 @@ static void promote_in_outage(const struct step *step) {
 #define ANYWHERE(function, name)                    \
     static void function(const struct step *step) { \
         act_find(name)->run(step);                  \
+        standby_note_messages();                    \
+    }
+#define CHANGE(function, name)                      \
+    static void function(const struct step *step) { \
+        change_in_active(step, name);               \
     }
 IN_ACTIVE(publish, "publish")
 IN_ACTIVE(transact, "work in a transaction")
@@ -156,6 +175,23 @@ IN_ACTIVE(checks_answer, "answer checks")
 IN_ACTIVE(schema_change, "publish with another schema")
 IN_ACTIVE(kafka_publish, "publish by Kafka")
 IN_ACTIVE(kafka_transact, "work in a transaction of Kafka")
+IN_ACTIVE(nng_publish, "publish by nng")
+IN_ACTIVE(push, "push by nng")
+IN_ACTIVE(value_write, "write a last value")
+IN_ACTIVE(letters_send_back, "send dead letters back")
+CHANGE(priorities_change, "switch priorities off or on")
+CHANGE(trace_change, "switch trace and index off or on")
+CHANGE(split_change, "switch splitting off or on")
+ANYWHERE(share_consume, "consume in a share group")
+ANYWHERE(nng_consume, "consume by nng")
+ANYWHERE(nng_hear, "listen by nng")
+ANYWHERE(machines_use, "call state machines")
+ANYWHERE(all_consume, "consume all on every subscription")
+ANYWHERE(shared_consume, "consume from the Shared subscription")
+ANYWHERE(letters_read, "read dead letters")
+ANYWHERE(ttl_set, "set a time to live")
+ANYWHERE(quota_set, "set a backlog quota")
+ANYWHERE(limits_remove, "remove time to live and quota")
 ANYWHERE(kafka_consume, "consume by Kafka")
 ANYWHERE(consume, "consume")
 ANYWHERE(consumer_kill, "kill a consumer")
@@ -165,6 +201,23 @@ ANYWHERE(unload, "unload")
 ANYWHERE(companion_unload, "unload the half messages")
 ANYWHERE(compact, "compact")
 ANYWHERE(offload, "offload")
+
+// RESTORING
+
+// The backup may be from a time in which the region was active.
+static void standby_restore(const struct step *step) {
+    struct step lost = *step;
+    lost.region = !standby_active();
+    if (!standby_is_passive_since(lost.region, now_ns())) return;
+    if (!backup_exists(lost.region)) restore(&lost);
+    if (!backup_exists(lost.region)) return;
+    publish(step);
+    time_pass(MILLISECONDS(step->pause_ms));
+    restore(&lost);
+    standby_note_restore(lost.region);
+}
+
+// THE PLAN
 
 static const struct act rows[] = {
     {"switch the namespace", switch_with_consumer, .traits = STANDBY, .weight = 4,
@@ -191,6 +244,40 @@ static const struct act rows[] = {
     {"unload the half messages", companion_unload, WITH(HALVES), .weight = 2},
     {"compact", compact, WITH(COMPACTION), .weight = 3, .is_usual = true},
     {"offload", offload, WITH(OFFLOAD), .weight = 2},
+    {"back up the running region", back_up_running, .weight = 1, .is_usual = true},
+    {"back up the standby, and restore it", standby_restore, .traits = STANDBY, .weight = 1,
+     .is_usual = true},
+    {"write a last value, mostly in the active region", value_write, WITH(COMPACTION), .weight = 6,
+     .is_usual = true},
+    {"compact the last values", last_values_compact, WITH(COMPACTION), .weight = 2},
+    {"publish by nng, mostly in the active region", nng_publish, WITH(NNG), .weight = 5,
+     .is_usual = true},
+    {"push by nng, mostly in the active region", push, WITH(NNG_PUSH), .weight = 4,
+     .is_usual = true},
+    {"consume by nng", nng_consume, WITH(NNG), .weight = 3, .is_usual = true},
+    {"listen by nng", nng_hear, WITH(NNG_SUB), .weight = 3, .is_usual = true},
+    {"call state machines", machines_use, WITH(MACHINES), .weight = 3, .is_usual = true},
+    {"consume in a share group", share_consume, WITH(KAFKA_SHARES), .weight = 4, .is_usual = true},
+    {"consume all on every subscription", all_consume, .weight = 2},
+    {"consume from the Shared subscription", shared_consume, WITH(QUEUES), .weight = 5,
+     .is_usual = true},
+    {"read dead letters", letters_read, WITH(RETRIES), .weight = 2},
+    {"send dead letters back, mostly in the active region", letters_send_back, WITH(RETRIES),
+     .weight = 2},
+    {"trace a message", trace_inspect, WITH(TRACE), .weight = 3, .is_usual = true},
+    {"set a time to live", ttl_set, WITH(TIME_TO_LIVE), .weight = 2, .is_usual = true},
+    {"set a backlog quota", quota_set, WITH(QUOTAS), .weight = 2, .is_usual = true},
+    {"remove time to live and quota", limits_remove, .weight = 1},
+    {"change a filter", filter_change, WITH(CHANGES) | WITH(FILTERS), .weight = 3,
+     .is_usual = true},
+    {"switch retries off or on", retries_switch, WITH(CHANGES) | WITH(RETRIES), .weight = 2,
+     .is_usual = true},
+    {"switch priorities in the active region", priorities_change, WITH(CHANGES) | WITH(PRIORITIES),
+     .weight = 2, .is_usual = true},
+    {"switch trace and index in the active region", trace_change, WITH(CHANGES) | WITH(TRACE),
+     .weight = 2, .is_usual = true},
+    {"switch splitting in the active region", split_change,
+     WITH(CHANGES) | WITH(SPLIT) | WITH(BATCHES), .weight = 2, .is_usual = true},
 };
 
 const struct act *standby_act_find(const char *name) {
@@ -200,62 +287,49 @@ const struct act *standby_act_find(const char *name) {
     return act_find(name);
 }
 
-// The rules of the features that are left out expect each region to act by itself.
+// A standby namespace has exactly two clusters.
 void standby_plan_draw(struct plan *plan, uint64_t seed) {
-    static const enum feature left_out[] = {SHADOWS,  TIME_TO_LIVE, QUOTAS,      NNG,
-                                            MACHINES, EXPIRY,       RETRIES,     TRACE,
-                                            CHANGES,  KAFKA_LATER,  KAFKA_SHARES};
     const uint64_t third[] = {0, WITH(QUEUES) | WITH(HALVES), WITH(KAFKA)};
     plan_draw_features(plan, seed,
-                       WITH(REPLICATION) | WITH(REPLICATED_SUBSCRIPTIONS) | WITH(RETENTION) |
-                           third[seed % 3]);
+                       STANDBY_FEATURES | third[seed % 3] | (seed % 4 ? 0 : WITH(QUEUES)));
     plan->traits = (plan->traits & ~(unsigned)THIRD_REGION) | STANDBY;
-    for (unsigned i = 0; i < COUNT_OF(left_out); i++) plan_remove_feature(plan, left_out[i]);
     plan_draw_steps(plan, rows, COUNT_OF(rows));
 }
 
 // THE BEGINNING AND THE END
 
-// The model cannot know at each moment which region takes producers, so it excuses all refusals.
-// standby_settle shows that one does.
 void standby_prepare(void) {
-    for (unsigned r = 0; r < 2; r++) oracle_limit(r, (struct limits){.refuses = true});
     rest_insist((unsigned)(run.plan->seed / 2 % 2), "POST", NULL, STANDBY_PATH "/enable?to=east");
     standby_note_switch(EAST);
+    roles_begin();
     // Each region counts by itself the messages from before their topic has offsets.
     for (unsigned i = 0; uses(KAFKA) && i < 2 * TOPICS; i++)
         rest_insist(i / TOPICS, "PUT", "{\"kafka.retention.ms\":\"-1\"}", TOPIC_PATH "/properties",
                     topic_names[i % TOPICS]);
     if (uses(KAFKA)) time_pass(SECONDS(1));
     devices_prepare();
+    jobs_prepare();
 }
 
 static void disagreement_find(struct lack *lack) {
-    json_int_t epochs[2] = {0};
-    bool names_west[2] = {false};
-    for (unsigned r = 0; r < 2; r++) {
-        rest(r, "POST", NULL, STANDBY_PATH "/abort");
-        rest_insist(r, "GET", NULL, STANDBY_PATH);
-        epochs[r] = json_is_true(rest_json("isDraining", NULL)) ? -1 - (int)r : number_of("epoch");
-        names_west[r] = answer_names(WEST);
-    }
-    active = names_west[EAST] ? WEST : EAST;
-    if (epochs[EAST] != epochs[WEST] || names_west[EAST] != names_west[WEST])
-        lack_note(lack, "the regions agree on the active one", "west has %.200s", rest_text());
+    for (unsigned r = 0; r < 2; r++) rest(r, "POST", NULL, STANDBY_PATH "/abort");
+    if (!roles_are_agreed())
+        lack_note(lack, "the regions agree on the active one", "one has %.200s", rest_text());
 }
 
 static void switch_lack_find(struct lack *lack) {
     static unsigned to = REGIONS;
-    if (to == REGIONS) to = !active;
+    if (to == REGIONS) to = !standby_active();
     (void)switch_request(!to, to);
-    if (active != to) lack_note(lack, "a switch succeeds without faults", "%.300s", rest_text());
+    if (standby_active() != to)
+        lack_note(lack, "a switch succeeds without faults", "%.300s", rest_text());
 }
 
 static void receipt_lack_find(struct lack *lack) {
     static unsigned last = MESSAGES_MAX;
     if (message_count == MESSAGES_MAX) return;
     if (last == MESSAGES_MAX || messages[last].state == UNKNOWN) {
-        producer_publish(active, 0, 1, false);
+        producer_publish(standby_active(), 0, 1, false);
         standby_note_messages();
         last = message_count - 1;
     }
@@ -267,20 +341,26 @@ static void receipt_lack_find(struct lack *lack) {
 void standby_settle(void) {
     for (unsigned r = 0; r < 2; r++) time_pass_until(oracle_calm_ns(r));
     lack_await(disagreement_find);
+    jobs_stop_worker();
     lack_await(switch_lack_find);
+    standby_note_switch(standby_active());
     for (unsigned i = 0; i < 2 * TOPICS; i++) producer_stop(i / TOPICS, i % TOPICS);
     lack_await(receipt_lack_find);
     devices_settle();
+    jobs_settle();
+    standby_letters_read();
 }
 
 static void mode_lack_find(struct lack *lack) {
-    rest(active, "POST", NULL, STANDBY_PATH "/disable?force=true");
-    rest_insist(!active, "GET", NULL, STANDBY_PATH);
-    if (answer_names(active)) lack_note(lack, "standby mode ends", "%.200s", rest_text());
+    rest(standby_active(), "POST", NULL, STANDBY_PATH "/disable?force=true");
+    rest_insist(!standby_active(), "GET", NULL, STANDBY_PATH);
+    if (answer_names(standby_active())) lack_note(lack, "standby mode ends", "%.200s", rest_text());
 }
 
 void standby_end(void) {
     standby_rules_check();
+    jobs_check_standby();
+    standby_note_end();
     regions_separate(false);
     lack_await(mode_lack_find);
 }

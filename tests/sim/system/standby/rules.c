@@ -1,11 +1,14 @@
 // What a standby namespace promises besides the rules of oracle.c. After a forced promotion those
 // excuse each message that may belong to an unsent tail, and the rules here take their place.
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/last_values.h"
 #include "tests/sim/system/standby/standby.h"
 
 static struct {
     bool may_be_unsent;
-    bool is_late;  // it was published after the other region had been promoted
+    bool has_travelled;  // a switch has taken it along
+    bool is_unsent[2];   // TOPIC-unsent of that region has it
+    bool is_late;        // it was published after the other region had been promoted
 } notes[MESSAGES_MAX];
 static unsigned noted_count;
 static bool has_contest;  // a region was promoted before it had set its own tail aside
@@ -13,8 +16,25 @@ static bool has_contest;  // a region was promoted before it had set its own tai
 static struct {
     bool is_deposed;  // it may still act as the active region, although the other one was promoted
     bool is_late;     // the other one takes none of its messages any more
-    uint64_t passive_ns;  // since when it has certainly refused producers; 0: it may take them
+    uint64_t passive_ns;     // since when it has certainly refused producers; 0: it may take them
+    uint64_t reinstated_ns;  // when it last ceased to be deposed
 } regions[2];
+
+bool standby_is_passive_since(unsigned region, uint64_t time_ns) {
+    return has_trait(STANDBY) && regions[region].passive_ns &&
+           regions[region].passive_ns <= time_ns;
+}
+
+bool standby_was_deposed_since(unsigned region, uint64_t time_ns) {
+    if (!has_trait(STANDBY)) return false;
+    return regions[region].is_deposed || regions[region].reinstated_ns > time_ns;
+}
+
+bool standby_had_promotion(void) {
+    return standby_was_deposed_since(EAST, 0) || standby_was_deposed_since(WEST, 0);
+}
+
+// WHAT OPERATORS DO
 
 static void unsent_allow(struct message *message) {
     notes[message - messages].may_be_unsent = true;
@@ -55,8 +75,25 @@ void standby_note_attempt(unsigned to) {
 }
 
 void standby_note_switch(unsigned to) {
-    regions[to].is_deposed = regions[!to].is_deposed = false;
+    oracle_limits_apply();
+    for (unsigned r = 0; r < 2; r++) {
+        if (regions[r].is_deposed) regions[r].reinstated_ns = now_ns();
+        regions[r].is_deposed = false;
+    }
     if (!regions[!to].passive_ns) regions[!to].passive_ns = now_ns();
+    for (const struct message *m = messages; m < messages + message_count; m++)
+        notes[m - messages].has_travelled |= m->state == CONFIRMED && !m->txn && m->region != to;
+    last_values_note_switch(!to);
+}
+
+// A promotion during the refill sets aside what has not arrived again.
+void standby_note_restore(unsigned region) {
+    for (const struct message *m = messages; m < messages + message_count; m++)
+        notes[m - messages].has_travelled &= m->region == region;
+}
+
+void standby_note_end(void) {
+    for (unsigned r = 0; r < 2; r++) standby_note_attempt(r);
 }
 
 // A half message is delivered in whichever region gets its commit.
@@ -66,13 +103,16 @@ void standby_note_promotion(unsigned to) {
     regions[!to].is_deposed = true;
     for (struct message *m = messages; m < messages + message_count; m++) {
         if (m->region == to) notes[m - messages].is_late = false;
-        if (m->is_half || (m->region != to && !m->in[to].position.is_known)) unsent_allow(m);
+        bool has_arrived = m->in[to].position.is_known || notes[m - messages].has_travelled;
+        if (m->is_half || (m->region != to && !has_arrived)) unsent_allow(m);
     }
 }
 
 void standby_note_promoted(unsigned to) {
     regions[!to].is_late = true;
 }
+
+// THE RULES
 
 // After a contest the loser has used higher offsets than the winner's older messages have.
 bool standby_offsets_are_equal(const struct message *message) {
@@ -84,36 +124,64 @@ static bool is_read(const struct message *message, unsigned region) {
     return message->in[region].fates[READER].has_come;
 }
 
+// The letter may have been set aside after its original was acknowledged.
+static void letter_take(struct audience_place place, struct rt_bytes data) {
+    oracle_identify(place, data)->in[place.region].is_dead_letter = true;
+}
+
+void standby_letters_read(void) {
+    for (unsigned i = 0; i < 2 * TOPICS; i++) {
+        const struct audience_place place = {i / TOPICS, i % TOPICS, DEAD_LETTERS};
+        if (audience_exists(place) && standby_was_deposed_since(place.region, 0))
+            unsent_reader_start(place, dead_letter_name(place), letter_take);
+    }
+}
+
+static void unsent_take(struct audience_place place, struct rt_bytes data) {
+    const struct message *message = oracle_identify(place, data);
+    if (message->txn && (message->txn->state == TXN_OPEN || message->txn->state == TXN_ABORTED))
+        rule_broken("only what was committed arrives", "%s is unsent", message_text(message));
+    notes[message - messages].is_unsent[place.region] = true;
+}
+
+static bool may_be_dropped(const struct message *message) {
+    return message->in[EAST].may_be_dropped || message->in[WEST].may_be_dropped;
+}
+
+// The readers of the two regions may have passed a message before and after its deadline.
 static void unsent_lack_find(struct lack *lack) {
+    oracle_limits_apply();
     for (const struct message *m = messages; m < messages + message_count; m++) {
+        const bool *is_unsent = notes[m - messages].is_unsent;
         bool is_owed = m->state == CONFIRMED && (!m->txn || m->txn->state == TXN_COMMITTED);
         is_owed &= !queue_excuses(m, (struct audience_place){EAST, m->topic, READER});
+        if (queue_may_have_expired(m) || may_be_dropped(m)) continue;
         if (is_read(m, EAST) != is_read(m, WEST))
             lack_note(lack, "both regions have the same messages", "%s is only in %s",
                       message_text(m), region_names[is_read(m, WEST)]);
-        if (unsent_has(EAST, m) != unsent_has(WEST, m))
+        if (is_unsent[EAST] != is_unsent[WEST])
             lack_note(lack, "both regions have the same messages", "%s is unsent only in %s",
-                      message_text(m), region_names[unsent_has(WEST, m)]);
-        if (is_owed && notes[m - messages].may_be_unsent && !is_read(m, EAST) &&
-            !unsent_has(EAST, m))
+                      message_text(m), region_names[is_unsent[WEST]]);
+        if (is_owed && notes[m - messages].may_be_unsent && !is_read(m, EAST) && !is_unsent[EAST])
             lack_note(lack, "a promotion loses nothing for good",
                       "%s is neither in its topic nor unsent", message_text(m));
     }
 }
 
 void standby_rules_check(void) {
-    unsent_readers_start();
+    for (unsigned i = 0; i < 2 * TOPICS; i++)
+        unsent_reader_start((struct audience_place){i / TOPICS, i % TOPICS, READER},
+                            topic_names[i % TOPICS], unsent_take);
     time_pass(SECONDS(1));
     lack_await(unsent_lack_find);
-    unsent_readers_stop();
-    for (unsigned r = 0; r < 2; r++) writers_check(r);
     for (const struct message *m = messages; m < messages + message_count; m++) {
-        bool is_unsent = unsent_has(EAST, m);
+        bool is_unsent = notes[m - messages].is_unsent[EAST];
+        bool is_in_topic = is_read(m, !m->region) || (is_read(m, m->region) && !may_be_dropped(m));
         run.verdict->standby_reached[STANDBY_UNSENT] += is_unsent;
         run.verdict->standby_reached[STANDBY_HALF] += m->is_half && is_read(m, EAST);
         if (is_unsent && !notes[m - messages].may_be_unsent && !m->is_half)
             rule_broken("only a promotion sets messages aside", "%s is unsent", message_text(m));
-        if (notes[m - messages].is_late && m->state == CONFIRMED && is_read(m, EAST))
+        if (notes[m - messages].is_late && m->state == CONFIRMED && is_in_topic)
             rule_broken("an old epoch does not enter the topic", "%s is in it", message_text(m));
     }
 }

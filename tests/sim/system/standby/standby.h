@@ -4,11 +4,13 @@
 
 #include "tests/sim/system/oracle.h"
 
+#define STANDBY_PATH SPACE_PATH "/standby"
+enum { STANDBY_SWITCH_S = 8 };  // the time-out that operators give a switch
+
 // acts.c
 void standby_plan_draw(struct plan *plan, uint64_t seed);
 const struct act *standby_act_find(const char *name);  // also those of act_find
 void standby_prepare(void);
-unsigned standby_active(void);  // as far as the operators know
 // After the faults: the regions have to agree, and a switch has to succeed.
 void standby_settle(void);
 void standby_end(void);                    // checks the rules, and turns the mode off
@@ -21,18 +23,44 @@ void devices_act(const struct step *step);
 void devices_note_promotion(void);
 void devices_settle(void);  // after standby_settle's switch
 
+// jobs.c: in two of three seeds, half of them by AMQP. The other functions do nothing in the rest.
+bool standby_has_jobs(void);
+bool standby_has_amqp(void);
+void jobs_prepare(void);
+void jobs_publish(const struct step *step);
+void jobs_work(const struct step *step);  // in the active region
+void jobs_stop_worker(void);
+void jobs_settle(void);         // after standby_settle's switch
+void jobs_check_standby(void);  // after the regions have caught up
+
+// roles.c
+unsigned standby_active(void);  // as far as the operators know
+// Whether it may have been on standby, in a switch or in doubt of its role since a time.
+bool standby_may_refuse(unsigned region, uint64_t since_ns);
+void roles_begin(void);                                  // east has become the active region
+int roles_request(unsigned asked, const char *request);  // below STANDBY_PATH; as rest()
+bool roles_are_agreed(void);                             // asks both regions; false during a switch
+void roles_learn(void);  // asks them if the roles are in doubt, and there is no fault
+
 // rules.c
-void standby_note_messages(void);          // after an act that may have queued some
-void standby_note_attempt(unsigned to);    // the region may become active from now on
-void standby_note_switch(unsigned to);     // it has, and the other one has no producers
-void standby_note_promotion(unsigned to);  // before the request
-void standby_note_promoted(unsigned to);   // all its brokers know it
+void standby_note_messages(void);            // after an act that may have queued some
+void standby_note_attempt(unsigned to);      // the region may become active from now on
+void standby_note_switch(unsigned to);       // it has, and the other one has no producers
+void standby_note_promotion(unsigned to);    // before the request
+void standby_note_promoted(unsigned to);     // all its brokers know it
+void standby_note_restore(unsigned region);  // of the standby
+void standby_note_end(void);                 // before the mode is turned off
+bool standby_is_passive_since(unsigned region, uint64_t time_ns);  // for certain, until now
+// From the promotion of the other region until the next switch.
+bool standby_was_deposed_since(unsigned region, uint64_t time_ns);
+bool standby_had_promotion(void);
+void standby_letters_read(void);  // those that a promotion has set aside
 bool standby_offsets_are_equal(const struct message *message);
 void standby_rules_check(void);
 
-// unsent.c: reads TOPIC-unsent of each topic in both regions.
-void unsent_readers_start(void);
+// unsent.c: reads TOPIC-unsent in the region of `place`.
+typedef void unsent_take_fn(struct audience_place place, struct rt_bytes data);
+void unsent_reader_start(struct audience_place place, const char *topic, unsent_take_fn *take);
 void unsent_readers_stop(void);
-bool unsent_has(unsigned region, const struct message *message);
 
 #endif

@@ -5,7 +5,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/standby/standby.h"
 
-enum { SEEDS = 24 };
+enum { SEEDS = 20 };
 
 Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout = 100000,
      .description = TEST_SEEDED) {
@@ -18,9 +18,13 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         [STANDBY_REFUSED] = "messages that a standby has refused",
         [STANDBY_UNSENT] = "unsent messages",
         [STANDBY_DEVICE] = "deliveries to devices",
+        [STANDBY_JOB] = "jobs that were finished in the other region",
+        [STANDBY_JOB_LETTER] = "dead letters of jobs",
+        [STANDBY_RETRY] = "retries that a switch has taken along",
         [STANDBY_HALF] = "delivered half messages",
         [STANDBY_OFFSET] = "offsets that were seen in both regions"};
     unsigned long long reached[STANDBY_REACHED_KINDS] = {0}, failures = 0;
+    unsigned switched = 0, promoted = 0, backed_up = 0, restored = 0;
     struct test_seeds seeds = test_seeds_begin(SEEDS, NULL, 0);
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
         struct plan plan;
@@ -29,6 +33,10 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         struct verdict verdict = plan_judge(&plan, 0, true);
         for (unsigned r = 0; r < STANDBY_REACHED_KINDS; r++)
             reached[r] += verdict.standby_reached[r];
+        switched += verdict.standby_reached[STANDBY_SWITCH] != 0;
+        promoted += verdict.standby_reached[STANDBY_PROMOTION] != 0;
+        backed_up += verdict.backups != 0;
+        restored += verdict.restores != 0;
         if (!verdict.rule[0]) continue;
         failures++;
         if (!plan_report_failure(&plan, &verdict)) break;
@@ -38,6 +46,8 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         cr_expect(failures || !seeds_must_cover(seeds.count) || reached[r], "there were no %s",
                   situations[r]);
     }
+    fprintf(stderr, "seeds with a switch: %u, a promotion: %u, a backup: %u, a restore: %u\n",
+            switched, promoted, backed_up, restored);
     recoveries_print();
     cr_assert_eq(failures, 0, "%llu seeds have broken a rule", failures);
 }

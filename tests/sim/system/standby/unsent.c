@@ -1,3 +1,5 @@
+#include <assert.h>
+
 #include "tests/sim/system/library.h"
 #include "tests/sim/system/standby/standby.h"
 
@@ -5,25 +7,19 @@ static struct reader {
     struct rt_sim_program program;
     struct rt_sim_node *node;
     struct audience_place place;
+    char topic[96];
+    unsent_take_fn *take;
     struct client_consumer *consumer;
     struct client_consumer_owner owner;
-} readers[2][TOPICS];
-
-static bool is_found[2][MESSAGES_MAX];
-
-bool unsent_has(unsigned region, const struct message *message) {
-    return is_found[region][message - messages];
-}
+} readers[4 * TOPICS + 2];
+static unsigned reader_count;
 
 static void on_arrived(struct client_consumer_owner *owner) {
     const struct reader *self = rt_container_of(owner, struct reader, owner);
     for (const struct client_message *taken; (taken = client_consumer_take(self->consumer));) {
-        const struct message *message = oracle_identify(self->place, taken->data);
-        trace("the unsent messages in %s have message %d", region_names[self->place.region],
-              (int)(message - messages));
-        if (message->txn && (message->txn->state == TXN_OPEN || message->txn->state == TXN_ABORTED))
-            rule_broken("only what was committed arrives", "%s is unsent", message_text(message));
-        is_found[self->place.region][message - messages] = true;
+        trace("%s in %s has %.*s", self->topic, region_names[self->place.region],
+              taken->data.size < 8 ? (int)taken->data.size : 8, (const char *)taken->data.data);
+        self->take(self->place, taken->data);
     }
 }
 
@@ -34,10 +30,7 @@ static void on_opened(struct client_consumer_owner *owner, client_result result,
 
 static void reader_boot(struct rt_sim_program *program, struct rt_machine *machine) {
     struct reader *self = rt_container_of(program, struct reader, program);
-    char topic[80];
-    const char *topics[] = {topic};
-    snprintf(topic, sizeof(topic), "persistent://" SPACE "/%s-unsent",
-             topic_names[self->place.topic]);
+    const char *topics[] = {self->topic};
     const struct client_consumer_options options = {.topics = topics,
                                                     .topic_count = 1,
                                                     .subscription = "unsent",
@@ -49,19 +42,17 @@ static void reader_boot(struct rt_sim_program *program, struct rt_machine *machi
         &self->owner);
 }
 
-void unsent_readers_start(void) {
+void unsent_reader_start(struct audience_place place, const char *topic, unsent_take_fn *take) {
     char name[24];
-    for (unsigned i = 0; i < 2 * TOPICS; i++) {
-        struct reader *self = &readers[i / TOPICS][i % TOPICS];
-        self->place = (struct audience_place){i / TOPICS, i % TOPICS, READER};
-        self->program.boot = reader_boot;
-        snprintf(name, sizeof(name), "unsent%u.%s", i, region_names[i / TOPICS]);
-        self->node = rt_sim_node_add(run.sim, name, 1, &self->program);
-        rt_sim_start(self->node);
-    }
+    assert(reader_count < COUNT_OF(readers));
+    struct reader *self = &readers[reader_count++];
+    *self = (struct reader){.program.boot = reader_boot, .place = place, .take = take};
+    snprintf(self->topic, sizeof(self->topic), "persistent://" SPACE "/%s-unsent", topic);
+    snprintf(name, sizeof(name), "unsent%u.%s", reader_count, region_names[place.region]);
+    self->node = rt_sim_node_add(run.sim, name, 1, &self->program);
+    rt_sim_start(self->node);
 }
 
 void unsent_readers_stop(void) {
-    for (unsigned i = 0; i < 2 * TOPICS; i++)
-        rt_sim_crash(readers[i / TOPICS][i % TOPICS].node, RT_SIM_KILL);
+    for (unsigned i = 0; i < reader_count; i++) rt_sim_crash(readers[i].node, RT_SIM_KILL);
 }
