@@ -237,6 +237,52 @@ Test(sim_definitions,
     rt_sim_free(regions.sim);
 }
 
+struct poll {
+    struct rt_task task;
+    struct region *region;
+    uint64_t token;
+    bool has_passed;
+};
+
+// What a planned switch asks.
+static void poll_run(struct rt_task *task) {
+    struct poll *self = rt_container_of(task, struct poll, task);
+    const struct broker_service *service = self->region->broker.node->services[0];
+    self->has_passed = broker_definitions_pass_barrier(service, "public/default", self->token) &&
+                       broker_definitions_are_drained(service, "public/default", names[WEST]);
+}
+
+static bool passes(struct region *region, uint64_t token, uint64_t patience_ms) {
+    static struct poll poll;
+    poll = (struct poll){.region = region, .token = token};
+    for (uint64_t i = 0; i < patience_ms && !poll.has_passed; i++) {
+        rt_task_init(&poll.task, poll_run, "test.poll");
+        rt_post(region->broker.loop, &poll.task);
+        rt_sim_run_for(regions.sim, RT_NS_PER_MS);
+    }
+    return poll.has_passed;
+}
+
+Test(sim_definitions, another_broker_waits_for_the_changes_that_only_the_keeper_knows_of) {
+    static struct region second;
+    regions_build(3);
+    CHECK(create(EAST, "t0", 1, 1));
+    second = (struct region){.base = regions.items[EAST].base, .regions = &regions, .name = names[EAST]};
+    second.base.suffix = ".east2";
+    region_broker_init(&second);
+    rt_sim_start(second.broker.sim_node);
+    rt_sim_run_for(regions.sim, 10 * RT_NS_PER_S);
+    for (unsigned number = 2; number < 40; number++) {
+        CHECK(retention_set(EAST, "t0", number));
+        CHECK(passes(&second, number, 5000));
+        cut_off(WEST);
+        rt_sim_run_for(regions.sim, 200 * RT_NS_PER_MS);
+        CHECK(retention_is(WEST, "t0", number));
+        rt_sim_heal_all(regions.sim);
+    }
+    rt_sim_free(regions.sim);
+}
+
 static uint64_t disk_calls(void) {
     uint64_t count = 0;
     for (unsigned i = 0; i < REGIONS_MAX; i++)

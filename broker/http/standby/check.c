@@ -13,6 +13,7 @@
 #include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/figures.h"
 #include "broker/service/definitions/definitions.h"
+#include "proto/decimal.h"
 
 enum { TRANSACTIONS_MAX = 100, ENDS_MAX = 2000, CHECK_PATIENCE_MS = 15000 };
 enum { OPEN_TRIES = 20, OPEN_PAUSE_MS = 20 };
@@ -187,7 +188,12 @@ static void definitions_check(struct check_call *self) {
     const char *peer = admin_query(call, "peer");
     const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                                        admin_param(call, "namespace"));
-    if (self->check->of_topic == BROKER_STANDBY_SETTLED && peer &&
+    const char *text = admin_query(call, "barrier");
+    int64_t barrier = 0;
+    if (self->check->of_topic != BROKER_STANDBY_SETTLED || !peer) return;
+    if (text) (void)proto_decimal_read(rt_bytes_of(text), &barrier);
+    if ((barrier &&
+         !broker_definitions_pass_barrier(call->site->service, space, (uint64_t)barrier)) ||
         !broker_definitions_are_drained(call->site->service, space, peer))
         objection_note(self, space, "its definitions have not all arrived");
 }
@@ -256,11 +262,12 @@ void standby_check_at(struct standby_job *job, const struct broker_urls *urls, c
 }
 
 void standby_check(struct standby_job *job, const char *check, standby_step *next) {
-    standby_check_at(job, NULL,
-                     rt_arena_print(&job->arena,
-                                    "/admin/v2/namespaces/%s/standby/check?check=%s&peer=%s",
-                                    job->space, check, job->peer),
-                     next);
+    standby_check_at(
+        job, NULL,
+        rt_arena_print(&job->arena,
+                       "/admin/v2/namespaces/%s/standby/check?check=%s&peer=%s&barrier=%" PRIu64,
+                       job->space, check, job->peer, standby_call_of(job)->barrier),
+        next);
 }
 
 static void on_peer_checked(struct standby_job *job) {
@@ -275,9 +282,10 @@ void standby_check_peer_at(struct standby_job *job, const char *suffix, standby_
 }
 
 void standby_check_peer(struct standby_job *job, const char *check, standby_step *next) {
-    standby_check_peer_at(
-        job, rt_arena_print(&job->arena, "/check?check=%s&peer=%s", check, job->site->cluster),
-        next);
+    standby_check_peer_at(job,
+                          rt_arena_print(&job->arena, "/check?check=%s&peer=%s&barrier=%" PRIu64,
+                                         check, job->site->cluster, standby_call_of(job)->barrier),
+                          next);
 }
 
 static void open_ask(struct standby_job *job);

@@ -89,6 +89,7 @@ struct standby_call {
     unsigned open_tries;
     standby_step *compared;  // of standby_check_sessions, like the next
     bool is_final;
+    uint64_t barrier;       // for the definitions of a check (definitions.h); 0: none
     json_t *findings;       // result of standby_check; NULL: it has failed
     const char *objection;  // its first one, or why it has failed; NULL: there is none
 };

@@ -267,6 +267,7 @@ static void switch_begin(struct admin_call *call, bool enables) {
     const char *timeout = admin_query(call, "timeout");
     char *end = NULL;
     self->enables = enables;
+    self->base.barrier = rt_random_u64(rt_loop_random(call->site->topics->loop)) >> 1 | 1;
     self->to = admin_query(call, "to");
     self->timeout_s = timeout ? strtoull(timeout, &end, 10) : TIMEOUT_S;
     self->began_ns = rt_loop_now(call->site->topics->loop);

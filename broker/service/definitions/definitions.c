@@ -80,6 +80,12 @@ void broker_definitions_note(struct broker_service *service, struct rt_bytes spa
 
 // REPORTS
 
+bool broker_definitions_pass_barrier(const struct broker_service *service, const char *space,
+                                     uint64_t token) {
+    struct definitions_space *at = definitions_space_find(all_of(service), rt_bytes_of(space));
+    return at && at->table.is_loaded && definitions_space_pass_barrier(at, token);
+}
+
 bool broker_definitions_are_drained(const struct broker_service *service, const char *space,
                                     const char *cluster) {
     const struct definitions_space *at =

@@ -102,6 +102,10 @@ struct broker_definition_state broker_definition_state(struct broker_definition_
 void broker_definitions_note(struct broker_service *service, struct rt_bytes space,
                              const char *kind, const char *key, bool is_explicit);
 
+// Whether the keeper has read or applied all that had changed here before the first call with this
+// token, which is not 0. That call asks it, and a later one gets the answer. Any broker.
+bool broker_definitions_pass_barrier(const struct broker_service *service, const char *space,
+                                     uint64_t token);
 // Whether `cluster` has stored every definition of the namespace that this broker knows of, and
 // the definitions that have arrived here are applied as far as they can be. Any broker.
 bool broker_definitions_are_drained(const struct broker_service *service, const char *space,

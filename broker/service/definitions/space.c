@@ -9,7 +9,7 @@
 #include "broker/storage/offload/custody.h"
 #include "broker/topic/topic.h"
 
-enum { TICK_MS = 1000, SCAN_MS = 10 * 60 * 1000 };
+enum { TICK_MS = 1000, SCAN_MS = 10 * 60 * 1000, BARRIERS_MAX = 16 };
 
 struct definitions_space *definitions_space_find(const struct broker_definitions *all,
                                                  struct rt_bytes name) {
@@ -113,6 +113,44 @@ void definitions_space_note(struct definitions_space *self, const char *kind, co
     definitions_write_start(write, NULL, NULL);
 }
 
+// BARRIERS are the members of one record. Only the keeper knows which changes are still to be read
+// or applied, and it hears of a barrier after the records that were written before it.
+
+static void barriers_write(struct definitions_space *self, json_t *barriers) {
+    struct definitions_write *write = definitions_write_new(&self->table);
+    self->is_writing = true;
+    definitions_write_add(write, DEFINITIONS_BARRIERS, barriers);
+    definitions_write_start(write, on_written, self);
+}
+
+static json_t *barriers_copy(const struct definitions_space *self) {
+    const json_t *stored = definitions_json(&self->table, DEFINITIONS_BARRIERS);
+    return json_is_object(stored) ? json_deep_copy(stored) : json_object();
+}
+
+bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t token) {
+    char key[24];
+    snprintf(key, sizeof(key), "%" PRIu64, token);
+    const json_t *known = json_object_get(definitions_json(&self->table, DEFINITIONS_BARRIERS), key);
+    if (known || self->is_writing) return json_is_true(known);
+    json_t *barriers = barriers_copy(self);
+    if (json_object_size(barriers) >= BARRIERS_MAX) json_object_clear(barriers);
+    json_object_set_new(barriers, key, json_false());
+    barriers_write(self, barriers);
+    return false;
+}
+
+static void barriers_answer(struct definitions_space *self) {
+    if (self->table.note_count || self->is_writing || !definitions_lanes_are_idle(self)) return;
+    json_t *barriers = barriers_copy(self);
+    for (void *at = json_object_iter(barriers); at; at = json_object_iter_next(barriers, at))
+        json_object_iter_set_new(barriers, at, json_true());
+    if (json_object_size(barriers) &&
+        !json_equal(barriers, definitions_json(&self->table, DEFINITIONS_BARRIERS)))
+        return barriers_write(self, barriers);
+    json_decref(barriers);
+}
+
 // THE KEEPER
 
 static void role_take(struct definitions_space *self, bool is_keeper) {
@@ -131,6 +169,7 @@ static void on_review(struct rt_flush *flush) {
     if (!self->is_keeper && !self->is_writing) return lock_try(self);
     if (!self->is_keeper) return;
     notes_delete(self);
+    barriers_answer(self);
     definitions_peers_confirm(self);
 }
 

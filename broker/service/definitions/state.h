@@ -11,6 +11,7 @@
 
 #define DEFINITIONS_LOCK BROKER_DEFINITIONS_PREFIX "keeper"
 #define DEFINITIONS_NOTE_PREFIX BROKER_DEFINITIONS_PREFIX "n."
+#define DEFINITIONS_BARRIERS BROKER_DEFINITIONS_PREFIX "barriers"
 #define DEFINITIONS_SENT_PREFIX BROKER_DEFINITIONS_PREFIX "s."
 
 enum {
@@ -69,7 +70,7 @@ struct definitions_space {
     struct rt_timer tick;
     int64_t token;  // in the lock of this broker
     bool is_keeper;
-    bool is_writing;  // the lock, or the deletion of notes
+    bool is_writing;  // the lock, barriers, or the deletion of notes
     uint64_t scanned_ns;
     struct rt_list lanes, peers;  // of the keeper
     char name[];
@@ -141,6 +142,7 @@ int64_t definitions_period_ms(const struct definitions_space *self, bool since_a
 void definitions_space_close(struct definitions_space *self);
 void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
                             bool is_explicit);
+bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t token);
 
 // survey.c
 
