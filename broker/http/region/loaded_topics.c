@@ -7,23 +7,28 @@
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/standby/standby.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/entry.h"
 
 enum { TOPICS_A_TURN = 256, PROBES_MAX = 16, PATIENCE_MS = 4000 };
 // What is read of one backlog, and of all on a loop. The rest is estimated from that.
 enum { SAMPLE_ENTRIES = 1000, SAMPLE_BYTES = 2 << 20, LOOP_BYTES = 64 << 20 };
 
-// Reads a backlog. It outlives a visit that has run out of time.
+struct range {
+    uint64_t next, last;  // ordinals; empty if `next` is higher
+};
+
+// Reads the backlogs of a topic. It outlives a visit that has run out of time.
 struct probe {
     struct region_visit *visit;  // NULL: nothing waits for it
     struct rt_list link;
     struct broker_topic *topic;
     struct managed_read read;
-    uint64_t next, last;
-    uint64_t entries, bytes;  // that were read
+    struct range range, later;  // `later` is read behind `range`
+    uint64_t entries, bytes, messages;  // of `range`: those read, and the lost ones among them
+    uint64_t uncopied;                  // the first unsent entry that TOPIC-unsent lacks; 0: none
     struct region_loss loss;
     struct replication_refill refill;
-    char cluster[];
 };
 
 json_t *region_other_clusters(struct rt_bytes record, const char *local) {
@@ -59,29 +64,53 @@ static void probe_count(struct probe *probe) {
     visit->probe_count--;
 }
 
+// Whether a replicator is to send the message, and none has. A replicator passes the messages of an
+// unsent tail, too.
+static bool is_at_risk(const struct probe *probe, const struct managed_entry *entry,
+                       const struct broker_entry_facts *facts) {
+    bool is_due = false;
+    for (const struct broker_subscription *at = probe->topic->cursors; at; at = at->hh.next) {
+        const char *cluster = broker_replication_cluster(at);
+        struct rt_bytes schema;
+        if (!cluster || !(replication_entry_is_for(facts->parts.metadata, cluster, &schema) ||
+                          replication_refill_adopts(&probe->refill, cluster, entry, facts)))
+            continue;
+        if (broker_acks_has(broker_subscription_acks(at), entry->ordinal))
+            return probe->uncopied && entry->ordinal >= probe->uncopied;
+        is_due = true;
+    }
+    return is_due;
+}
+
 static void entry_take(struct probe *probe, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
-    struct rt_bytes schema;
     uint64_t now_ms = broker_stats_now_ms(probe->topic->topics);
-    probe->next = entry->ordinal + 1;
+    probe->range.next = entry->ordinal + 1;
     probe->entries++;
     probe->bytes += entry->payload.size;
-    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker ||
-        !(replication_entry_is_for(facts.parts.metadata, probe->cluster, &schema) ||
-          replication_refill_adopts(&probe->refill, probe->cluster, entry, &facts)))
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker || !is_at_risk(probe, entry, &facts))
         return;
     if (!probe->loss.messages && now_ms > facts.publish_ms)
         probe->loss.age_ms = now_ms - facts.publish_ms;
+    probe->messages += facts.messages;
     probe->loss.messages += facts.messages;
 }
 
-// Without a message in the sample, nothing can be said about the rest.
+// Without a lost message in the sample, nothing can be said about the rest.
 static void rest_estimate(struct probe *probe) {
     struct region_loss *loss = &probe->loss;
-    loss->is_unknown |= !loss->messages;
-    loss->is_estimate = loss->messages > 0;
-    if (loss->messages)
-        loss->messages += (probe->last - probe->next + 1) * loss->messages / probe->entries;
+    loss->is_unknown |= !probe->messages;
+    loss->is_estimate |= probe->messages > 0;
+    if (probe->messages)
+        loss->messages += (probe->range.last - probe->range.next + 1) * probe->messages / probe->entries;
+}
+
+// Returns false if no range is left.
+static bool range_advance(struct probe *probe) {
+    probe->range = probe->later;
+    probe->later = (struct range){1, 0};
+    probe->entries = probe->bytes = probe->messages = 0;
+    return probe->range.next <= probe->range.last;
 }
 
 static void probe_read(struct probe *probe);
@@ -93,7 +122,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     uint64_t bytes_before = probe->bytes;
     for (unsigned i = 0; !err && i < read->count; i++) entry_take(probe, &read->entries[i]);
     bool is_gone = err == RT_ENOTFOUND && read->gone >= read->first;  // sent and trimmed
-    if (is_gone) probe->next = read->gone + 1;
+    if (is_gone) probe->range.next = read->gone + 1;
     managed_read_fini(read);
     if (visit) {
         size_t bytes = (size_t)(probe->bytes - bytes_before);
@@ -101,8 +130,12 @@ static void on_read(struct managed_read *read, rt_err err) {
         bool goes_on = (!err || is_gone) && topic->state == BROKER_TOPIC_READY &&
                        visit->bytes_left && probe->entries < SAMPLE_ENTRIES &&
                        probe->bytes < SAMPLE_BYTES;
-        if (probe->next <= probe->last && goes_on) return probe_read(probe);
-        if (probe->next <= probe->last) rest_estimate(probe);
+        if (probe->range.next <= probe->range.last && goes_on) return probe_read(probe);
+        if (probe->range.next <= probe->range.last) rest_estimate(probe);
+        if (range_advance(probe)) {
+            if (topic->state == BROKER_TOPIC_READY) return probe_read(probe);
+            probe->loss.is_unknown = true;
+        }
         probe_count(probe);
         walk_resume(visit);
     }
@@ -111,47 +144,54 @@ static void on_read(struct managed_read *read, rt_err err) {
 }
 
 static void probe_read(struct probe *probe) {
-    uint64_t count = probe->last - probe->next + 1;
+    uint64_t count = probe->range.last - probe->range.next + 1;
     uint64_t count_max = probe->visit->bytes_left ? SAMPLE_ENTRIES - probe->entries : 1;
     probe->read =
-        (struct managed_read){.first = probe->next,
+        (struct managed_read){.first = probe->range.next,
                               .count_max = (unsigned)(count < count_max ? count : count_max),
                               .size_max = SAMPLE_BYTES / 2};
     managed_ledger_read(probe->topic->log, &probe->read, on_read);
 }
 
-bool region_owes_compacted(const struct proto_ml_number *numbers, size_t count) {
-    for (size_t i = 0; i < count; i++) {
-        if (rt_bytes_equal(numbers[i].name, RT_BYTES_LITERAL(REPLICATION_COMPACTED_LEDGER)))
-            return true;
-    }
-    return false;
+static uint64_t first_open(const struct broker_subscription *cursor) {
+    return broker_acks_next_open(broker_subscription_acks(cursor),
+                                 broker_ledger_list_first(managed_ledger_spans(cursor->topic->log)) + 1);
 }
 
+// Returns the entries in front of `end` among which the cursor has left messages to slower ones.
+static struct range left_out_of(const struct broker_subscription *cursor, uint64_t end) {
+    uint64_t last = broker_ordinal_upto(managed_ledger_spans(cursor->topic->log),
+                                        replication_cursor_position(cursor->cursor, REPLICATION_LEFT_OUT));
+    struct range range = {end, last < end ? last : end - 1};
+    for (const struct broker_subscription *at = cursor->topic->cursors; at; at = at->hh.next) {
+        if (at->cursor && broker_replication_cluster(at) && first_open(at) < range.next)
+            range.next = first_open(at);
+    }
+    return range;
+}
+
+// `cursor` is that of the cluster that has the most.
 static void backlog_count(struct region_visit *self, const struct broker_subscription *cursor) {
     struct broker_topic *topic = cursor->topic;
-    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    const char *cluster = broker_replication_cluster(cursor);
-    uint64_t next = broker_acks_next_open(broker_subscription_acks(cursor),
-                                          broker_ledger_list_first(spans) + 1);
-    uint64_t last = broker_ledger_list_last(spans);
-    size_t count = 0;
-    const struct proto_ml_number *numbers =
-        managed_cursor_position_properties(cursor->cursor, &count);
-    const char *lack = broker_standby_lack(topic);
-    if (lack)
-        region_tally_trouble(self->tally, broker_name_namespace(&topic->name), topic->full, lack);
-    bool has_more = lack && topic->settings.standby != BROKER_STANDBY_FOLLOWS;
-    const struct region_loss loss = {.is_unknown = has_more ||
-                                                   region_owes_compacted(numbers, count) ||
-                                                   (next <= last && self->is_late)};
-    if (next > last || self->is_late)
-        return region_tally_loss(self->tally, broker_name_namespace(&topic->name), loss);
-    struct probe *probe = rt_alloc_zero(1, sizeof(*probe) + strlen(cluster) + 1);
-    *probe =
-        (struct probe){.visit = self, .topic = topic, .next = next, .last = last, .loss = loss};
+    const struct rt_bytes space = broker_name_namespace(&topic->name);
+    const char *trouble, *lack = broker_standby_lack(topic);
+    uint64_t uncopied = broker_standby_first_uncopied(topic, &trouble);
+    struct range backlog = {first_open(cursor), broker_ledger_list_last(managed_ledger_spans(topic->log))};
+    if (uncopied && uncopied < backlog.next) backlog.next = uncopied;
+    if (lack || *trouble) region_tally_trouble(self->tally, space, topic->full, lack ? lack : trouble);
+    int64_t compacted;
+    struct probe plan = {.visit = self,
+                         .topic = topic,
+                         .range = left_out_of(cursor, backlog.next),
+                         .later = backlog,
+                         .uncopied = uncopied};
+    bool has_entries = plan.range.next <= plan.range.last || range_advance(&plan);
+    plan.loss.is_unknown = (lack && topic->settings.standby != BROKER_STANDBY_FOLLOWS) ||
+                           managed_cursor_number(cursor->cursor, REPLICATION_COMPACTED_LEDGER, &compacted) || (has_entries && self->is_late);
+    if (!has_entries || self->is_late) return region_tally_loss(self->tally, space, plan.loss);
+    struct probe *probe = RT_NEW(struct probe);
+    *probe = plan;
     probe->refill = replication_refill_load(cursor);
-    memcpy(probe->cluster, cluster, strlen(cluster) + 1);
     rt_list_push_back(&self->probes, &probe->link);
     self->probe_count++;
     broker_topic_hold(topic);

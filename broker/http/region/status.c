@@ -11,12 +11,13 @@
 #include "broker/http/region/topics.h"
 #include "runtime/metrics/metrics.h"
 
-enum { PERIOD_MIN_S = 15 };  // between surveys for metrics
+// Between the starts of two surveys for metrics lie 15 s, and ten times what the first has taken.
+enum { PERIOD_MIN_S = 15, PERIOD_FACTOR = 10 };
 
 struct admin_region {
     struct region_survey_request request;
     json_t *status;  // NULL: there is none yet
-    uint64_t begun_ns, status_ns;
+    uint64_t begun_ns, due_ns, status_ns;
 };
 
 static struct admin_region *region_need(struct broker_admin *admin) {
@@ -44,6 +45,11 @@ void admin_region_close(struct broker_admin *admin) {
 
 static void on_surveyed(struct region_survey_request *request, json_t *status, rt_err err) {
     struct broker_admin *admin = request->admin;
+    struct admin_region *self = admin->region;
+    uint64_t period_ns = (rt_loop_now(admin->loop) - self->begun_ns) * PERIOD_FACTOR;
+    if (period_ns < PERIOD_MIN_S * RT_NS_PER_S) period_ns = PERIOD_MIN_S * RT_NS_PER_S;
+    // Without a result the metrics would keep their old values for that long.
+    self->due_ns = self->begun_ns + (err ? PERIOD_MIN_S * RT_NS_PER_S : period_ns);
     if (!err && !admin->is_closing) status_keep(admin, status);
     json_decref(status);
     if (!admin->is_closing) return;
@@ -54,8 +60,7 @@ static void on_surveyed(struct region_survey_request *request, json_t *status, r
 static void survey_renew(struct broker_admin *admin) {
     struct admin_region *self = region_need(admin);
     uint64_t now_ns = rt_loop_now(admin->loop);
-    bool is_early = self->begun_ns && now_ns - self->begun_ns < PERIOD_MIN_S * RT_NS_PER_S;
-    if (self->request.survey || is_early) return;
+    if (self->request.survey || now_ns < self->due_ns) return;
     self->begun_ns = now_ns;
     self->request = (struct region_survey_request){
         .admin = admin, .site = admin->site, .needs_peer = true, .done = on_surveyed};

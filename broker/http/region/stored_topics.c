@@ -1,10 +1,11 @@
 // A topic that no broker has loaded, in a tally. Its records tell only entries and ledgers, so an
 // entry counts as one message, and as old as its ledger.
+#include "broker/auth/grants.h"
 #include "broker/http/region/topics.h"
 #include "broker/parts/replication/positions/group_state.h"
+#include "broker/parts/replication/replication.h"
+#include "broker/parts/standby/standby.h"
 #include "broker/storage/log/ledger_dates.h"
-
-#define REPLICATOR_PREFIX "pulsar.repl."
 
 static struct region_stored *stored_of(struct meta_record_op *op) {
     return rt_container_of(op, struct region_stored, op);
@@ -39,13 +40,21 @@ static void gap_add(struct region_stored *self, enum broker_gap_kind kind,
 
 // CURSORS
 
+static int64_t number_of(const struct proto_ml_cursor *cursor, const char *name, int64_t absent) {
+    for (size_t i = 0; i < cursor->property_count; i++) {
+        if (rt_bytes_equal(cursor->properties[i].name, rt_bytes_of(name)))
+            return cursor->properties[i].value;
+    }
+    return absent;
+}
+
 // With a ledger of its own, the cursor may be further than its record says.
 static struct region_loss loss_of(const struct region_stored *self,
                                   const struct proto_ml_cursor *cursor) {
     uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(self->context->loop)) / RT_NS_PER_MS;
     struct region_loss loss = {
         .is_unknown = self->last_entries < 0 ||
-                      region_owes_compacted(cursor->properties, cursor->property_count)};
+                      number_of(cursor, REPLICATION_COMPACTED_LEDGER, INT64_MIN) != INT64_MIN};
     for (size_t i = self->info.ledger_count; i-- > 0;) {
         const struct proto_ml_ledger *item = &self->info.ledgers[i];
         int64_t left = i + 1 == self->info.ledger_count ? self->last_entries : item->entries;
@@ -61,14 +70,24 @@ static struct region_loss loss_of(const struct region_stored *self,
 }
 
 static bool is_replicated(struct rt_bytes name, const struct proto_ml_cursor *cursor) {
-    if (replication_stored_group_travels(name, cursor->properties, cursor->property_count))
-        return true;
-    for (size_t i = 0; i < cursor->property_count; i++) {
-        if (rt_bytes_equal(cursor->properties[i].name,
-                           RT_BYTES_LITERAL("pulsar.replicated.subscription")))
-            return cursor->properties[i].value == 1;
-    }
-    return false;
+    return replication_stored_group_travels(name, cursor->properties, cursor->property_count) ||
+           number_of(cursor, REPLICATION_SUBSCRIPTION_MARK, 0) == 1;
+}
+
+static bool is_replicator(struct rt_bytes name) {
+    return rt_bytes_starts_with(name, RT_BYTES_LITERAL(REPLICATION_CURSOR_PREFIX));
+}
+
+static void replicator_take(struct region_stored *self, const struct proto_ml_cursor *cursor) {
+    const struct region_loss loss = loss_of(self, cursor);
+    const struct proto_ml_position left_out = {number_of(cursor, REPLICATION_LEFT_OUT ".ledger", -1),
+                                               number_of(cursor, REPLICATION_LEFT_OUT ".entry", -1)};
+    bool is_first = !self->has_replicator;
+    self->has_replicator = true;
+    if (is_first || loss.messages < self->loss.messages) self->loss = loss;
+    if (is_first || broker_position_compare(cursor->mark_delete, self->slowest) < 0)
+        self->slowest = cursor->mark_delete;
+    if (is_first || broker_position_compare(left_out, self->left_out) > 0) self->left_out = left_out;
 }
 
 static void cursor_next(struct region_stored *self);
@@ -78,10 +97,8 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
     struct proto_ml_cursor cursor = {0};
     if (err == RT_ENOTFOUND) return cursor_next(self);
     if (err || record_decode(self, &proto_ml_cursor_message, &cursor)) return stored_fail(self);
-    if (rt_bytes_starts_with(self->cursor, RT_BYTES_LITERAL(REPLICATOR_PREFIX))) {
-        const struct region_loss loss = loss_of(self, &cursor);
-        if (!self->has_replicator || loss.messages < self->loss.messages) self->loss = loss;
-        self->has_replicator = true;
+    if (is_replicator(self->cursor)) {
+        replicator_take(self, &cursor);
     } else if (!is_replicated(self->cursor, &cursor)) {
         gap_add(
             self, BROKER_GAP_SUBSCRIPTION,
@@ -95,6 +112,7 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
 // A topic without ledgers gets its replicators before its first message.
 static void cursors_end(struct region_stored *self) {
     const struct rt_bytes space = broker_name_namespace(&self->name);
+    self->loss.is_unknown |= self->has_replicator && (broker_position_compare(self->left_out, self->slowest) > 0 || broker_standby_has_uncopied(&self->info));
     if (self->has_replicator) region_tally_loss(self->tally, space, self->loss);
     if (self->loss.messages || self->loss.is_unknown)
         region_tally_trouble(self->tally, space, rt_arena_text(&self->arena, self->name.full),
@@ -112,7 +130,7 @@ static void cursor_next(struct region_stored *self) {
         self->cursor = rt_arena_copy(&self->arena, rt_buf_bytes(&name));
         rt_buf_fini(&name);
         if (err || !region_counts_subscription(self->cursor) ||
-            rt_bytes_equal(self->cursor, RT_BYTES_LITERAL("pulsar.dedup")) ||
+            (broker_cursor_is_internal(self->cursor) && !is_replicator(self->cursor)) ||
             rt_bytes_starts_with(self->cursor, RT_BYTES_LITERAL("geminga.")))
             continue;
         const char *path = rt_arena_print(&self->arena, "%s/%.*s", self->path, (int)encoded.size,

@@ -22,9 +22,6 @@ static inline bool region_counts_subscription(struct rt_bytes name) {
            !rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_COMPACTION_CURSOR));
 }
 
-// Whether the numbers of a replicator's cursor say that compacted messages are still to be sent.
-bool region_owes_compacted(const struct proto_ml_number *numbers, size_t count);
-
 // Returns the other clusters in the record of a namespace, as an array.
 json_t *region_other_clusters(struct rt_bytes record, const char *local);
 
@@ -66,6 +63,8 @@ struct region_stored {
     struct proto_ml_info info;
     int64_t last_entries;  // of the last ledger; -1: not known
     struct region_loss loss;
+    // Of all replicators: the lowest position, and the last message that one has left to others.
+    struct proto_ml_position slowest, left_out;
     bool has_replicator, is_canceled;
 };
 void region_stored_start(struct region_stored *stored);

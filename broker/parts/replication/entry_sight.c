@@ -8,7 +8,9 @@
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/queue_copies.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/pulsar_form.h"
 #include "runtime/log.h"
@@ -24,6 +26,33 @@ enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };
 static bool is_foreign_marker(const struct broker_entry_facts *facts) {
     return facts->is_marker &&
            (facts->marker < REPLICATION_MARKER_FIRST || facts->marker > REPLICATION_MARKER_LAST);
+}
+
+// `geminga region status` looks for such messages in the backlogs of slower replicators.
+static void restriction_note(const struct broker_replicator *self,
+                             const struct managed_entry *entry,
+                             const struct broker_entry_facts *facts) {
+    const struct broker_subscription *at = self->topic->cursors;
+    struct rt_bytes schema;
+    if (facts->is_marker || facts->is_replicated || !entry->ordinal) return;
+    for (; at; at = at->hh.next) {
+        const char *cluster = broker_replication_cluster(at);
+        if (cluster && replication_entry_is_for(facts->parts.metadata, cluster, &schema))
+            return replication_cursor_position_set(self->cursor->cursor, REPLICATION_LEFT_OUT,
+                                                   entry->position);
+    }
+}
+
+static bool is_addressed(const struct broker_replicator *self, const struct managed_entry *entry,
+                         const struct broker_entry_facts *facts, struct rt_bytes *schema) {
+    // Only an adopted copy needs its metadata read.
+    bool is_adopted =
+        self->leads && replication_refill_adopts(&self->refill, self->cluster, entry, facts);
+    if (facts->is_replicated && !is_adopted) return false;
+    if (replication_entry_is_for(facts->parts.metadata, self->cluster, schema) || is_adopted)
+        return true;
+    restriction_note(self, entry, facts);
+    return false;
 }
 
 enum broker_sight replication_entry_sight(struct broker_replicator *self,
@@ -48,8 +77,7 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
     bool is_addition = facts->marker == REPLICATION_REPORT || facts->marker == QUEUE_MARKER;
     bool is_understood = is_addition && broker_replicator_has_additions(self);
     if ((is_foreign_marker(facts) && !is_understood) || is_expired(self, facts) ||
-        !(replication_entry_is_for(facts->parts.metadata, self->cluster, schema) ||
-          (self->leads && replication_refill_adopts(&self->refill, self->cluster, entry, facts))))
+        !is_addressed(self, entry, facts, schema))
         return BROKER_SIGHT_SKIPPED;
     for (; *kind && !sight; kind++) {
         if ((*kind)->sees && (entry->ordinal || (*kind)->sees_compacted))

@@ -74,7 +74,7 @@ bool replicated_subscription_mark(struct broker_subscription *subscription) {
     struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));
     if (count) memcpy(numbers, old, count * sizeof(*numbers));
     numbers[count] =
-        (struct proto_ml_number){RT_BYTES_LITERAL("pulsar.replicated.subscription"), 1};
+        (struct proto_ml_number){RT_BYTES_LITERAL(REPLICATION_SUBSCRIPTION_MARK), 1};
     managed_cursor_set_position_properties(subscription->cursor, numbers, count + 1);
     rt_free(numbers);
     return true;

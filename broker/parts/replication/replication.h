@@ -16,6 +16,12 @@
 
 #define REPLICATION_CURSOR_PREFIX "pulsar.repl."  // followed by the remote cluster
 
+// The number with which the cursor of a replicated subscription is marked.
+#define REPLICATION_SUBSCRIPTION_MARK "pulsar.replicated.subscription"
+// A position in the cursor of a replicator: the last message that it has left out, because its
+// producer has restricted it to other clusters.
+#define REPLICATION_LEFT_OUT "geminga.leftOut"
+
 // `config` is borrowed while the topics exist. Also called when dynamic options have changed.
 void broker_replication_configure(struct broker_topics *topics, const struct broker_config *config);
 

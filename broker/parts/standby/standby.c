@@ -33,6 +33,9 @@ struct standby {
     char *active;           // the name of that cluster
     struct rt_buf refusal;  // why producers are refused; ends with a 0
     struct unsent *unsent;  // NULL: the topic never had a tail
+    // Of a shadow topic: the tails of its source, and the property that they were read from.
+    struct unsent_record source;
+    struct rt_buf source_text;
     // No later entry is a message that was published here. Valid with `knows_own_last`.
     uint64_t own_last;
     bool knows_own_last;
@@ -201,8 +204,19 @@ static struct standby *standby_new(struct broker_topic *topic) {
     return self;
 }
 
+// A damaged property hides nothing, and fails the source topic.
+static void source_follow(struct standby *self) {
+    const struct rt_bytes text = unsent_property_of(managed_ledger_stored(self->part.topic->log));
+    if (rt_bytes_equal(text, rt_buf_bytes(&self->source_text))) return;
+    rt_buf_clear(&self->source_text);
+    rt_buf_append(&self->source_text, text);
+    unsent_record_fini(&self->source);
+    RT_IGNORE(unsent_record_decode(text, &self->source));  // as above
+}
+
 static void standby_load(struct broker_topic *topic, bool has_cursor) {
     (void)has_cursor;
+    if (managed_ledger_is_shadow(topic->log)) return source_follow(standby_new(topic));
     if (!has_log(topic) || !managed_ledger_property(topic->log, UNSENT_PROPERTY).size) return;
     rt_err err = unsent_open(topic, &standby_new(topic)->unsent);
     if (err) broker_topic_fail(topic, err, "its property " UNSENT_PROPERTY " is damaged");
@@ -226,7 +240,7 @@ static void refusal_print(struct standby *self) {
 static void standby_configure(struct broker_topic *topic) {
     struct standby *self = standby_of(topic);
     enum broker_standby_role role = topic->settings.standby;
-    if (!self && (!role || managed_ledger_is_shadow(topic->log))) return;
+    if ((!self && !role) || managed_ledger_is_shadow(topic->log)) return;
     if (!self) self = standby_new(topic);
     const struct broker_standby *record =
         broker_namespace_standby(&topic->topics->spaces, &topic->name);
@@ -249,6 +263,7 @@ static enum broker_sight standby_sees(struct broker_subscription *subscription,
                                       const struct managed_entry *entry,
                                       const struct broker_entry_facts *facts) {
     const struct standby *self = standby_of(subscription->topic);
+    if (self && unsent_is_member(&self->source, entry, facts)) return BROKER_SIGHT_SKIPPED;
     return self && self->unsent ? unsent_sees(self->unsent, entry, facts) : BROKER_SIGHT_SENT;
 }
 
@@ -272,6 +287,7 @@ static bool standby_explains(const struct broker_part *part,
 
 static void standby_woken(struct broker_part *part) {
     struct standby *self = standby_of_part(part);
+    if (managed_ledger_is_shadow(part->topic->log)) return source_follow(self);
     if (self->role != BROKER_STANDBY_FOLLOWS || part->topic->state != BROKER_TOPIC_READY) return;
     uint64_t refused = broker_replication_take_refused(part->topic, self->active);
     if (!refused || (!self->unsent && unsent_open(part->topic, &self->unsent))) return;
@@ -280,6 +296,23 @@ static void standby_woken(struct broker_part *part) {
 
 static uint64_t first_needed(const struct standby *self) {
     return self->unsent ? unsent_first_needed(self->unsent) : 0;
+}
+
+uint64_t broker_standby_first_uncopied(const struct broker_topic *topic, const char **trouble) {
+    const struct standby *self = standby_of(topic);
+    *trouble = self && self->unsent ? unsent_trouble(self->unsent) : "";
+    return self && self->unsent ? unsent_first_uncopied(self->unsent) : 0;
+}
+
+bool broker_standby_has_uncopied(const struct proto_ml_info *stored) {
+    const struct rt_bytes text = unsent_property_of(stored);
+    struct unsent_record record;
+    if (!text.size) return false;
+    bool has_any = unsent_record_decode(text, &record) ||
+                   (record.count &&
+                    broker_position_compare(record.copied, record.tails[record.count - 1].last) < 0);
+    unsent_record_fini(&record);
+    return has_any;
 }
 
 static bool standby_trims(struct broker_part *part, uint64_t *consumed) {
@@ -328,7 +361,7 @@ static const char *sent_objection(struct standby *self) {
 }
 
 const char *broker_standby_objection(struct broker_topic *topic, enum broker_standby_check check) {
-    struct standby *self = topic->settings.standby ? standby_of(topic) : NULL;
+    struct standby *self = topic->settings.standby && !managed_ledger_is_shadow(topic->log) ? standby_of(topic) : NULL;
     const struct broker_standby *record =
         broker_namespace_standby(&topic->topics->spaces, &topic->name);
     if (topic->state != BROKER_TOPIC_READY) return "it is being closed";
@@ -363,6 +396,8 @@ static void standby_close(struct broker_part *part, bool deletes) {
 static void standby_end(struct broker_part *part) {
     struct standby *self = standby_of_part(part);
     if (self->unsent) unsent_free(self->unsent);
+    unsent_record_fini(&self->source);
+    rt_buf_fini(&self->source_text);
     rt_buf_fini(&self->refusal);
     rt_free(self->active);
     rt_free(self);

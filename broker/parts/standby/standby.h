@@ -20,6 +20,12 @@ const char *broker_standby_objection(struct broker_topic *topic, enum broker_sta
 // operators; NULL: this cluster knows of none.
 const char *broker_standby_lack(const struct broker_topic *topic);
 
+// Returns the first ordinal of an unsent tail that TOPIC-unsent lacks; 0: none. `*trouble`: why
+// copying stands still, valid in this turn; "": it does not.
+uint64_t broker_standby_first_uncopied(const struct broker_topic *topic, const char **trouble);
+// Whether there may be one, by the record of a topic that is not loaded.
+bool broker_standby_has_uncopied(const struct proto_ml_info *stored);
+
 // Returns the last entry at the latest forced promotion of this cluster, as "LEDGER:ENTRY". Empty:
 // there was none, or it is not stored yet.
 struct rt_bytes broker_standby_end(const struct broker_topic *topic);

@@ -59,7 +59,11 @@ uint64_t unsent_first_needed(const struct unsent *self) {
     return next_in_tail(self, record, broker_ordinal_upto(spans_of(self), self->record.copied));
 }
 
-static bool is_member(const struct unsent_record *record, const struct managed_entry *entry,
+uint64_t unsent_first_uncopied(const struct unsent *self) {
+    return next_in_tail(self, &self->record, self->copied);
+}
+
+bool unsent_is_member(const struct unsent_record *record, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts) {
     struct rt_bytes schema;
     return unsent_record_has(record, entry->position) && !facts->is_marker &&
@@ -68,8 +72,8 @@ static bool is_member(const struct unsent_record *record, const struct managed_e
 
 enum broker_sight unsent_sees(const struct unsent *self, const struct managed_entry *entry,
                               const struct broker_entry_facts *facts) {
-    if (is_member(&self->record, entry, facts)) return BROKER_SIGHT_SKIPPED;
-    bool waits = self->is_writing && is_member(&self->wanted, entry, facts);
+    if (unsent_is_member(&self->record, entry, facts)) return BROKER_SIGHT_SKIPPED;
+    bool waits = self->is_writing && unsent_is_member(&self->wanted, entry, facts);
     return waits ? BROKER_SIGHT_WAITS : BROKER_SIGHT_SENT;
 }
 
@@ -145,7 +149,7 @@ static bool on_prepare(struct queue_mover_owner *owner, struct queue_move *move,
     struct broker_entry_facts facts;
     (void)move;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) ||
-        !is_member(&self->record, entry, &facts))
+        !unsent_is_member(&self->record, entry, &facts))
         return false;
     enum broker_sight sight = broker_txn_sight(topic, entry, &facts);
     self->is_undecided |= sight != BROKER_SIGHT_SENT && sight != BROKER_SIGHT_SKIPPED;

@@ -6,6 +6,7 @@
 #ifndef GEMINGA_BROKER_PARTS_STANDBY_UNSENT_H
 #define GEMINGA_BROKER_PARTS_STANDBY_UNSENT_H
 
+#include "broker/parts/standby/unsent_record.h"
 #include "broker/topic/topic.h"
 
 #define UNSENT_SUBSCRIPTION "unsent"  // keeps the messages of TOPIC-unsent
@@ -24,10 +25,14 @@ void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal);
 // Goes on with copying. To be called when the topic has become ready.
 void unsent_run(struct unsent *self);
 
+bool unsent_is_member(const struct unsent_record *record, const struct managed_entry *entry,
+                      const struct broker_entry_facts *facts);
 enum broker_sight unsent_sees(const struct unsent *self, const struct managed_entry *entry,
                               const struct broker_entry_facts *facts);
 // Returns the first ordinal that is still to be copied; 0: there is none.
 uint64_t unsent_first_needed(const struct unsent *self);
+// The same, without those that TOPIC-unsent has confirmed since the progress was stored.
+uint64_t unsent_first_uncopied(const struct unsent *self);
 const char *unsent_trouble(const struct unsent *self);  // why copying stands still; "": it does not
 
 #endif

@@ -24,6 +24,14 @@ bool unsent_record_has(const struct unsent_record *record, struct proto_ml_posit
     return false;
 }
 
+struct rt_bytes unsent_property_of(const struct proto_ml_info *info) {
+    for (size_t i = 0; i < info->property_count; i++) {
+        if (rt_bytes_equal(info->properties[i].key, RT_BYTES_LITERAL(UNSENT_PROPERTY)))
+            return info->properties[i].value;
+    }
+    return RT_BYTES(NULL, 0);
+}
+
 static bool position_take(const json_t *numbers, size_t at, struct proto_ml_position *position) {
     const json_t *ledger = json_array_get(numbers, at), *entry = json_array_get(numbers, at + 1);
     *position = (struct proto_ml_position){json_integer_value(ledger), json_integer_value(entry)};

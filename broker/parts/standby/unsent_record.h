@@ -19,6 +19,7 @@ struct unsent_record {
     size_t count;
 };
 
+struct rt_bytes unsent_property_of(const struct proto_ml_info *info);  // empty: it has none
 // RT_ECORRUPT: the text is no such record, and `record` is empty.
 RT_CHECK
 rt_err unsent_record_decode(struct rt_bytes text, struct unsent_record *record);
