@@ -21,6 +21,7 @@ struct clock {
     uint64_t time_us, at_ns;  // it had this time at this time of the loop
     uint64_t label_us;        // of the last entry
     uint64_t last_copy;
+    struct broker_original original;  // of the entry that is being published
     bool trims_when_set;
     struct rt_timer patience;
     struct search *search;  // NULL: none is under way
@@ -123,6 +124,9 @@ static enum broker_turn clock_publish(struct broker_part *part, struct broker_pu
                                       struct rt_bytes entry) {
     struct clock *self = clock_of(part);
     (void)entry;
+    self->original = publish->facts->is_replicated
+                         ? broker_original_read(publish->facts->parts.metadata)
+                         : (struct broker_original){.offset = -1};
     if (self->state == STATE_UNSET) clock_set(self);
     bool waits = self->state == STATE_AWAITED && publish->producer->state == BROKER_PRODUCER_IN;
     return waits ? BROKER_TURN_WAITS : BROKER_TURN_GOES_ON;
@@ -131,9 +135,7 @@ static enum broker_turn clock_publish(struct broker_part *part, struct broker_pu
 static void clock_labels(struct broker_part *part, struct broker_publish *publish,
                          struct rt_writer *fields) {
     struct clock *self = clock_of(part);
-    const struct broker_entry_facts *facts = publish->facts;
-    if (facts->is_replicated)
-        (void)clock_raise(self, broker_original_read(facts->parts.metadata).time_us + 1);
+    if (publish->facts->is_replicated) (void)clock_raise(self, self->original.time_us + 1);
     if (self->state != STATE_RUNNING) return;
     self->label_us = clock_raise(self, wall_us(self));
     broker_clock_label_write(self->label_us, fields);
@@ -141,6 +143,11 @@ static void clock_labels(struct broker_part *part, struct broker_publish *publis
 
 static void clock_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     if (!err && publish->producer->is_replicator) clock_of(part)->last_copy = publish->add.ordinal;
+}
+
+struct broker_original broker_clock_original(const struct broker_publish *publish) {
+    const struct broker_part *part = broker_part_of(publish->topic, &broker_part_clock);
+    return part ? clock_of(part)->original : broker_original_read(publish->facts->parts.metadata);
 }
 
 uint64_t broker_clock_last_copy(const struct broker_topic *topic) {

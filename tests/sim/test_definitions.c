@@ -267,7 +267,8 @@ Test(sim_definitions, another_broker_waits_for_the_changes_that_only_the_keeper_
     static struct region second;
     regions_build(3);
     CHECK(create(EAST, "t0", 1, 1));
-    second = (struct region){.base = regions.items[EAST].base, .regions = &regions, .name = names[EAST]};
+    second =
+        (struct region){.base = regions.items[EAST].base, .regions = &regions, .name = names[EAST]};
     second.base.suffix = ".east2";
     region_broker_init(&second);
     rt_sim_start(second.broker.sim_node);

@@ -24,7 +24,7 @@ struct probe {
     struct rt_list link;
     struct broker_topic *topic;
     struct managed_read read;
-    struct range range, later;  // `later` is read behind `range`
+    struct range range, later;          // `later` is read behind `range`
     uint64_t entries, bytes, messages;  // of `range`: those read, and the lost ones among them
     uint64_t uncopied;                  // the first unsent entry that TOPIC-unsent lacks; 0: none
     struct region_loss loss;
@@ -88,7 +88,8 @@ static void entry_take(struct probe *probe, const struct managed_entry *entry) {
     probe->range.next = entry->ordinal + 1;
     probe->entries++;
     probe->bytes += entry->payload.size;
-    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker || !is_at_risk(probe, entry, &facts))
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker ||
+        !is_at_risk(probe, entry, &facts))
         return;
     if (!probe->loss.messages && now_ms > facts.publish_ms)
         probe->loss.age_ms = now_ms - facts.publish_ms;
@@ -102,7 +103,8 @@ static void rest_estimate(struct probe *probe) {
     loss->is_unknown |= !probe->messages;
     loss->is_estimate |= probe->messages > 0;
     if (probe->messages)
-        loss->messages += (probe->range.last - probe->range.next + 1) * probe->messages / probe->entries;
+        loss->messages +=
+            (probe->range.last - probe->range.next + 1) * probe->messages / probe->entries;
 }
 
 // Returns false if no range is left.
@@ -154,14 +156,16 @@ static void probe_read(struct probe *probe) {
 }
 
 static uint64_t first_open(const struct broker_subscription *cursor) {
-    return broker_acks_next_open(broker_subscription_acks(cursor),
-                                 broker_ledger_list_first(managed_ledger_spans(cursor->topic->log)) + 1);
+    return broker_acks_next_open(
+        broker_subscription_acks(cursor),
+        broker_ledger_list_first(managed_ledger_spans(cursor->topic->log)) + 1);
 }
 
 // Returns the entries in front of `end` among which the cursor has left messages to slower ones.
 static struct range left_out_of(const struct broker_subscription *cursor, uint64_t end) {
-    uint64_t last = broker_ordinal_upto(managed_ledger_spans(cursor->topic->log),
-                                        replication_cursor_position(cursor->cursor, REPLICATION_LEFT_OUT));
+    uint64_t last =
+        broker_ordinal_upto(managed_ledger_spans(cursor->topic->log),
+                            replication_cursor_position(cursor->cursor, REPLICATION_LEFT_OUT));
     struct range range = {end, last < end ? last : end - 1};
     for (const struct broker_subscription *at = cursor->topic->cursors; at; at = at->hh.next) {
         if (at->cursor && broker_replication_cluster(at) && first_open(at) < range.next)
@@ -176,9 +180,11 @@ static void backlog_count(struct region_visit *self, const struct broker_subscri
     const struct rt_bytes space = broker_name_namespace(&topic->name);
     const char *trouble, *lack = broker_standby_lack(topic);
     uint64_t uncopied = broker_standby_first_uncopied(topic, &trouble);
-    struct range backlog = {first_open(cursor), broker_ledger_list_last(managed_ledger_spans(topic->log))};
+    struct range backlog = {first_open(cursor),
+                            broker_ledger_list_last(managed_ledger_spans(topic->log))};
     if (uncopied && uncopied < backlog.next) backlog.next = uncopied;
-    if (lack || *trouble) region_tally_trouble(self->tally, space, topic->full, lack ? lack : trouble);
+    if (lack || *trouble)
+        region_tally_trouble(self->tally, space, topic->full, lack ? lack : trouble);
     int64_t compacted;
     struct probe plan = {.visit = self,
                          .topic = topic,
@@ -186,8 +192,10 @@ static void backlog_count(struct region_visit *self, const struct broker_subscri
                          .later = backlog,
                          .uncopied = uncopied};
     bool has_entries = plan.range.next <= plan.range.last || range_advance(&plan);
-    plan.loss.is_unknown = (lack && topic->settings.standby != BROKER_STANDBY_FOLLOWS) ||
-                           managed_cursor_number(cursor->cursor, REPLICATION_COMPACTED_LEDGER, &compacted) || (has_entries && self->is_late);
+    plan.loss.is_unknown =
+        (lack && topic->settings.standby != BROKER_STANDBY_FOLLOWS) ||
+        managed_cursor_number(cursor->cursor, REPLICATION_COMPACTED_LEDGER, &compacted) ||
+        (has_entries && self->is_late);
     if (!has_entries || self->is_late) return region_tally_loss(self->tally, space, plan.loss);
     struct probe *probe = RT_NEW(struct probe);
     *probe = plan;

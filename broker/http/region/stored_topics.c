@@ -80,14 +80,16 @@ static bool is_replicator(struct rt_bytes name) {
 
 static void replicator_take(struct region_stored *self, const struct proto_ml_cursor *cursor) {
     const struct region_loss loss = loss_of(self, cursor);
-    const struct proto_ml_position left_out = {number_of(cursor, REPLICATION_LEFT_OUT ".ledger", -1),
-                                               number_of(cursor, REPLICATION_LEFT_OUT ".entry", -1)};
+    const struct proto_ml_position left_out = {
+        number_of(cursor, REPLICATION_LEFT_OUT ".ledger", -1),
+        number_of(cursor, REPLICATION_LEFT_OUT ".entry", -1)};
     bool is_first = !self->has_replicator;
     self->has_replicator = true;
     if (is_first || loss.messages < self->loss.messages) self->loss = loss;
     if (is_first || broker_position_compare(cursor->mark_delete, self->slowest) < 0)
         self->slowest = cursor->mark_delete;
-    if (is_first || broker_position_compare(left_out, self->left_out) > 0) self->left_out = left_out;
+    if (is_first || broker_position_compare(left_out, self->left_out) > 0)
+        self->left_out = left_out;
 }
 
 static void cursor_next(struct region_stored *self);
@@ -112,7 +114,9 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
 // A topic without ledgers gets its replicators before its first message.
 static void cursors_end(struct region_stored *self) {
     const struct rt_bytes space = broker_name_namespace(&self->name);
-    self->loss.is_unknown |= self->has_replicator && (broker_position_compare(self->left_out, self->slowest) > 0 || broker_standby_has_uncopied(&self->info));
+    self->loss.is_unknown |=
+        self->has_replicator && (broker_position_compare(self->left_out, self->slowest) > 0 ||
+                                 broker_standby_has_uncopied(&self->info));
     if (self->has_replicator) region_tally_loss(self->tally, space, self->loss);
     if (self->loss.messages || self->loss.is_unknown)
         region_tally_trouble(self->tally, space, rt_arena_text(&self->arena, self->name.full),

@@ -3,20 +3,16 @@
 #include <assert.h>
 
 #include "broker/forms/version.h"
+#include "broker/topic/marker_entry.h"
 
 struct rt_slice broker_end_marker_make(struct rt_slab_pool *pool, int64_t end, uint64_t now_ms,
                                        struct broker_entry_facts *facts) {
-    const struct proto_pulsar_metadata metadata = {.producer_name =
-                                                       RT_BYTES_LITERAL("pulsar.marker"),
-                                                   .publish_time = now_ms,
-                                                   .marker_type = BROKER_END_MARKER,
-                                                   .has_marker_type = true};
     uint8_t payload[sizeof(uint64_t)];
     struct rt_buf bytes = {0};
-    struct rt_writer number = rt_writer_over(payload, sizeof(payload)), w = rt_writer_into(&bytes);
+    struct rt_writer number = rt_writer_over(payload, sizeof(payload));
     rt_write_be64(&number, (uint64_t)end);
-    proto_pulsar_entry_encode(&metadata, RT_BYTES(payload, sizeof(payload)), &w);
-    rt_write_bytes(&w, RT_BYTES(payload, sizeof(payload)));
+    broker_marker_entry_encode(BROKER_END_MARKER, RT_BYTES(payload, number.written),
+                               RT_BYTES(NULL, 0), now_ms, &bytes);
     struct rt_slice entry = rt_slice_copy(pool, NULL, rt_buf_bytes(&bytes));
     rt_buf_fini(&bytes);
     rt_err err = broker_entry_facts(rt_slice_bytes(entry), facts);

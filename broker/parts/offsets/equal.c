@@ -1,14 +1,16 @@
 // Equal offsets in both clusters of a standby namespace. This feature is asked just before the one
 // that stamps entries, and moves the next offset forward, never back. See README.md.
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "broker/catalog/policies/standby.h"
 #include "broker/forms/version.h"
 #include "broker/gaps.h"
+#include "broker/parts/clock.h"
 #include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/topic/log_rules.h"
+#include "broker/topic/marker_entry.h"
+#include "proto/decimal.h"
 #include "runtime/log.h"
 
 // The last forced promotion that the offsets of the topic take into account.
@@ -41,10 +43,11 @@ static struct equal_offsets *equal_of(const struct broker_part *part) {
 }
 
 // Returns the first offset that a copy had in its cluster; -1: it names none.
-static int64_t original_offset(const struct broker_entry_facts *facts) {
+static int64_t original_offset(const struct broker_publish *publish) {
+    const struct broker_entry_facts *facts = publish->facts;
     if (!facts->is_replicated) return -1;
     if (broker_entry_is_end_marker(facts)) return broker_end_marker_read(facts) - 1;
-    return facts->is_marker ? -1 : broker_original_read(facts->parts.metadata).offset;
+    return facts->is_marker ? -1 : broker_clock_original(publish).offset;
 }
 
 // AFTER A FORCED PROMOTION the first new message leaps over the offsets that the lost cluster may
@@ -158,7 +161,7 @@ static void difference_end(struct equal_offsets *self, int64_t offset) {
 static enum broker_turn equal_publish(struct broker_part *part, struct broker_publish *publish,
                                       struct rt_bytes entry) {
     const struct broker_entry_facts *facts = publish->facts;
-    int64_t offset = part->topic->settings.standby ? original_offset(facts) : -1;
+    int64_t offset = part->topic->settings.standby ? original_offset(publish) : -1;
     (void)entry;
     if (offset < 0) return BROKER_TURN_GOES_ON;
     if (!broker_offsets_require(part->topic)) return BROKER_TURN_WAITS;
@@ -173,7 +176,7 @@ static void equal_labels(struct broker_part *part, struct broker_publish *publis
     const struct broker_entry_facts *facts = publish->facts;
     (void)fields;
     if (!part->topic->settings.standby || !offsets || !offsets->is_known) return;
-    int64_t offset = original_offset(facts);
+    int64_t offset = original_offset(publish);
     if (!facts->is_replicated && !facts->is_marker) promotion_leap(self, offsets, publish);
     if (offset < 0) return;
     if (offset < offsets->next) return difference_note(self, offset, offsets->next);
@@ -195,12 +198,12 @@ static struct equal_offsets *equal_add(struct broker_topic *topic) {
     struct equal_offsets *self = RT_NEW(struct equal_offsets);
     struct rt_bytes stored = managed_ledger_property(topic->log, EPOCH_KEY);
     broker_part_add(topic, &self->part, &broker_part_equal_offsets);
-    self->has_epoch = self->is_saved = stored.size && stored.size < sizeof(self->text);
-    if (self->has_epoch) memcpy(self->text, stored.data, stored.size);
-    self->epoch = strtoull(self->text, NULL, 10);
+    int64_t epoch = 0;
+    self->has_epoch = self->is_saved = proto_decimal_read(stored, &epoch) && epoch >= 0;
+    if (self->has_epoch) self->epoch = (uint64_t)epoch;
     self->gap.tell = gap_tell;
     self->producer = (struct broker_producer){.events = &events,
-                                              .name = RT_BYTES_LITERAL("pulsar.marker"),
+                                              .name = RT_BYTES_LITERAL(BROKER_MARKER_PRODUCER),
                                               .is_unnumbered = true,
                                               .topic = topic,
                                               .state = BROKER_PRODUCER_IN};

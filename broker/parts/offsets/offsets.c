@@ -2,7 +2,6 @@
 #include "broker/parts/offsets/offsets.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
@@ -14,6 +13,7 @@
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
+#include "proto/decimal.h"
 #include "runtime/log.h"
 
 enum {
@@ -173,10 +173,10 @@ static void save_start(struct broker_offsets *self) {
 // Clients may know offsets that were given out after the backup that this cluster was restored
 // from. The end stays until the next entry, so that consumers of an idle topic reach it.
 static int64_t floor_of(const struct broker_topic *topic) {
-    struct rt_bytes floor = managed_ledger_property(topic->log, BACKUP_OFFSET_FLOOR);
-    char text[24] = "";
-    if (floor.size && floor.size < sizeof(text)) memcpy(text, floor.data, floor.size);
-    return strtoll(text, NULL, 10);
+    int64_t floor = 0;
+    return proto_decimal_read(managed_ledger_property(topic->log, BACKUP_OFFSET_FLOOR), &floor)
+               ? floor
+               : 0;
 }
 
 static void stamping_begin(struct broker_offsets *self) {

@@ -13,7 +13,6 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/pulsar_form.h"
-#include "runtime/log.h"
 
 static bool is_expired(const struct broker_replicator *self,
                        const struct broker_entry_facts *facts) {
@@ -57,16 +56,10 @@ static bool is_addressed(const struct broker_replicator *self, const struct mana
 
 enum broker_sight replication_entry_sight(struct broker_replicator *self,
                                           const struct managed_entry *entry,
-                                          struct broker_entry_facts *facts,
+                                          const struct broker_entry_facts *facts,
                                           struct rt_bytes *schema) {
     const struct broker_part_kind *const *kind = self->topic->topics->parts;
     enum broker_sight sight = BROKER_SIGHT_SENT;
-    if (broker_entry_facts(rt_slice_bytes(entry->payload), facts)) {
-        rt_log_error("broker", "an unreadable entry is not replicated topic=%s entry=%lld:%lld",
-                     self->topic->full, (long long)entry->position.ledger,
-                     (long long)entry->position.entry);
-        return BROKER_SIGHT_SKIPPED;
-    }
     if (facts->is_marker && entry->ordinal <= self->passed) return BROKER_SIGHT_SKIPPED;
     if (broker_entry_is_end_marker(facts) && !facts->is_replicated &&
         broker_replicator_has_additions(self))

@@ -6,11 +6,11 @@
 
 #include "broker/parts/replication/replicator.h"
 
-// Transactions may hold the entry back or have aborted it. Fills `facts` and the version of its
+// Transactions may hold the entry back or have aborted it. Fills the version of its
 // schema, and gives markers that came from the replicator's cluster to its on_marker.
 enum broker_sight replication_entry_sight(struct broker_replicator *self,
                                           const struct managed_entry *entry,
-                                          struct broker_entry_facts *facts,
+                                          const struct broker_entry_facts *facts,
                                           struct rt_bytes *schema);
 
 struct replication_keeping {

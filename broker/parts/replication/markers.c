@@ -1,5 +1,7 @@
 #include "broker/parts/replication/markers.h"
 
+#include "broker/topic/marker_entry.h"
+
 enum { LEDGER_DATE = 1000 };  // field of ClusterMessageId
 enum { ASKED = 1001 };        // field of a snapshot
 enum { IS_REPORTED = 1000 };  // field of an update; it has no bytes
@@ -40,20 +42,6 @@ static void positions_write(struct rt_writer *w, uint32_t number,
     }
 }
 
-void replication_marker_wrap(enum replication_marker_type type, struct rt_bytes payload,
-                             struct rt_bytes to, uint64_t now_ms, struct rt_buf *entry) {
-    const struct proto_pulsar_metadata metadata = {.producer_name =
-                                                       RT_BYTES_LITERAL("pulsar.marker"),
-                                                   .publish_time = now_ms,
-                                                   .replicate_to = &to,
-                                                   .replicate_to_count = to.size ? 1 : 0,
-                                                   .marker_type = (int32_t)type,
-                                                   .has_marker_type = true};
-    struct rt_writer w = rt_writer_into(entry);
-    proto_pulsar_entry_encode(&metadata, payload, &w);
-    rt_write_bytes(&w, payload);
-}
-
 void replication_marker_encode(const struct replication_marker *marker, struct rt_bytes to,
                                uint64_t now_ms, struct rt_buf *entry) {
     struct rt_buf payload = {0};
@@ -64,7 +52,7 @@ void replication_marker_encode(const struct replication_marker *marker, struct r
     positions_write(&p, marker->type == REPLICATION_SNAPSHOT ? 3 : 2, marker);
     if (marker->has_asked) position_write(&p, ASKED, marker->asked);
     if (marker->is_reported) bytes_write(&p, IS_REPORTED, RT_BYTES_LITERAL(""));
-    replication_marker_wrap(marker->type, rt_buf_bytes(&payload), to, now_ms, entry);
+    broker_marker_entry_encode(marker->type, rt_buf_bytes(&payload), to, now_ms, entry);
     rt_buf_fini(&payload);
 }
 

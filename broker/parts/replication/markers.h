@@ -41,9 +41,6 @@ struct replication_marker {
 // Appends the whole entry. `to`: the only cluster that gets it; empty: all.
 void replication_marker_encode(const struct replication_marker *marker, struct rt_bytes to,
                                uint64_t now_ms, struct rt_buf *entry);
-// The same for a payload that is encoded.
-void replication_marker_wrap(enum replication_marker_type type, struct rt_bytes payload,
-                             struct rt_bytes to, uint64_t now_ms, struct rt_buf *entry);
 // RT_EPROTO: malformed. The result borrows the payload.
 RT_CHECK
 rt_err replication_marker_decode(uint32_t type, struct rt_bytes payload,

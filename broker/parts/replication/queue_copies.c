@@ -4,6 +4,7 @@
 #include "broker/parts/replication/feed_starts.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/topic/marker_entry.h"
 #include "broker/topic/queue_topic.h"
 
 enum { SENDER_PATIENCE_MS = 15000, ANSWER_PATIENCE_MS = 10000, QUESTION_PAUSE_MAX_MS = 300000 };
@@ -137,20 +138,13 @@ static void writing_run(struct rt_task *task) {
 // `to` is empty for all clusters.
 static void marker_write(struct broker_topic *topic, uint8_t kind, uint64_t question,
                          struct rt_bytes to) {
-    const struct proto_pulsar_metadata metadata = {
-        .producer_name = RT_BYTES_LITERAL("pulsar.marker"),
-        .publish_time = broker_stats_now_ms(topic->topics),
-        .replicate_to = &to,
-        .replicate_to_count = to.size ? 1 : 0,
-        .marker_type = QUEUE_MARKER,
-        .has_marker_type = true};
     uint8_t payload[PAYLOAD_SIZE];
     struct rt_buf bytes = {0};
-    struct rt_writer fields = rt_writer_over(payload, sizeof(payload)), w = rt_writer_into(&bytes);
+    struct rt_writer fields = rt_writer_over(payload, sizeof(payload));
     rt_write_u8(&fields, kind);
     rt_write_be64(&fields, question);
-    proto_pulsar_entry_encode(&metadata, RT_BYTES(payload, sizeof(payload)), &w);
-    rt_write_bytes(&w, RT_BYTES(payload, sizeof(payload)));
+    broker_marker_entry_encode(QUEUE_MARKER, RT_BYTES(payload, sizeof(payload)), to,
+                               broker_stats_now_ms(topic->topics), &bytes);
     struct writing *writing = RT_NEW(struct writing);
     writing->topic = topic;
     writing->entry = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(&bytes));
@@ -229,7 +223,7 @@ static void copies_configure(struct broker_topic *topic) {
     self->senders = json_object();
     self->agreed = json_object();
     self->producer = (struct broker_producer){.events = &events,
-                                              .name = RT_BYTES_LITERAL("pulsar.marker"),
+                                              .name = RT_BYTES_LITERAL(BROKER_MARKER_PRODUCER),
                                               .is_unnumbered = true,
                                               .topic = topic,
                                               .state = BROKER_PRODUCER_IN};

@@ -8,6 +8,7 @@
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/snapshot_search.h"
 #include "broker/storage/log/ledger_dates.h"
+#include "broker/topic/marker_entry.h"
 #include "runtime/log.h"
 
 enum { SNAPSHOTS_MAX = 30, TIMEOUT_S = 30, ID_SIZE = 33 };
@@ -73,8 +74,7 @@ bool replicated_subscription_mark(struct broker_subscription *subscription) {
         managed_cursor_position_properties(subscription->cursor, &count);
     struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));
     if (count) memcpy(numbers, old, count * sizeof(*numbers));
-    numbers[count] =
-        (struct proto_ml_number){RT_BYTES_LITERAL(REPLICATION_SUBSCRIPTION_MARK), 1};
+    numbers[count] = (struct proto_ml_number){RT_BYTES_LITERAL(REPLICATION_SUBSCRIPTION_MARK), 1};
     managed_cursor_set_position_properties(subscription->cursor, numbers, count + 1);
     rt_free(numbers);
     return true;
@@ -131,8 +131,8 @@ static void marker_write(struct replicated_subscriptions *self,
 void replicated_subscriptions_report(struct replicated_subscriptions *self,
                                      struct rt_bytes report) {
     struct rt_buf bytes = {0};
-    replication_marker_wrap(REPLICATION_REPORT, report, RT_BYTES(NULL, 0),
-                            broker_stats_now_ms(self->topic->topics), &bytes);
+    broker_marker_entry_encode(REPLICATION_REPORT, report, RT_BYTES(NULL, 0),
+                               broker_stats_now_ms(self->topic->topics), &bytes);
     entry_write(self, &bytes);
 }
 
@@ -524,7 +524,7 @@ struct replicated_subscriptions *replicated_subscriptions_new(struct broker_topi
     self->search.ended = on_searched;
     self->loaded = broker_ledger_list_last(managed_ledger_spans(topic->log));
     self->producer = (struct broker_producer){.events = &events,
-                                              .name = RT_BYTES_LITERAL("pulsar.marker"),
+                                              .name = RT_BYTES_LITERAL(BROKER_MARKER_PRODUCER),
                                               .is_unnumbered = true,
                                               .topic = topic,
                                               .state = BROKER_PRODUCER_IN};

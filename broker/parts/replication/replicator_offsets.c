@@ -42,24 +42,23 @@ static bool entry_count(struct broker_replicator *self, const struct managed_ent
 }
 
 bool replicator_offsets_find(struct broker_replicator *self, const struct managed_entry *entry,
+                             const struct broker_entry_facts *facts,
                              struct replicated_offsets *offsets) {
     const struct broker_topic *topic = self->topic;
-    struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     *offsets = (struct replicated_offsets){-1, -1};
     if (topic->settings.standby == BROKER_STANDBY_FOLLOWS ||
-        !broker_part_of(topic, &broker_part_offsets) ||
-        broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
+        !broker_part_of(topic, &broker_part_offsets))
         return true;
     // The standby has the offsets of its messages, unless it has lost them.
-    if (facts.is_replicated && !broker_entry_is_end_marker(&facts) &&
-        !replication_refill_adopts(&self->refill, self->cluster, entry, &facts))
+    if (facts->is_replicated && !broker_entry_is_end_marker(facts) &&
+        !replication_refill_adopts(&self->refill, self->cluster, entry, facts))
         return true;
-    if (broker_offset_stamp_read(&facts.parts, &stamp)) {
+    if (broker_offset_stamp_read(&facts->parts, &stamp)) {
         *offsets = (struct replicated_offsets){
-            stamp.offset, stamp.offset + (stamp.takes_none ? 0 : facts.messages)};
+            stamp.offset, stamp.offset + (stamp.takes_none ? 0 : facts->messages)};
     } else if (entry->ordinal) {
-        if (!entry_count(self, entry, &facts)) return false;
+        if (!entry_count(self, entry, facts)) return false;
         *offsets = (struct replicated_offsets){self->counted.first, self->counted.end};
     }
     return true;

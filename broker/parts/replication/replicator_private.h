@@ -48,6 +48,7 @@ bool replicator_is_memory_scarce(const struct broker_replicator *self);
 // replicator_offsets.c. Finds the offsets that the entry is to have in a standby; -1 in both: none.
 // Returns false if they are being counted, and `counted.done` follows.
 bool replicator_offsets_find(struct broker_replicator *self, const struct managed_entry *entry,
+                             const struct broker_entry_facts *facts,
                              struct replicated_offsets *offsets);
 
 // replicator_read.c

@@ -9,6 +9,7 @@
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/pulsar_form.h"
+#include "runtime/log.h"
 
 // More entries than queue_size are sent while they need less memory than this together. Otherwise a
 // link of 100 ms would carry no more than 10,000 entries a second.
@@ -198,10 +199,17 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
     if (entry->ordinal ? broker_acks_has(acks, entry->ordinal) : acks->done != self->compacted.done)
         return true;
     if (self->doubts_copies && self->in_flight) return false;
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) {
+        rt_log_error("broker", "an unreadable entry is not replicated topic=%s entry=%lld:%lld",
+                     self->topic->full, (long long)entry->position.ledger,
+                     (long long)entry->position.entry);
+        replicator_entry_ack(self, entry->ordinal);
+        return true;
+    }
     struct replicated_offsets offsets = {-1, -1};
     self->counted.done = on_counted;
     if (self->topic->settings.standby && broker_replicator_has_additions(self) &&
-        !replicator_offsets_find(self, entry, &offsets))
+        !replicator_offsets_find(self, entry, &facts, &offsets))
         return false;
     enum broker_sight sight = replication_entry_sight(self, entry, &facts, &schema);
     if (sight == BROKER_SIGHT_WAITS) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);

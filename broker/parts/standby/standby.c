@@ -309,8 +309,8 @@ bool broker_standby_has_uncopied(const struct proto_ml_info *stored) {
     struct unsent_record record;
     if (!text.size) return false;
     bool has_any = unsent_record_decode(text, &record) ||
-                   (record.count &&
-                    broker_position_compare(record.copied, record.tails[record.count - 1].last) < 0);
+                   (record.count && broker_position_compare(
+                                        record.copied, record.tails[record.count - 1].last) < 0);
     unsent_record_fini(&record);
     return has_any;
 }
@@ -361,7 +361,8 @@ static const char *sent_objection(struct standby *self) {
 }
 
 const char *broker_standby_objection(struct broker_topic *topic, enum broker_standby_check check) {
-    struct standby *self = topic->settings.standby && !managed_ledger_is_shadow(topic->log) ? standby_of(topic) : NULL;
+    struct standby *self =
+        topic->settings.standby && !managed_ledger_is_shadow(topic->log) ? standby_of(topic) : NULL;
     const struct broker_standby *record =
         broker_namespace_standby(&topic->topics->spaces, &topic->name);
     if (topic->state != BROKER_TOPIC_READY) return "it is being closed";

@@ -131,7 +131,8 @@ static json_t *barriers_copy(const struct definitions_space *self) {
 bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t token) {
     char key[24];
     snprintf(key, sizeof(key), "%" PRIu64, token);
-    const json_t *known = json_object_get(definitions_json(&self->table, DEFINITIONS_BARRIERS), key);
+    const json_t *known =
+        json_object_get(definitions_json(&self->table, DEFINITIONS_BARRIERS), key);
     if (known || self->is_writing) return json_is_true(known);
     json_t *barriers = barriers_copy(self);
     if (json_object_size(barriers) >= BARRIERS_MAX) json_object_clear(barriers);
