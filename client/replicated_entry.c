@@ -15,8 +15,10 @@ enum {
     TXNID_LEAST_BITS = 22,
     TXNID_MOST_BITS = 23,
     TOTAL_CHUNK_MSG_SIZE = 28,
-    SOURCE_TIME = 1010,  // our own two; broker/forms/version.c reads them
-    SOURCE_OFFSET = 1011
+    SOURCE_TIME = 1010,  // our own from here; broker/forms/version.c reads them
+    SOURCE_OFFSET = 1011,
+    SOURCE_TXN_LEAST = 1012,
+    SOURCE_TXN_MOST = 1013
 };
 
 enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };
@@ -138,9 +140,13 @@ static rt_err metadata_write(struct rt_bytes metadata, const struct client_entry
         if (renumbers && (item.number == PRODUCER_NAME || item.number == SEQUENCE_ID)) continue;
         field_read(&item, made);
         if (source->is_final) continue;
-        if (item.number == REPLICATED_FROM || item.number == TXNID_LEAST_BITS ||
-            item.number == TXNID_MOST_BITS || item.number == SOURCE_TIME ||
-            item.number == SOURCE_OFFSET || is_former_position(&item))
+        bool is_txn = item.number == TXNID_LEAST_BITS || item.number == TXNID_MOST_BITS;
+        if (is_txn && source->names_txn)
+            number_write(w, item.number == TXNID_MOST_BITS ? SOURCE_TXN_MOST : SOURCE_TXN_LEAST,
+                         item.value);
+        if (is_txn || item.number == REPLICATED_FROM ||
+            (item.number >= SOURCE_TIME && item.number <= SOURCE_TXN_MOST) ||
+            is_former_position(&item))
             continue;
         if (item.number == SCHEMA_VERSION && source->schema_version.size)
             bytes_write(w, SCHEMA_VERSION, source->schema_version);

@@ -4,7 +4,13 @@
 #include "proto/protobuf/item_inline.h"
 #include "runtime/digest/crc32c.h"
 
-enum { CLOCK_FIELD = 1003, SOURCE_TIME_FIELD = 1010, SOURCE_OFFSET_FIELD };
+enum {
+    CLOCK_FIELD = 1003,
+    SOURCE_TIME_FIELD = 1010,
+    SOURCE_OFFSET_FIELD,
+    TXN_LEAST_FIELD,
+    TXN_MOST_FIELD
+};
 
 struct broker_original broker_original_read(struct rt_bytes metadata) {
     struct broker_original original = {.offset = -1};
@@ -13,7 +19,11 @@ struct broker_original broker_original_read(struct rt_bytes metadata) {
     while (proto_pb_next_inline(&r, &item)) {
         if (item.number == PROTO_METADATA_REPLICATED_FROM && item.wire == PROTO_PB_LENGTH)
             original.cluster = item.bytes;
-        if (item.wire != PROTO_PB_VARINT || item.value > BROKER_ORIGINAL_NUMBER_MAX) continue;
+        if (item.wire != PROTO_PB_VARINT) continue;
+        if (item.number == TXN_LEAST_FIELD) original.txn_least = item.value;
+        if (item.number == TXN_MOST_FIELD) original.txn_most = item.value;
+        original.has_txn |= item.number == TXN_MOST_FIELD;
+        if (item.value > BROKER_ORIGINAL_NUMBER_MAX) continue;
         if (item.number == SOURCE_TIME_FIELD) original.time_us = item.value;
         if (item.number == SOURCE_OFFSET_FIELD) original.offset = (int64_t)item.value - 1;
     }

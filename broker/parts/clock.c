@@ -124,10 +124,10 @@ static enum broker_turn clock_publish(struct broker_part *part, struct broker_pu
                                       struct rt_bytes entry) {
     struct clock *self = clock_of(part);
     (void)entry;
+    if (self->state == STATE_UNSET) clock_set(self);
     self->original = publish->facts->is_replicated
                          ? broker_original_read(publish->facts->parts.metadata)
                          : (struct broker_original){.offset = -1};
-    if (self->state == STATE_UNSET) clock_set(self);
     bool waits = self->state == STATE_AWAITED && publish->producer->state == BROKER_PRODUCER_IN;
     return waits ? BROKER_TURN_WAITS : BROKER_TURN_GOES_ON;
 }

@@ -21,13 +21,19 @@ static void line_print(const char *line) {
     putchar('\n');
 }
 
-static void ends_print(struct region_run *run, json_t *state) {
+static void topics_print(struct region_run *run, json_t *topics, const char *title) {
     const char *topic;
-    json_t *end;
-    if (json_object_size(json_object_get(state, "ends")))
-        SAY(run, "The last entry of each topic before the promotion:");
-    json_object_foreach(json_object_get(state, "ends"), topic, end)
-        SAY(run, "  %s  %s", topic, json_is_string(end) ? json_string_value(end) : "");
+    json_t *text;
+    if (json_object_size(topics)) SAY(run, "%s", title);
+    json_object_foreach(topics, topic, text)
+        SAY(run, "  %s  %s", topic, json_is_string(text) ? json_string_value(text) : "");
+}
+
+static void ends_print(struct region_run *run, json_t *state) {
+    topics_print(run, json_object_get(state, "ends"),
+                 "The last entry of each topic before the promotion:");
+    topics_print(run, json_object_get(state, "torn"),
+                 "Transactions whose end has not arrived, so that messages may be missing:");
     if (cli_text_of(state, "objection")[0])
         SAY(run, "Not all topics have answered. %s", cli_text_of(state, "objection"));
 }

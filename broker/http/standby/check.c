@@ -1,7 +1,8 @@
 // Asks all topics of a namespace whether they are ready for a switch. The call about the namespace
 // sends a request for each bundle, which ends at its owner. Both answer:
 //
-//   {"objection": "TOPIC: WHY", "transactions": ["MOST/LEAST"], "ends": {"TOPIC": "LEDGER:ENTRY"}}
+//   {"objection": "TOPIC: WHY", "transactions": ["MOST/LEAST"], "ends": {"TOPIC": "LEDGER:ENTRY"},
+//    "torn": {"TOPIC": "MOST/LEAST MOST/LEAST"}}
 //
 // All topics are asked, also after an objection, because the question makes them send their state.
 #include <inttypes.h>
@@ -44,7 +45,7 @@ static struct check_call *check_of(struct admin_call *call) {
 }
 
 static json_t *findings_new(void) {
-    return json_pack("{s:[], s:{}}", "transactions", "ends");
+    return json_pack("{s:[], s:{}, s:{}}", "transactions", "ends", "torn");
 }
 
 static void objection_note(struct check_call *self, const char *subject, const char *why) {
@@ -58,6 +59,12 @@ static void objection_note(struct check_call *self, const char *subject, const c
 static void end_note(struct check_call *self, const struct broker_topic *topic) {
     json_t *ends = json_object_get(self->topic.result, "ends");
     struct rt_bytes end = broker_standby_end(topic);
+    json_t *torn = json_object_get(self->topic.result, "torn");
+    const uint8_t *space = end.size ? memchr(end.data, ' ', end.size) : NULL;
+    if (space && json_object_size(torn) < ENDS_MAX)
+        json_object_set_new(torn, topic->full,
+                            broker_json_text(rt_bytes_skip(end, (size_t)(space - end.data) + 1)));
+    if (space) end.size = (size_t)(space - end.data);
     if (end.size && json_object_size(ends) < ENDS_MAX)
         json_object_set_new(ends, topic->full, broker_json_text(end));
     if (!end.size && topic->settings.standby && !managed_ledger_is_shadow(topic->log))
@@ -162,6 +169,8 @@ static void on_bundle(struct admin_forward *forward) {
                       json_object_get(answer, "transactions"));
     if (json_object_size(json_object_get(findings, "ends")) < ENDS_MAX)
         json_object_update(json_object_get(findings, "ends"), json_object_get(answer, "ends"));
+    if (json_object_size(json_object_get(findings, "torn")) < ENDS_MAX)
+        json_object_update(json_object_get(findings, "torn"), json_object_get(answer, "torn"));
     json_object_update_missing(findings, answer);
     json_decref(answer);
     bundle_next(self);

@@ -45,6 +45,7 @@ static void on_ends(struct standby_job *job) {
         return standby_pause(job, PAUSE_MS, ends_ask);
     json_t *state = state_with_trouble(job), *ends = json_object_get(self->base.findings, "ends");
     if (ends) json_object_set(state, "ends", ends);
+    if (ends) json_object_set(state, "torn", json_object_get(self->base.findings, "torn"));
     if (self->base.objection) field_text(state, "objection", rt_bytes_of(self->base.objection));
     standby_reply(job, state);
 }

@@ -3,6 +3,9 @@
 //
 // The active cluster sends one in place of each entry that has offsets but is not replicated, such
 // as the marker of a transaction. A standby that is ahead sends one to make the active one leap.
+//
+// In place of the marker of a transaction it has 16 more bytes, the most and the least bits of the
+// id, and is also sent for a topic without offsets, with the offset 0.
 #ifndef GEMINGA_BROKER_PARTS_OFFSETS_END_MARKER_H
 #define GEMINGA_BROKER_PARTS_OFFSETS_END_MARKER_H
 
@@ -15,9 +18,12 @@ static inline bool broker_entry_is_end_marker(const struct broker_entry_facts *f
     return facts->is_marker && facts->marker == BROKER_END_MARKER;
 }
 
-// Returns a new entry, and fills `facts`.
-struct rt_slice broker_end_marker_make(struct rt_slab_pool *pool, int64_t end, uint64_t now_ms,
+// Returns a new entry, and fills `facts`. `ended` may be NULL.
+struct rt_slice broker_end_marker_make(struct rt_slab_pool *pool, int64_t end,
+                                       const struct broker_txn_id *ended, uint64_t now_ms,
                                        struct broker_entry_facts *facts);
-int64_t broker_end_marker_read(const struct broker_entry_facts *facts);  // 0: it is malformed
+// Returns false unless the entry is an end marker that names a transaction.
+bool broker_end_marker_txn(const struct broker_entry_facts *facts, struct broker_txn_id *ended);
+int64_t broker_end_marker_read(const struct broker_entry_facts *facts);  // 0: it names none
 
 #endif

@@ -116,8 +116,9 @@ static void request_write(struct rt_timer *timer) {
     if (self->is_requesting || topic->state != BROKER_TOPIC_READY) return;
     self->is_requesting = true;
     self->requested = broker_offsets_of(topic)->next + REQUEST_LEAP;
-    struct rt_slice entry = broker_end_marker_make(rt_loop_slabs(topic->loop), self->requested,
-                                                   broker_stats_now_ms(topic->topics), &facts);
+    struct rt_slice entry =
+        broker_end_marker_make(rt_loop_slabs(topic->loop), self->requested, NULL,
+                               broker_stats_now_ms(topic->topics), &facts);
     broker_topic_hold(topic);
     broker_producer_publish(&self->producer, &self->request, &facts, entry, on_requested);
     rt_slice_drop(&entry);

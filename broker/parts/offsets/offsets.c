@@ -374,7 +374,8 @@ static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32
 static bool takes_none(const struct broker_publish *publish) {
     const struct broker_entry_facts *facts = publish->facts;
     return publish->topic->settings.standby && facts->is_marker &&
-           !(facts->is_replicated && broker_entry_is_end_marker(facts));
+           !(facts->is_replicated && broker_entry_is_end_marker(facts) &&
+             broker_end_marker_read(facts));
 }
 
 static void offsets_stamp(struct broker_part *part, struct broker_publish *publish,

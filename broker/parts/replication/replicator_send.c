@@ -82,6 +82,10 @@ static bool is_throttled(struct broker_replicator *self, bool converts) {
     return wait_ns != 0;
 }
 
+static bool has_standby(const struct broker_replicator *self) {
+    return self->leads && self->topic->settings.standby && broker_replicator_has_additions(self);
+}
+
 // `copy` has the schema, the time and the offset.
 static client_result entry_send(struct broker_replicator *self, const struct managed_entry *entry,
                                 const struct broker_entry_facts *facts, struct client_entry copy) {
@@ -93,6 +97,7 @@ static client_result entry_send(struct broker_replicator *self, const struct man
                               .replicated_from = rt_bytes_of(self->topic->topics->spaces.cluster),
                               .schema_version = copy.schema_version,
                               .time_us = copy.time_us,
+                              .names_txn = entry->ordinal && has_standby(self),
                               .offset_plus_one = copy.offset_plus_one};
     if (entry->ordinal && self->confirmed.ledger >= 0 && (facts->is_marker || !self->has_resumed))
         replication_entry_history_add(self, &copy);
@@ -167,17 +172,22 @@ static client_result copy_send(struct broker_replicator *self, const struct mana
     return result;
 }
 
-// A standby learns where the offsets of the entry end, in case no other entry follows.
+// A standby learns where the offsets of the entry end, in case no other entry follows, and that it
+// has all messages of a transaction.
 static bool entry_skip(struct broker_replicator *self, const struct managed_entry *entry,
+                       const struct broker_entry_facts *skipped,
                        struct replicated_offsets offsets) {
     struct broker_entry_facts facts;
     struct managed_entry marker = *entry;
-    if (offsets.end == offsets.first || !entry->ordinal) {
+    bool has_offsets = offsets.end != offsets.first;
+    bool ends_txn = skipped->is_marker && skipped->has_txn && has_standby(self);
+    if ((!has_offsets && !ends_txn) || !entry->ordinal) {
         replicator_entry_ack(self, entry->ordinal);
         return true;
     }
-    marker.payload = broker_end_marker_make(rt_loop_slabs(self->loop), offsets.end,
-                                            broker_stats_now_ms(self->topic->topics), &facts);
+    marker.payload = broker_end_marker_make(
+        rt_loop_slabs(self->loop), has_offsets ? offsets.end : 0, ends_txn ? &skipped->txn : NULL,
+        broker_stats_now_ms(self->topic->topics), &facts);
     client_result result = entry_send(self, &marker, &facts, (struct client_entry){0});
     rt_slice_drop(&marker.payload);
     return result_take(self, entry, result);
@@ -214,7 +224,7 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
     enum broker_sight sight = replication_entry_sight(self, entry, &facts, &schema);
     if (sight == BROKER_SIGHT_WAITS) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
     if (sight == BROKER_SIGHT_WAITS) return false;
-    if (sight == BROKER_SIGHT_SKIPPED) return entry_skip(self, entry, offsets);
+    if (sight == BROKER_SIGHT_SKIPPED) return entry_skip(self, entry, &facts, offsets);
     if (sight == BROKER_SIGHT_LATER) {
         undecided_report(self, entry);
         return false;

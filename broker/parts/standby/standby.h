@@ -26,8 +26,8 @@ uint64_t broker_standby_first_uncopied(const struct broker_topic *topic, const c
 // Whether there may be one, by the record of a topic that is not loaded.
 bool broker_standby_has_uncopied(const struct proto_ml_info *stored);
 
-// Returns the last entry at the latest forced promotion of this cluster, as "LEDGER:ENTRY". Empty:
-// there was none, or it is not stored yet.
+// Returns the last entry at the latest forced promotion of this cluster, as "LEDGER:ENTRY", and
+// " MOST/LEAST" for each torn transaction. Empty: there was none, or it is not stored yet.
 struct rt_bytes broker_standby_end(const struct broker_topic *topic);
 
 #endif

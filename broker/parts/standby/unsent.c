@@ -12,6 +12,8 @@
 #include "broker/parts/transactions/transactions.h"
 #include "runtime/log.h"
 
+#define TXN_PROPERTY "ORIGIN_TRANSACTION"
+
 enum { MOVES_MAX = 2000, AGAIN_MS = 1000 };
 
 struct unsent {
@@ -154,7 +156,7 @@ static bool on_prepare(struct queue_mover_owner *owner, struct queue_move *move,
     enum broker_sight sight = broker_txn_sight(topic, entry, &facts);
     self->is_undecided |= sight != BROKER_SIGHT_SENT && sight != BROKER_SIGHT_SKIPPED;
     if (sight != BROKER_SIGHT_SENT || self->is_undecided) return false;
-    struct proto_pulsar_property *added = rt_arena_zero(arena, 2, sizeof(*added));
+    struct proto_pulsar_property *added = rt_arena_zero(arena, 3, sizeof(*added));
     added[0] =
         (struct proto_pulsar_property){RT_BYTES_LITERAL(QUEUE_LETTER_TOPIC), topic->name.full};
     added[1] = (struct proto_pulsar_property){
@@ -162,8 +164,15 @@ static bool on_prepare(struct queue_mover_owner *owner, struct queue_move *move,
         rt_bytes_of(rt_arena_print(arena, "%" PRId64 ":%" PRId64 ":%" PRId32,
                                    entry->position.ledger, entry->position.entry,
                                    topic->name.partition))};
-    *edit = (struct queue_move_edit){
-        .added = added, .added_count = 2, .removed = removed, .removes_delay = true};
+    if (facts.has_txn)
+        added[2] = (struct proto_pulsar_property){
+            RT_BYTES_LITERAL(TXN_PROPERTY),
+            rt_bytes_of(
+                rt_arena_print(arena, "%" PRIu64 "/%" PRIu64, facts.txn.most, facts.txn.least))};
+    *edit = (struct queue_move_edit){.added = added,
+                                     .added_count = facts.has_txn ? 3 : 2,
+                                     .removed = removed,
+                                     .removes_delay = true};
     // A uuid is unique only in its partition.
     edit->uuid_suffix = rt_arena_print(arena, "-%08" PRIx32, broker_key_hash(topic->name.full));
     return true;

@@ -78,6 +78,25 @@ class TwoRegions(unittest.TestCase):
         loss = namespace_of(status())["loss"]
         self.assertEqual((loss["messages"], loss["isEstimate"]), (3025, True))
 
+    def test_message_that_is_restricted_to_a_slower_cluster_counts(self):
+        east, west = (self.enterContext(ListenerStandalone(name, [])) for name in ("east", "west"))
+        introduce([east, west])
+        replicate([east, west])
+        closed, = free_ports(1)
+        east.ask("PUT", "clusters/north", {"brokerServiceUrl": f"pulsar://127.0.0.1:{closed}"})
+        east.ask("POST", "tenants/public", {"adminRoles": [], "allowedClusters": ["east", "west", "north"]})
+        east.ask("POST", "namespaces/public/default/replication", ["east", "west", "north"])
+        with client_of(east) as client:
+            producer = client.create_producer("orders")
+            for clusters in (None, ["north"], ["north", "west"], ["east"], None):
+                producer.send(b"x", replication_clusters=clusters)
+        wait_until("west has its messages", lambda: not east.ask(
+            "GET", f"{TOPICS}/orders/stats")["replication"]["west"]["replicationBacklog"])
+        for _ in range(2):
+            self.assertEqual(namespace_of(east.ask("GET", "region/status"))["loss"]["messages"], 1)
+            east.ask("PUT", f"{TOPICS}/orders/unload")
+            east.ask("GET", f"{TOPICS}/orders/stats")
+
 
 class TwoBrokers(unittest.TestCase):
     def test_all_brokers_count_and_the_topics_of_a_silent_one_are_unknown(self):

@@ -2,6 +2,8 @@
 
 import contextlib
 import itertools
+import random
+import re
 import shutil
 import signal
 import subprocess
@@ -306,6 +308,58 @@ class StandbyTest(unittest.TestCase):
         self.assertEqual(self.client(self.west).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"old")
         self.topic = late
         self.assertEqual(self.records(self.west), [(0, b"old"), (1, b"new")])
+
+    def test_promotion_names_a_torn_transaction_and_its_rest_is_unsent(self):
+        self.turn_on()
+        self.keep_for_kafka()
+        self.east.ask("PUT", f"persistent/{self.topic}/subscription/s")
+        producer = confluent_kafka.Producer({"bootstrap.servers": f"127.0.0.1:{self.east.kafka_port}",
+                                             "transactional.id": "torn", "retry.backoff.ms": 10})
+        producer.init_transactions()
+
+        def commit(*values):
+            producer.begin_transaction()
+            for value in values:
+                producer.produce(self.topic, value, partition=0)
+                producer.flush()
+            producer.commit_transaction()
+        commit(b"whole")
+        # The replicator stops in front of a message that is too large for the standby.
+        self.west.ask("POST", f"persistent/{self.topic}/maxMessageSize", 500)
+        wait_until("the limit holds", lambda: self.west.ask("GET", f"persistent/{self.topic}/maxMessageSize") == 500)
+        rest = random.randbytes(1000)
+        commit(b"half", rest)
+        wait_until("the first half has arrived", lambda: self.status(self.east)["loss"]["messages"] == 1)
+        with self.separated():
+            torn = re.search(rf"may be missing:\n  persistent://{self.topic}  (\d+/\d+)\n",
+                             self.run_in(self.west, "promote"))
+            self.west.ask("DELETE", f"persistent/{self.topic}/maxMessageSize")
+        self.run_in(self.east, "switch", "--to", "west")
+        unsent = self.subscribe(self.east, f"{self.topic}-unsent", "unsent").receive(PATIENCE_MS)
+        self.assertEqual((unsent.data(), unsent.properties()["ORIGIN_TRANSACTION"]), (rest, torn and torn[1]))
+
+    def test_unsent_messages_count_until_they_are_copied_and_no_shadow_shows_them(self):
+        self.turn_on()
+        shadow, quota = f"{self.space}/shadow", f"persistent/{self.topic}-unsent/maxMessageSize"
+        self.keep_for_kafka()
+        self.east.ask("PUT", f"persistent/{self.topic}-unsent")
+        self.east.ask("POST", quota, 10)
+        self.east.ask("PUT", f"persistent/{shadow}", {"PULSAR.SHADOW_SOURCE": f"persistent://{self.topic}"})
+        self.east.ask("PUT", f"persistent/{self.topic}/shadowTopics", [f"persistent://{shadow}"])
+        self.fill_from_both(b"sent")
+        self.subscribe(self.east, shadow).close()
+        with self.separated():
+            self.run_in(self.west, "promote")
+            self.publish(self.east, b"unsent, and too large")
+        self.run_in(self.east, "switch", "--to", "west")
+        wait_until("the replicator has passed it", lambda: not self.east.ask(
+            "GET", f"persistent/{self.topic}/stats")["replication"]["west"]["replicationBacklog"])
+        self.assertEqual(self.status(self.east)["loss"]["messages"], 1)
+        self.east.ask("DELETE", quota)
+        wait_until("it is safe", lambda: self.status(self.east)["loss"]["messages"] == 0)
+        self.publish(self.west, b"later")
+        consumer = self.subscribe(self.east, shadow)
+        self.assertEqual([consumer.receive(PATIENCE_MS).data() for _ in range(2)], [b"sent", b"later"])
 
     def test_namespace_that_is_created_again_gets_producers(self):
         self.turn_on()
