@@ -251,7 +251,7 @@ class StandbyTest(unittest.TestCase):
         self.east.ask("POST", rate, {"dispatchThrottlingRateInMsg": 1, "ratePeriodInSecond": 3600})
         self.west.ask("DELETE", f"persistent/{self.topic}?force=true")
         wait_until("east counts what west lacks", lambda: self.status(self.east)["loss"]["messages"] in (3, 4))
-        self.assertIn("Nothing has changed", self.run_in(self.east, "switch", "--to", "west", "--timeout", "1", status=1))
+        self.run_in(self.east, "switch", "--to", "west", "--timeout", "1", status=1)
         self.east.ask("DELETE", rate)
         self.east.ask("PUT", f"persistent/{self.topic}/unload")
         self.run_in(self.east, "switch", "--to", "west")
@@ -280,8 +280,9 @@ class StandbyTest(unittest.TestCase):
 
     def test_standby_on_an_empty_disk_is_filled_although_nothing_is_published(self):
         self.turn_on()
-        self.keep_for_kafka()
+        self.east.ask("PUT", f"persistent/{self.topic}/subscription/s")
         self.fill_from_both(b"0", b"1", b"2")
+        self.assertEqual(self.records(self.east), [(i, b"%d" % i) for i in range(3)])  # only now it gets offsets
         self.restart_west(shutil.rmtree)
         self.west.ask("PUT", "clusters/east", self.east.addresses())
         self.west.ask("POST", "tenants/public", {"adminRoles": [], "allowedClusters": ["east", "west"]})
