@@ -180,8 +180,10 @@ static void refill_begin(struct broker_replicator *self,
     struct broker_subscription *cursor = self->cursor;
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     uint64_t done = broker_subscription_acks(cursor)->done;
+    const struct proto_ml_position claimed =
+        self->confirmed.ledger < 0 ? replication_lacks_older(cursor) : self->confirmed;
     self->refill = replication_refill_begin(cursor, self->confirmed, holdings);
-    if (broker_position_compare(holdings->of_active, self->confirmed) < 0)
+    if (broker_position_compare(holdings->of_active, claimed) < 0)
         self->confirmed = holdings->of_active;
     uint64_t held = broker_ordinal_upto(spans, self->confirmed);
     broker_subscription_reset(cursor, broker_ledger_list_first(spans));

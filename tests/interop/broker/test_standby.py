@@ -310,6 +310,18 @@ class StandbyTest(unittest.TestCase):
         self.topic = late
         self.assertEqual(self.records(self.west), [(0, b"old"), (1, b"new")])
 
+    def test_pause_of_the_replication_is_filled(self):
+        self.keep_for_kafka()
+        self.turn_on()
+        self.fill_from_both(b"0", b"1")
+        self.run_in(self.east, "standby", "--off")
+        self.east.ask("POST", f"namespaces/{self.space}/replication", ["east"])
+        wait_until("it has ended", lambda: "pulsar.repl.west" not in self.east.ask(
+            "GET", f"persistent/{self.topic}/internalStats")["cursors"])
+        self.publish(self.east, b"2")
+        self.turn_on()
+        wait_until("it has arrived", lambda: [value for _, value in self.records(self.west)] == [b"0", b"1", b"2"])
+
     def test_promotion_names_a_torn_transaction_and_its_rest_is_unsent(self):
         self.turn_on()
         self.keep_for_kafka()
