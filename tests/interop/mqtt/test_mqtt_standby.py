@@ -1,9 +1,11 @@
 """Sessions of a standby namespace, over planned switches and the loss of a region."""
 
+import json
 import signal
 import time
 import unittest
 from urllib.error import HTTPError
+from urllib.request import urlopen
 
 from tests.interop.support.mqtt_servers import MqttStandalone
 from tests.interop.support.mqtt_wire import (DISCONNECT, PUBCOMP, PUBLISH, PUBREC, PUBREL, Client, Refused, Will,
@@ -27,6 +29,12 @@ class Standby(unittest.TestCase):
     def setUpClass(cls):
         both = [cls.enterClassContext(MqttStandalone([f"geminga.mqttShards={shards}"], name))
                 for name, shards in (("east", 2), ("west", 3))]
+        for region in both:
+            with region.connect() as device:
+                device.publish(f"older/{region.name}", b"x", 1, retain=True)
+                device.subscribe("older/#", 1)
+                device.receive()
+            region.ask("DELETE", "persistent/public/default/mqtt/partitions?force=true")
         introduce(both)
         replicate(both)
         both[0].ask("POST", f"{STANDBY}/enable?to=east")
@@ -68,6 +76,14 @@ class Standby(unittest.TestCase):
         payloads = [message.payload for message in device.drain()]
         device.disconnect()
         return payloads
+
+    def test_a_new_standby_gets_retained_messages_from_before_the_replication(self):
+        def topics():
+            with urlopen(f"{self.standby.http}/admin/v3/mqtt/public/default/retained") as answer:
+                return {row["topic"] for row in json.load(answer)["retained"]}
+
+        wait_until("the standby has them", lambda: "older/east" in topics())
+        self.assertEqual(topics(), {"older/east", "older/west"})
 
     def test_a_planned_switch_loses_and_repeats_nothing(self):
         sleeper, worker, sender, gone = (unique("c") for _ in range(4))

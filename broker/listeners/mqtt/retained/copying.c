@@ -129,9 +129,9 @@ rt_err mqtt_retained_range_apply(struct mqtt_shard *shard, struct rt_bytes name,
     if (!space || rt_reader_failed(&r)) return RT_ECORRUPT;
     for (struct mqtt_retained_copy copy; rt_reader_left(&r); after = copy.name) {
         if (!mqtt_retained_copy_read(&r, &copy)) return RT_ECORRUPT;
-        gap_clear(space, range, after, copy.name);
+        if (range->removes) gap_clear(space, range, after, copy.name);
         if (mqtt_shard_has(shard, name, copy.name)) copy_set(space, &copy);
     }
-    if (range->is_last) gap_clear(space, range, after, RT_BYTES(NULL, 0));
+    if (range->removes && range->is_last) gap_clear(space, range, after, RT_BYTES(NULL, 0));
     return RT_OK;
 }

@@ -31,6 +31,7 @@ bool mqtt_retained_range_write(struct mqtt_shard *shard, struct rt_bytes space,
 struct mqtt_retained_range {
     struct rt_bytes bytes;
     uint32_t shard, shards;  // of its writer
+    bool removes;            // the values that the writer lacks
     bool is_last;            // result
 };
 // Replaces this shard's values in the range, as far as they belong to its writer. RT_ECORRUPT: a

@@ -230,9 +230,11 @@ static void follow(struct mqtt_role *self, const struct broker_region *region) {
         // Devices send these messages again in the other cluster.
         mqtt_publisher_refuse_all(mqtt_publisher_of(self->engine->shard, self->space->name),
                                   PROTO_MQTT_UNSPECIFIED_ERROR);
+        const bool has_handed_over = standing->duty == MQTT_DUTY_LEADS && !region->is_forced;
         mqtt_standing_fini(standing);
-        *standing = (struct mqtt_standing){.duty = MQTT_DUTY_FOLLOWS, .epoch = region->epoch};
-        if (region->is_forced) standing->retained_ms = mqtt_engine_wall_ms(self->engine);
+        *standing = (struct mqtt_standing){
+            .duty = MQTT_DUTY_FOLLOWS, .epoch = region->epoch, .is_forced = region->is_forced};
+        if (!has_handed_over) standing->retained_ms = mqtt_engine_wall_ms(self->engine);
         standing_store(self);
     }
     if (self->follower && mqtt_follower_is_finishing(self->follower)) following_stop(self);
@@ -266,7 +268,9 @@ static void epoch_enter(struct mqtt_role *self, const struct broker_region *regi
 // Also when standby mode is switched off: the copies then go on as sessions of this cluster.
 static void lead(struct mqtt_role *self, const struct broker_region *region) {
     struct mqtt_standing *standing = &self->standing;
-    const enum mqtt_duty duty = region->role ? MQTT_DUTY_LEADS : MQTT_DUTY_NONE;
+    // No cluster is active while the mode is being turned on.
+    const enum mqtt_duty duty =
+        region->role && region->active[0] ? MQTT_DUTY_LEADS : MQTT_DUTY_NONE;
     const bool is_planned = duty && !region->is_forced && mqtt_standing_has_finals(standing);
     if (standing->duty == MQTT_DUTY_FOLLOWS && !is_planned) {
         follower_start(self);
@@ -357,7 +361,8 @@ static const char *follower_objection(const struct mqtt_role *self, bool is_fina
         if (!standing->sources[i].series || !standing->sources[i].is_whole) return copying;
         view->series ^= standing->sources[i].series;
     }
-    if (mqtt_standing_lacks_retained(standing)) return "it is still copying the retained messages";
+    if (!is_final && mqtt_standing_lacks_retained(standing))
+        return "it is still copying the retained messages";
     if (!standing->has_passed_own) return "it has not yet read the earlier messages of its topics";
     if (is_final && !mqtt_standing_has_finals(standing))
         return "it has not yet got the last changes of the sessions";

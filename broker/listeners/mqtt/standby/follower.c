@@ -92,7 +92,8 @@ static void sessions_sweep(const struct mqtt_follower *self,
 static rt_err retained_apply(struct mqtt_follower *self, struct mqtt_source_shard *source,
                              const struct mqtt_journal_entry *entry) {
     struct mqtt_standing *standing = self->options.standing;
-    struct mqtt_retained_range range = {entry->retained, entry->shard, entry->shards, false};
+    struct mqtt_retained_range range = {entry->retained, entry->shard, entry->shards,
+                                        .removes = standing->is_forced};
     if (!entry->retained.size || !standing->retained_ms || source->has_retained ||
         entry->retained_ms < standing->retained_ms)
         return RT_OK;
@@ -131,6 +132,14 @@ static void entry_apply(struct mqtt_follower *self, struct mqtt_source_shard *so
     rt_buf_append(&source->positions, entry->positions);
 }
 
+// This cluster may have been restored, and lack messages that the other one has trimmed. The feed
+// has not passed the former series, so any ranges of the new one will do.
+static void retained_renew(struct mqtt_follower *self, struct mqtt_source_shard *source) {
+    source->has_retained = false;
+    if (!self->options.standing->retained_ms) self->options.standing->retained_ms = 1;
+    rt_timer_after(&self->ask, 0);
+}
+
 // A writer sends an entry again if its receipt was lost.
 static void on_entry(struct mqtt_journal_reader *reader, const struct mqtt_journal_entry *entry) {
     struct mqtt_follower *self = rt_container_of(reader, struct mqtt_follower, reader);
@@ -147,6 +156,7 @@ static void on_entry(struct mqtt_journal_reader *reader, const struct mqtt_journ
         source->sequence = 0;
         source->is_whole = false;
         if (entry->sequence) return;
+        if (source->has_positions) retained_renew(self, source);
     }
     if (entry->sequence >= source->sequence) entry_apply(self, source, entry);
 }

@@ -4,7 +4,7 @@
 #include "broker/service/holds/holds.h"
 
 enum { HAS_POSITIONS = 1, IS_FINAL = 2, IS_WHOLE = 4, HAS_RETAINED = 8 };
-enum { HAS_PASSED_OWN = 1, MIRRORS_RETAINED = 2 };
+enum { HAS_PASSED_OWN = 1, MIRRORS_RETAINED = 2, IS_FORCED = 4 };
 
 void mqtt_standing_reset_sources(struct mqtt_standing *standing, uint32_t shards, uint32_t count) {
     for (uint32_t i = 0; i < standing->source_count; i++)
@@ -21,7 +21,8 @@ void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer
     rt_write_varint(w, standing->final_series);
     rt_write_varint(w, standing->retained_ms);
     rt_write_u8(w, (uint8_t)((standing->has_passed_own ? HAS_PASSED_OWN : 0) |
-                             (standing->mirrors_retained ? MIRRORS_RETAINED : 0)));
+                             (standing->mirrors_retained ? MIRRORS_RETAINED : 0) |
+                             (standing->is_forced ? IS_FORCED : 0)));
     rt_write_signed_varint(w, standing->after.ledger);
     rt_write_signed_varint(w, standing->after.entry);
     rt_write_varint(w, standing->shards);
@@ -46,6 +47,7 @@ rt_err mqtt_standing_decode(struct mqtt_standing *standing, struct rt_reader *r)
     const uint8_t progress = rt_read_u8(r);
     standing->has_passed_own = progress & HAS_PASSED_OWN;
     standing->mirrors_retained = progress & MIRRORS_RETAINED;
+    standing->is_forced = progress & IS_FORCED;
     standing->after.ledger = rt_read_signed_varint(r);
     standing->after.entry = rt_read_signed_varint(r);
     const uint64_t shards = rt_read_varint(r), count = rt_read_varint(r);

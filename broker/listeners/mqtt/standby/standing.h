@@ -29,9 +29,10 @@ struct mqtt_standing {
     // and no later owner of the shard sends them again, unless the switch is called off.
     uint64_t final_series;
     bool has_passed_own;  // of a follower: its feed is behind all messages of this cluster
-    // Of a follower since a forced promotion: when it began, which names its request for the
-    // retained messages. Its own may have come from unsent messages. 0: it needs none.
+    // Of a follower: when it began, which names its request for the retained messages. These
+    // outlast their data topics. 0: it has handed the namespace over, and needs none.
     uint64_t retained_ms;
+    bool is_forced;  // the epoch: retained messages that only it has may be from unsent messages
     bool mirrors_retained;           // it has applied some
     struct proto_ml_position after;  // in the journal; only with sources
     uint32_t shards;                 // of the other cluster; 0: not known

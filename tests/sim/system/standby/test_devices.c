@@ -8,8 +8,7 @@
 enum { PUBLISHES = 59, WITHHOLDS = 107, AWAITS_TRAVEL = 47 };
 
 static struct step step_of(const char *act, unsigned region, unsigned number) {
-    return (struct step){standby_act_find(act), region,         1, number,
-                         .duration_ms = 3000,   .pause_ms = 300};
+    return (struct step){standby_act_find(act), region, 1, number, .duration_ms = 6000};
 }
 
 static void plan_check(uint64_t seed, const struct step *steps, unsigned count) {
@@ -27,9 +26,11 @@ static void plan_check(uint64_t seed, const struct step *steps, unsigned count) 
 
 // The topic stores the messages when the bookie is back, long after the devices' grace time.
 Test(sim_system, devices_repeat_no_message_that_was_being_stored_at_a_switch) {
-    const struct step steps[] = {step_of("a bookie loses power", EAST, 86),
-                                 step_of("switch the namespace", WEST, PUBLISHES)};
-    plan_check(7011, steps, COUNT_OF(steps));
+    struct step steps[] = {step_of("publish, mostly in the active region", EAST, PUBLISHES),
+                           step_of("a bookie loses power", EAST, 3),
+                           step_of("switch the namespace", EAST, PUBLISHES)};
+    steps[0].pause_ms = 100;
+    for (uint64_t seed = 3; seed <= 6; seed += 3) plan_check(seed, steps, COUNT_OF(steps));
 }
 
 Test(sim_system, devices_keep_their_sessions_when_a_switch_meets_shards_without_owner) {
