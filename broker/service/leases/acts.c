@@ -127,13 +127,16 @@ static void subscription_move(struct lease_act *self, struct broker_subscription
 
 static void subscription_use(struct lease_act *self, struct broker_subscription *subscription) {
     if (!subscription->cursor || subscription->is_fenced) return act_end(self, RT_EAGAIN);
+    const bool awaits = self->order.act == BROKER_LEASE_AWAIT;
+    const bool is_taken = replication_group_claim(subscription, self->order.born_ms);
     group_note(subscription);
-    if (self->order.act == BROKER_LEASE_AWAIT) return messages_await(self, subscription);
+    if (awaits && !is_taken) return messages_await(self, subscription);
     broker_subscription_disconnect(subscription);
     subscription_move(self, subscription);
     lease_failures_erase(subscription->cursor);
     group_note(subscription);
     replication_group_moved(subscription, true);
+    if (awaits) return messages_await(self, subscription);
     broker_txn_cursor_flush(subscription, &self->flush, on_stored);
 }
 
@@ -144,8 +147,7 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     bool is_exact = !self->skipped && !(wait->mark && self->order.start.value > 0);
     if (!is_exact && !wait->subscription->consumer_count)
         subscription_move(self, wait->subscription);
-    if (wait->topic->settings.replicates && !replication_groups_stay_local(wait->topic))
-        replication_group_flag(wait->subscription, REPLICATION_GROUP_IS_COMMON, true);
+    replication_group_note_creation(wait->subscription, self->order.born_ms);
     subscription_use(self, wait->subscription);
 }
 
@@ -282,7 +284,8 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     }
     switch (self->order.act) {
     case BROKER_LEASE_AWAIT:
-        return subscription ? subscription_use(self, subscription) : start_find(self);
+        if (!subscription || replication_group_is_tentative(subscription)) return start_find(self);
+        return subscription_use(self, subscription);
     case BROKER_LEASE_TAKE: return messages_take(self, queue);
     case BROKER_LEASE_SETTLE: return messages_settle(self, queue);
     case BROKER_LEASE_RESET: return start_find(self);

@@ -31,6 +31,7 @@ struct broker_lease_order {
     enum broker_lease_act act;
     struct rt_bytes subscription;
     uint64_t holder;  // not 0, and unique within this broker
+    int64_t born_ms;  // AWAIT, RESET: when the group of the subscription began; 0: not known
     struct broker_lease_terms terms;
     struct broker_lease_start start;
     struct broker_lease_appetite appetite;

@@ -76,7 +76,7 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
 
 static void coordinator_ask(struct committing *self, const struct broker_subscription *mirror) {
     const struct broker_name *topic = &mirror->topic->name;
-    const bool is_tentative = replication_group_load(mirror).flags & REPLICATION_GROUP_IS_TENTATIVE;
+    const bool is_tentative = replication_group_is_tentative(mirror);
     struct rt_buf key = {0}, bytes = {0};
     struct rt_writer writer = rt_writer_into(&bytes);
     rt_buf_append(&key, broker_name_namespace(topic));

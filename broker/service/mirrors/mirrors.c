@@ -104,29 +104,11 @@ static void travelling_place(struct move *move, struct broker_subscription *mirr
     replication_group_moved(mirror, goes_back);
 }
 
-// Whether the group is from before its namespace shared groups.
-static bool is_older_than_sharing(const struct move *move) {
-    const struct broker_topic *topic = move->topic;
-    return move->born_ms < broker_namespace_sharing(&topic->topics->spaces, &topic->name).began_ms;
-}
-
-// An older group takes the mirror for itself, without what the other group has consumed.
-static void tentative_decide(struct move *move, struct broker_subscription *mirror) {
-    const int64_t flags = replication_group_load(mirror).flags;
-    if (!(flags & REPLICATION_GROUP_IS_TENTATIVE)) return;
-    replication_group_flag(mirror, REPLICATION_GROUP_IS_TENTATIVE, false);
-    if (!is_older_than_sharing(move))
-        return replication_group_flag(mirror, REPLICATION_GROUP_IS_COMMON, true);
-    replication_group_store(mirror, &(struct replication_group){
-                                        .flags = flags & REPLICATION_GROUP_IS_KEPT, .arrived = -1});
-    cursor_place(move, mirror, true);
-}
-
 static void mirror_place(struct move *move, struct broker_subscription *mirror) {
     const struct broker_offset_answer *answer = &move->query.answer;
     if (!mirror->is_mirror) return move_end(move, RT_OK);
     if (mirror->is_fenced) return move_end(move, RT_EAGAIN);
-    tentative_decide(move, mirror);
+    if (replication_group_claim(mirror, move->born_ms)) cursor_place(move, mirror, true);
     if (mirror->topic->settings.replicates && replication_position_travels(mirror)) {
         travelling_place(move, mirror);
     } else {
@@ -141,9 +123,8 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     struct move *move = rt_container_of(wait, struct move, wait);
     if (err || move->topic->state != BROKER_TOPIC_READY)
         return move_end(move, err ? err : RT_EAGAIN);
-    if (wait->subscription->is_mirror && move->topic->settings.replicates &&
-        !replication_groups_stay_local(move->topic) && !is_older_than_sharing(move))
-        replication_group_flag(wait->subscription, REPLICATION_GROUP_IS_COMMON, true);
+    if (wait->subscription->is_mirror)
+        replication_group_note_creation(wait->subscription, move->born_ms);
     mirror_place(move, wait->subscription);
 }
 

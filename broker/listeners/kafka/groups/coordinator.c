@@ -204,7 +204,15 @@ uint64_t kafka_group_next_order(struct kafka_group *group, uint64_t now_ms) {
 }
 
 int64_t kafka_group_born_ms(const struct kafka_group *group) {
-    return has_offsets(group) ? (int64_t)(group->commits >> ORDERS_PER_MS_BITS) : INT64_MAX;
+    if (has_offsets(group)) return (int64_t)(group->commits >> ORDERS_PER_MS_BITS);
+    uint64_t born_ms = INT64_MAX;
+    const bool counts_records = group->kind && !group->kind->has_offsets;
+    const struct kafka_stored *each =
+        counts_records ? group->records[KAFKA_SECTION_KINDS + group->kind->type] : NULL;
+    for (; each; each = each->hh.next) {
+        if (each->stored_ms < born_ms) born_ms = each->stored_ms;
+    }
+    return (int64_t)born_ms;
 }
 
 struct rt_bytes kafka_group_config(const struct kafka_group *group, const char *name) {

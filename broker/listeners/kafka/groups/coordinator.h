@@ -87,7 +87,5 @@ void kafka_group_free(struct kafka_group *group);
 // Returns the `order` of a new commit. That of a group's first offset is the time, shifted left, so
 // the orders tell the group's age: a million commits make it a millisecond younger.
 uint64_t kafka_group_next_order(struct kafka_group *group, uint64_t now_ms);
-// About 0 if release 0.3 has stored its first offset. INT64_MAX: it has no offsets.
-int64_t kafka_group_born_ms(const struct kafka_group *group);
 
 #endif

@@ -122,6 +122,9 @@ struct rt_bytes kafka_group_key(const char *space, struct rt_bytes name, struct 
 struct kafka_group *kafka_group_open(struct kafka_coordinator *coordinator, struct rt_bytes key);
 // Whether clients know of it: it has a kind or offsets.
 bool kafka_group_exists(const struct kafka_group *group);
+// When it got its first offset; about 0 if release 0.3 stored that. For a kind without offsets, the
+// time of its oldest record. INT64_MAX: it has none.
+int64_t kafka_group_born_ms(const struct kafka_group *group);
 // Whether it has records of a namespace that was deleted (core/space_end.h). No client may see it
 // until they are removed. Also true while new records would be dated before the deletion.
 bool kafka_group_is_former(struct kafka_group *group);

@@ -182,6 +182,7 @@ static void on_terms_found(struct kafka_request *request, const struct kafka_sha
         self->order = (struct broker_lease_order){
             .subscription = self->step.subscription,
             .holder = self->step.holder,
+            .born_ms = terms->born_ms,
             .terms = {(uint32_t)terms->lock_ms, (uint32_t)terms->deliveries_max,
                       (uint32_t)terms->locks_max, !terms->reads_committed},
             .start = start_of(request->server, terms->start),

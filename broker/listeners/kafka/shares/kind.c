@@ -44,16 +44,20 @@ static void on_recorded(struct broker_machine_write *write, const struct broker_
     change_end(self, kafka_coordinator_error(refusal, NULL));
 }
 
-// The record of the epoch keeps a group without topics in existence.
+// The record of the epoch keeps a group without topics in existence. That of a topic is not written
+// again, since its time is the age of the group.
 static void topics_record(struct kafka_share_change *self, bool are_used) {
     const struct kafka_tour *tour = &self->tour;
     struct broker_record *records =
         rt_arena_zero(tour->arena, tour->topic_count + 1, sizeof(*records));
+    const struct kafka_name_set used =
+        kafka_roster_used_topics(&keeper_of(self->call)->roster, tour->arena);
     size_t count = 0, size = 0;
     records[count++] = kafka_roster_epoch_record(keeper_of(self->call)->roster.epoch, tour->arena);
     for (size_t i = 0; i < tour->topic_count; i++) {
         const struct kafka_tour_topic *topic = &tour->topics[i];
-        if (are_used ? topic->error != 0 : has_failed(topic)) continue;
+        if (are_used ? topic->error || kafka_name_set_has(used, topic->name) : has_failed(topic))
+            continue;
         records[count++] = kafka_roster_topic_record(topic->name, are_used, tour->arena);
         size += sizeof(struct kafka_roster_topic) + topic->name.size;
     }
@@ -91,6 +95,7 @@ static void change_start(struct kafka_group_call *call, enum broker_lease_act ac
                                      .arena = arena,
                                      .space = group->space,
                                      .group = group->name,
+                                     .born_ms = kafka_group_born_ms(group),
                                      .act = act,
                                      .topics = topics,
                                      .topic_count = count,

@@ -31,7 +31,8 @@ static void question_serve(struct broker_remote_request *request) {
         .locks_max = (int32_t)kafka_group_setting(group, KAFKA_SHARE_LOCKS_MAX),
         .renews = kafka_group_setting(group, KAFKA_SHARE_RENEWS),
         .reads_committed = kafka_group_setting(group, KAFKA_SHARE_READS_COMMITTED),
-        .start = kafka_group_setting(group, KAFKA_SHARE_START)};
+        .start = kafka_group_setting(group, KAFKA_SHARE_START),
+        .born_ms = kafka_group_born_ms(group)};
     const struct kafka_keeper *keeper =
         group->kind && group->kind->type == KAFKA_GROUP_SHARE ? group->state : NULL;
     if (keeper && !keeper->change) terms.topics = kafka_roster_used_topics(&keeper->roster, &arena);

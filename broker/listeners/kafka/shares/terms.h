@@ -17,7 +17,8 @@ PROTO_KAFKA_RECORD(kafka_share_terms,
     (boolean, reads_committed),
     (int64, start),
     // Only these get subscriptions, so that the deletion of the group finds all.
-    (one_of(kafka_name_set), topics));
+    (one_of(kafka_name_set), topics),
+    (int64, born_ms, .tagged = true, .tag = 0));
 // clang-format on
 
 struct rt_bytes kafka_share_subscription(struct rt_bytes group, struct rt_arena *arena);

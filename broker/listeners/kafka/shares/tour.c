@@ -11,7 +11,8 @@ PROTO_KAFKA_RECORD(stop_question,
     (string, group),
     (boolean, resets),
     (boolean, deletes),
-    (int64, offset));
+    (int64, offset),
+    (int64, born_ms, .tagged = true, .tag = 0));
 PROTO_KAFKA_RECORD(stop_answer,
     (int64, offset),
     (int64, lag));
@@ -46,6 +47,7 @@ static void question_serve(struct broker_remote_request *request) {
         struct broker_lease_order order = {
             .act = question->resets ? BROKER_LEASE_RESET : BROKER_LEASE_DESCRIBE,
             .subscription = kafka_share_subscription(question->group, &arena),
+            .born_ms = question->born_ms,
             .start.value = question->offset};
         if (question->deletes) order.act = BROKER_LEASE_DELETE;
         struct serving *self = RT_NEW(struct serving);
@@ -74,7 +76,8 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
     const struct kafka_tour_target *target = &self->targets[index];
     if (self->is_undecided) return false;
     const struct stop_question question = {self->group, self->act == BROKER_LEASE_RESET,
-                                           self->act == BROKER_LEASE_DELETE, target->stop->offset};
+                                           self->act == BROKER_LEASE_DELETE, target->stop->offset,
+                                           self->born_ms};
     call->handler = HANDLER;
     call->topic =
         kafka_topic_partition_name(target->topic, (uint32_t)target->stop->partition, scratch).full;

@@ -33,6 +33,7 @@ struct kafka_tour {
     struct rt_arena *arena;
     const char *space;
     struct rt_bytes group;
+    int64_t born_ms;  // of the group, for a reset
     enum broker_lease_act act;
     struct kafka_tour_topic *topics;
     size_t topic_count;

@@ -45,7 +45,10 @@ void arrival_created(const struct arrival *self, struct broker_subscription *sub
         (void)replicated_subscription_mark(subscription);
         return;
     }
-    const bool is_tentative = subscription->is_mirror && !self->head.subscription.is_common;
+    const bool is_of_kafka =
+        subscription->is_mirror ||
+        rt_bytes_starts_with(self->head.bytes, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX));
+    const bool is_tentative = is_of_kafka && !self->head.subscription.is_common;
     replication_group_flag(
         subscription,
         (is_tentative ? REPLICATION_GROUP_IS_TENTATIVE : REPLICATION_GROUP_IS_COMMON) |

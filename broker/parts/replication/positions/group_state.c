@@ -54,6 +54,32 @@ void replication_group_flag(struct broker_subscription *subscription, int64_t fl
     number_set(subscription->cursor, FLAGS, is_set ? former | flags : former & ~flags, 0);
 }
 
+static bool is_old(const struct broker_topic *topic, int64_t born_ms) {
+    return born_ms < broker_namespace_sharing(&topic->topics->spaces, &topic->name).began_ms;
+}
+
+void replication_group_note_creation(struct broker_subscription *subscription, int64_t born_ms) {
+    const struct broker_topic *topic = subscription->topic;
+    if (topic->settings.replicates && !replication_groups_stay_local(topic) &&
+        !is_old(topic, born_ms))
+        replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON, true);
+}
+
+bool replication_group_is_tentative(const struct broker_subscription *subscription) {
+    return number_of(subscription->cursor, FLAGS, 0) & REPLICATION_GROUP_IS_TENTATIVE;
+}
+
+bool replication_group_claim(struct broker_subscription *subscription, int64_t born_ms) {
+    if (!replication_group_is_tentative(subscription)) return false;
+    const bool takes = is_old(subscription->topic, born_ms);
+    struct replication_group group = replication_group_load(subscription);
+    group.flags = (group.flags & ~REPLICATION_GROUP_IS_TENTATIVE) | REPLICATION_GROUP_IS_COMMON;
+    if (takes)
+        group = (struct replication_group){group.flags & REPLICATION_GROUP_IS_KEPT, .arrived = -1};
+    replication_group_store(subscription, &group);
+    return takes;
+}
+
 // Returns the mark-delete position that the mirror should have at most.
 static uint64_t trusted_of(const struct broker_subscription *mirror) {
     const struct broker_ledger_list *spans = managed_ledger_spans(mirror->topic->log);

@@ -13,9 +13,11 @@
 
 // The values are stored.
 enum replication_group_flag {
-    // It was created while its topic was replicated; a mirror's group is not older than the sharing
-    // of its namespace, either. Two groups of one name that both lack the flag may have nothing to
-    // do with each other, and are left alone.
+    // It was created while its topic was replicated, for a group that is not older than the sharing
+    // of
+    // its namespace. Two groups of one name that both lack the flag may have nothing to do with
+    // each
+    // other, and are left alone.
     REPLICATION_GROUP_IS_COMMON = 1 << 0,
     REPLICATION_GROUP_IS_COPY = 1 << 1,  // another cluster has moved it last
     REPLICATION_GROUP_IS_KEPT = 1 << 2,  // an operator keeps it here
@@ -30,9 +32,9 @@ enum replication_group_flag {
     REPLICATION_GROUP_IS_DELETED = 1 << 8,
     REPLICATION_GROUP_HAS_WAITED = 1 << 9,      // a commit was ignored because of the last two
     REPLICATION_GROUP_HAS_COMMITTED = 1 << 10,  // the coordinator has stored `arrived`
-    // A mirror that was created for another cluster's group without IS_COMMON. It follows that
-    // group
-    // until the coordinator shows whether this cluster has such a group, too.
+    // It was created for a group of Kafka in another cluster, which lacks IS_COMMON. It follows
+    // that
+    // group until it turns out whether this cluster has an old group of that name, too.
     REPLICATION_GROUP_IS_TENTATIVE = 1 << 11,
     // Of any subscription: another cluster has reported one of its name and of another class. It
     // stays
@@ -54,6 +56,13 @@ void replication_group_store(struct broker_subscription *subscription,
                              const struct replication_group *group);
 // Sets or clears flags.
 void replication_group_flag(struct broker_subscription *subscription, int64_t flags, bool is_set);
+
+// A group of this cluster, which was born at this time, has created the subscription.
+void replication_group_note_creation(struct broker_subscription *subscription, int64_t born_ms);
+// Such a group uses it. Returns true if the group is old and has taken a tentative subscription for
+// itself; the caller then moves it to the group's own position.
+bool replication_group_claim(struct broker_subscription *subscription, int64_t born_ms);
+bool replication_group_is_tentative(const struct broker_subscription *subscription);
 
 // An operator or a quota can move a mirror without its group. It is displaced then: its cursor no
 // longer says what was consumed. These functions do nothing with other subscriptions.

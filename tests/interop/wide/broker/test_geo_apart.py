@@ -6,7 +6,7 @@ import signal
 import unittest
 
 import pulsar
-from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition, admin
+from confluent_kafka import ConsumerGroupTopicPartitions, ShareConsumer, TopicPartition, admin
 from kazoo.client import KazooClient
 
 from tests.interop.amqp.test_amqp_regions import CONFIG, RegionsCase, numbered
@@ -181,6 +181,37 @@ class Groups(Regions):
         self.assertEqual((self.offset(east, "new"), self.offset(west, "new")), (here[7], there[2]))
         east.topic("POST", "new-partition-0", "/subscription/kafka.g/replicatedSubscriptionStatus", True)
         wait_until("they are joined", lambda: self.offset(west, "new") == there[7])
+
+    def share(self, site, topic, count):
+        taken = set()
+
+        def has_all():
+            taken.update(int(record.value()) for record in consumer.poll(0.1))
+            consumer.commit_sync()
+            return len(taken) >= count
+        with contextlib.closing(ShareConsumer(site.kafka | {"group.id": "shared"})) as consumer:
+            consumer.subscribe([topic])
+            wait_until("the records are shared", has_all)
+        return taken
+
+    def test_two_share_groups_from_before_the_sharing_stay_separate_on_new_topics(self):
+        east, west = sites = self.east, self.west
+        entry = admin.ConfigEntry("share.auto.offset.reset", "earliest",
+                                  incremental_operation=admin.AlterConfigOpType.SET)
+        for site in sites:
+            replicate([site])
+            result(site.admin.incremental_alter_configs(
+                [admin.ConfigResource("group", "shared", incremental_configs=[entry])]))
+            site.create(f"own-{site.name}")
+            site.publish(f"own-{site.name}", [0])
+            self.share(site, f"own-{site.name}", 1)
+        replicate(sites)
+        east.create("later")
+        east.write("later", range(5))
+        self.share(east, "later", 5)
+        wait_until("west has heard of it", lambda: west.unacknowledged("later-partition-0", "kafka-share.shared") == 0)
+        east.write("later", [5])
+        self.assertLessEqual(set(range(5)), self.share(west, "later", 1))
 
 
 class OpenSite(Site):
