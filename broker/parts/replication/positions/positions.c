@@ -10,6 +10,7 @@
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
+#include "broker/topic/mirror.h"
 #include "runtime/log.h"
 
 enum { CONFIRMING_TICK_MS = 50, MS_PER_S = 1000 };
@@ -405,18 +406,23 @@ static const char *positions_drains(struct broker_part *part) {
     return handover_poll(rt_container_of(part, struct positions, part));
 }
 
-// Deleted records stay until a report has named them.
+// Deleted records stay until a report has named them, and consumed ones while a cluster takes
+// reports. The mirror of a group keeps no entries.
 static bool positions_trims(struct broker_part *part, uint64_t *consumed) {
-    const struct positions *self = rt_container_of(part, struct positions, part);
-    struct broker_subscription *mirror =
-        broker_topic_subscription(part->topic, RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR));
-    if (!mirror || !mirror->is_mirror || !ready_of(mirror) || self->has_only_old_partners)
-        return true;
-    const struct traveller *traveller = traveller_get(mirror);
-    const struct broker_acks *acks = broker_subscription_acks(mirror);
-    uint64_t first = broker_ledger_list_first(managed_ledger_spans(part->topic->log));
-    uint64_t told = traveller->told.done > first ? traveller->told.done : first;
-    if (traveller->is_active && told < acks->done && told < *consumed) *consumed = told;
+    struct positions *self = rt_container_of(part, struct positions, part);
+    const uint64_t first = broker_ledger_list_first(managed_ledger_spans(part->topic->log));
+    const bool has_partner = positions_have_partner(self);
+    for (struct broker_subscription *at = part->topic->subscriptions; at; at = at->hh.next) {
+        const bool keeps = at->is_mirror
+                               ? broker_mirror_is_of_log_start(at) && !self->has_only_old_partners
+                               : has_partner;
+        if (!keeps || !ready_of(at)) continue;
+        struct traveller *traveller = traveller_get(at);
+        if (!at->is_mirror) traveller_look(traveller);
+        const uint64_t told = traveller->told.done > first ? traveller->told.done : first;
+        if (traveller->is_active && told < broker_subscription_acks(at)->done && told < *consumed)
+            *consumed = told;
+    }
     return true;
 }
 

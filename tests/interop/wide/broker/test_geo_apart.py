@@ -263,5 +263,20 @@ class Subscriptions(RegionPair):
         self.assertEqual(west.topic("GET", topic, path), {"queue.tags": "west"})
 
 
+class Trimming(RegionPair):
+    config = ("managedLedgerMaxEntriesPerLedger=5", "managedLedgerMinLedgerRolloverTimeMinutes=0",
+              "brokerDeduplicationEntriesInterval=1")
+
+    def test_acknowledgements_travel_although_their_ledgers_are_trimmed_at_once(self):
+        consumer = self.east.subscribe("t", replicate_subscription_state_enabled=True)
+        wait_until("west has the subscription", lambda: self.west.subscription("t"))
+        self.east.publish("t", range(40))
+        self.east.wait_sent("t")
+        numbers(consumer, 40)
+        consumer.close()
+        self.east.topic("POST", "t", "/trim")
+        wait_until("west has followed", lambda: self.west.unacknowledged("t") == 0)
+
+
 if __name__ == "__main__":
     unittest.main()
