@@ -123,7 +123,7 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
     if (offset > shown || (offset < shown && (group.flags & REPLICATION_GROUP_GOES_BACK))) {
         self->commit.act = BROKER_MIRROR_COMMITS;
         self->commit.offset = offset;
-    } else {
+    } else if (!(group.flags & REPLICATION_GROUP_HAS_COMMITTED)) {  // else `shown` is out of date
         group.flags &= ~PENDING;
     }
     // The move for the last commit has not come yet, and has to be recognized.
