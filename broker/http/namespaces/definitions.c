@@ -110,6 +110,21 @@ static void options_stored(struct admin_call *call, rt_err err) {
     if (admin_space_path(call)) admin_update(call, space_share, admin_finish_space);
 }
 
+// The time makes earlier deletions late, so a call that changes nothing keeps it.
+static void options_compare(struct admin_call *call, rt_err err) {
+    json_t *former = NULL;
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    if (!err)
+        RT_IGNORE(broker_json_parse(call->steps.record.data, &former, NULL));  // it is replaced
+    json_object_del(former, "ms");
+    const bool is_same = json_equal(former, call->body);
+    json_decref(former);
+    if (is_same) return options_stored(call, RT_OK);
+    json_object_set_new(call->body, "ms",
+                        json_integer((json_int_t)broker_stats_now_ms(call->site->topics)));
+    if (options_path(call)) admin_put(call, json_incref(call->body), options_stored);
+}
+
 static void options_put(struct admin_call *call) {
     if (!admin_body(call)) return;
     json_t *include = json_object_get(call->body, "include");
@@ -123,9 +138,7 @@ static void options_put(struct admin_call *call) {
     if (unknown)
         return admin_refuse(call, 412, "'%.100s' is no kind of definitions, or no list of them",
                             unknown);
-    json_object_set_new(call->body, "ms",
-                        json_integer((json_int_t)broker_stats_now_ms(call->site->topics)));
-    if (options_path(call)) admin_put(call, json_incref(call->body), options_stored);
+    if (options_path(call)) admin_read(call, options_compare);
 }
 
 static void put_options(struct admin_call *call) {

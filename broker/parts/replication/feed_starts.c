@@ -7,6 +7,7 @@
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/queue_topic.h"
+#include "runtime/log.h"
 
 #define START "geminga.feedStart"
 
@@ -101,6 +102,7 @@ rt_err feed_starts_find(struct feed_starts *self, const struct broker_subscripti
     struct rt_buf key = {0};
     rt_buf_print(&key, "%s/%" PRIx64 "/%s%c", cursor->name, queue_id, partition, 0);
     if (!self->known) self->known = json_object();
+    if (!self->peer && now_ns > self->paused_ns + PATIENCE_MS * RT_NS_PER_MS) self->failing_ns = 0;
     const json_t *start = json_object_get(self->known, (const char *)key.data);
     if (!start && !self->peer && now_ns >= self->paused_ns) {
         if (request_send(self, cursor, partition)) {
@@ -113,8 +115,20 @@ rt_err feed_starts_find(struct feed_starts *self, const struct broker_subscripti
     rt_buf_fini(&key);
     *ledger = json_integer_value(start);
     if (start) return RT_OK;
-    return self->failing_ns && now_ns - self->failing_ns > PATIENCE_MS * RT_NS_PER_MS ? RT_ETIMEDOUT
-                                                                                      : RT_EBUSY;
+    if (!self->failing_ns || now_ns - self->failing_ns <= PATIENCE_MS * RT_NS_PER_MS)
+        return RT_EBUSY;
+    if (!self->has_warned)
+        rt_log_warn(
+            "broker",
+            "another cluster does not tell where its queue reads, so messages may come twice "
+            "topic=%s cursor=%s status=%d",
+            partition, cursor->name, self->request.status);
+    self->has_warned = true;
+    return RT_ETIMEDOUT;
+}
+
+void feed_starts_forget(struct feed_starts *self) {
+    json_object_clear(self->known);
 }
 
 void feed_starts_cancel(struct feed_starts *self) {

@@ -20,6 +20,7 @@ struct feed_starts {
     uint64_t queue_id;
     uint64_t failing_ns;  // when the requests began to fail; 0: they do not
     uint64_t paused_ns;   // no request is sent before this time
+    bool has_warned;
 };
 
 // For any subscription that is opened.
@@ -31,6 +32,7 @@ void feed_start_note(struct broker_subscription *subscription);
 RT_CHECK
 rt_err feed_starts_find(struct feed_starts *self, const struct broker_subscription *cursor,
                         uint64_t queue_id, const char *partition, int64_t *ledger);
+void feed_starts_forget(struct feed_starts *self);  // a cluster may have been restored
 void feed_starts_cancel(struct feed_starts *self);  // the topic closes
 void feed_starts_fini(struct feed_starts *self);
 

@@ -98,6 +98,7 @@ static void copies_arrives(struct broker_topic *topic, const struct broker_produ
     struct copies *self = producer->is_replicator ? copies_of(topic) : NULL;
     if (!self || !queue_copies_id_of(producer) || !rt_bytes_starts_with(producer->name, prefix))
         return;
+    feed_starts_forget(&self->starts);
     const struct rt_bytes route = rt_bytes_skip(producer->name, prefix.size);
     const uint8_t *arrow = memmem(route.data, route.size, "-->", strlen("-->"));
     if (arrow)

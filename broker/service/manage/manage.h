@@ -48,8 +48,8 @@ enum broker_manage_action {
     BROKER_MANAGE_DELETE,
     BROKER_MANAGE_DELETE_PLAIN,  // the same, but refuses a partitioned topic
     // The same, but refuses any other. With `is_local`, another cluster is deleting the record that
-    // was
-    // made at the time `key`. If this cluster shares that record, it deletes only its partitions.
+    // was made at the time `key`. If this cluster shares that record, it deletes only its
+    // partitions.
     BROKER_MANAGE_DELETE_PARTITIONED,
     BROKER_MANAGE_DELETE_RECORDS,  // `topic`: deletes only its schema, policies and grants
 

@@ -49,8 +49,8 @@ static void failure_log(const struct manage_job *job, const char *cluster, const
 static void all_end(struct remote_partitions *all) {
     if (!all->failed) return (all->deleted ? all->deleted : manage_finish)(all->job);
     manage_refuse(all->job, BROKER_MANAGE_UNAVAILABLE,
-                  "The partitions in cluster %s could not be deleted. Try again, or take that "
-                  "cluster off the list of the namespace",
+                  "Cluster %s has not confirmed the deletion, which may be done in part. Try "
+                  "again, or take that cluster off the list of the namespace",
                   all->failed);
 }
 

@@ -14,10 +14,8 @@
 // The values are stored.
 enum replication_group_flag {
     // It was created while its topic was replicated, for a group that is not older than the sharing
-    // of
-    // its namespace. Two groups of one name that both lack the flag may have nothing to do with
-    // each
-    // other, and are left alone.
+    // of its namespace. Two groups of one name that both lack the flag may have nothing to do with
+    // each other, and are left alone.
     REPLICATION_GROUP_IS_COMMON = 1 << 0,
     REPLICATION_GROUP_IS_COPY = 1 << 1,  // another cluster has moved it last
     REPLICATION_GROUP_IS_KEPT = 1 << 2,  // an operator keeps it here
@@ -33,12 +31,10 @@ enum replication_group_flag {
     REPLICATION_GROUP_HAS_WAITED = 1 << 9,      // a commit was ignored because of the last two
     REPLICATION_GROUP_HAS_COMMITTED = 1 << 10,  // the coordinator has stored `arrived`
     // It was created for a group of Kafka in another cluster, which lacks IS_COMMON. It follows
-    // that
-    // group until it turns out whether this cluster has an old group of that name, too.
+    // that group until it turns out whether this cluster has an old group of that name, too.
     REPLICATION_GROUP_IS_TENTATIVE = 1 << 11,
     // Of any subscription: another cluster has reported one of its name and of another class. It
-    // stays
-    // when a switch makes their classes equal, so that they do not share settings.
+    // stays when a switch makes their classes equal, so that they do not share settings.
     REPLICATION_GROUP_IS_SEPARATE = 1 << 12,
 };
 
