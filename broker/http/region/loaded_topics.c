@@ -70,7 +70,7 @@ static bool is_at_risk(const struct probe *probe, const struct managed_entry *en
                        const struct broker_entry_facts *facts) {
     bool is_due = false;
     for (const struct broker_subscription *at = probe->topic->cursors; at; at = at->hh.next) {
-        const char *cluster = broker_replication_cluster(at);
+        const char *cluster = at->cursor ? broker_replication_cluster(at) : NULL;
         struct rt_bytes schema;
         if (!cluster || !(replication_entry_is_for(facts->parts.metadata, cluster, &schema) ||
                           replication_refill_adopts(&probe->refill, cluster, entry, facts)))

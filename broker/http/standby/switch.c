@@ -33,6 +33,7 @@ struct switch_call {
     uint64_t drained_ns;  // since when this call knows that it does; 0: it does not yet
     int32_t version;      // of the record during the clean rounds
     unsigned clean_rounds;
+    bool has_asked_peer;  // with the present barrier
     size_t transaction_at, aborted;
 };
 
@@ -46,6 +47,11 @@ static uint64_t now_ns(const struct standby_job *job) {
 
 static uint64_t ms_since(const struct standby_job *job, uint64_t since_ns) {
     return (now_ns(job) - since_ns) / RT_NS_PER_MS;
+}
+
+static void barrier_renew(struct switch_call *self) {
+    self->base.barrier = rt_random_u64(rt_loop_random(self->base.call.site->topics->loop)) >> 1 | 1;
+    self->has_asked_peer = false;
 }
 
 static void round_begin(struct standby_job *job);
@@ -145,7 +151,10 @@ static void on_peer_settled(struct standby_job *job) {
 static void on_drained(struct standby_job *job) {
     struct switch_call *self = switch_of(job);
     self->transaction_at = 0;
+    // Definitions may have changed since the other cluster's keeper has answered.
+    if (self->base.objection && self->has_asked_peer) barrier_renew(self);
     if (self->base.objection) return transaction_next(job);
+    self->has_asked_peer = true;
     if (self->enables) return on_applied(job);
     standby_check_peer(job, "settled", on_peer_settled);
 }
@@ -267,7 +276,7 @@ static void switch_begin(struct admin_call *call, bool enables) {
     const char *timeout = admin_query(call, "timeout");
     char *end = NULL;
     self->enables = enables;
-    self->base.barrier = rt_random_u64(rt_loop_random(call->site->topics->loop)) >> 1 | 1;
+    barrier_renew(self);
     self->to = admin_query(call, "to");
     self->timeout_s = timeout ? strtoull(timeout, &end, 10) : TIMEOUT_S;
     self->began_ns = rt_loop_now(call->site->topics->loop);
