@@ -406,6 +406,15 @@ static void entry_stored(struct broker_offsets *self, struct broker_segment entr
     if (!self->save && !self->survey) step_soon(self);
 }
 
+// The active cluster sends the failed copies again, with the same offsets. If the next owner finds
+// one in the log, no later entry was stored.
+static void copies_take_back(struct broker_offsets *self) {
+    struct managed_stats log;
+    if (self->part.topic->settings.standby != BROKER_STANDBY_FOLLOWS) return;
+    managed_ledger_stats(self->part.topic->log, &log);
+    if (!log.pending_adds) self->next = self->segments.end.offset;
+}
+
 // An append that has failed may still be found by the next owner, so its offsets stay unused.
 static void offsets_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct broker_offsets *self = offsets_of(part);
@@ -414,6 +423,8 @@ static void offsets_stored(struct broker_part *part, struct broker_publish *publ
     note->has_stamp = false;
     self->windows[note->window].count--;
     if (!publish->is_appended) self->next = publish->offset;
+    // Only an entry that is too large fails alone.
+    if (err && err != RT_ETOOBIG && publish->is_appended) copies_take_back(self);
     if (err) return;
     int64_t end = publish->offset + (note->takes_none ? 0 : publish->stored.messages);
     entry_stored(self, (struct broker_segment){.ledger = publish->add.position.ledger,

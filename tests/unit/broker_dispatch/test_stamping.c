@@ -1,5 +1,7 @@
-// Broker entry metadata: the message index continues after the last entry of the topic.
+// Broker entry metadata: the message index continues after the last entry of the topic, and so do
+// the offsets of a standby.
 #include "broker/parts/entry_metadata.h"
+#include "broker/parts/offsets/state.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 static struct rt_slice stored;
@@ -96,5 +98,42 @@ Test(broker_stamping, message_index_continues_after_damaged_entries) {
                  2 + 2);
     stage_turn(&stage, publish);
     stage_turn(&stage, unload);
+    stage_close(&stage);
+}
+
+// Stamps two batches of three whose appends fail, and returns the offset of the next entry.
+static int64_t offset_after_failures(struct stage *stage, enum broker_standby_role role) {
+    const struct broker_entry_facts facts = {.messages = 3, .is_replicated = true};
+    struct broker_offsets *offsets = RT_NEW(struct broker_offsets);
+    struct broker_publish publishes[3];
+    uint8_t label[3 * BROKER_ENTRY_HEADROOM];
+    struct rt_writer fields = rt_writer_over(label, sizeof(label));
+    stage->topic.settings.standby = role;
+    offsets->is_known = true;
+    offsets->next = offsets->segments.end.offset = 10;
+    rt_list_init(&offsets->queries);
+    broker_part_add(&stage->topic, &offsets->part, &broker_part_offsets);
+    for (unsigned i = 0; i < 3; i++) {
+        publishes[i] =
+            (struct broker_publish){.topic = &stage->topic, .facts = &facts, .is_appended = true};
+        for (unsigned failed = 0; i == 2 && failed < 2; failed++)
+            broker_part_offsets.stored(&offsets->part, &publishes[failed], RT_EUNREACHABLE);
+        broker_part_offsets.labels(&offsets->part, &publishes[i], &fields);
+    }
+    broker_parts_end(&stage->topic);
+    return publishes[2].offset;
+}
+
+static void failures_check(struct stage *stage) {
+    rt_list_init(&stage->log.queue);
+    rt_list_init(&stage->log.sent);
+    cr_expect_eq(offset_after_failures(stage, BROKER_STANDBY_FOLLOWS), 10);
+    cr_expect_eq(offset_after_failures(stage, BROKER_STANDBY_OFF), 16);
+}
+
+Test(broker_stamping, standby_gives_the_offsets_of_failed_copies_again) {
+    struct stage stage;
+    stage_open(&stage);
+    stage_turn(&stage, failures_check);
     stage_close(&stage);
 }
