@@ -235,15 +235,20 @@ bool mqtt_positions_precede(struct rt_bytes positions, uint64_t source,
 
 // THE GATE
 
-void mqtt_tap_find_routed(struct mqtt_tap *tap) {
-    const struct mqtt_feed *feed = tap->feed;
-    struct rt_reader r = rt_reader_over(rt_buf_bytes(&feed->gate_positions));
-    struct mqtt_position position;
+// Returns the position that all lists have passed in the tap's partition.
+static struct mqtt_position lowest_of(const struct mqtt_tap *tap, const struct rt_buf *lists) {
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(lists));
+    struct mqtt_position position, lowest = {-1, -1, 0};
     uint32_t found = 0;
     for (uint64_t source; position_next(&r, &source, &position);) {
         if (source != tap->source) continue;
-        if (!found++ || mqtt_position_compare(position, tap->routed) < 0) tap->routed = position;
+        if (!found++ || mqtt_position_compare(position, lowest) < 0) lowest = position;
     }
-    if (!found || found != feed->gate_lists) tap->routed = (struct mqtt_position){-1, -1, 0};
-    tap->gate_version = feed->gate_version;
+    return found == tap->feed->gate_lists ? lowest : (struct mqtt_position){-1, -1, 0};
+}
+
+void mqtt_tap_find_routed(struct mqtt_tap *tap) {
+    tap->routed = lowest_of(tap, &tap->feed->gate_positions);
+    tap->mirrored = lowest_of(tap, &tap->feed->mirrored_positions);
+    tap->gate_version = tap->feed->gate_version;
 }

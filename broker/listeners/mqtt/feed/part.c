@@ -112,6 +112,12 @@ void mqtt_feed_set_gate(struct mqtt_feed *feed, enum mqtt_gate gate, struct rt_b
     mqtt_feeds_wake_stalled(feed->feeds);
 }
 
+void mqtt_feed_set_mirrored(struct mqtt_feed *feed, struct rt_bytes positions) {
+    feed->gate_version++;
+    rt_buf_clear(&feed->mirrored_positions);
+    rt_buf_append(&feed->mirrored_positions, positions);
+}
+
 void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable) {
     feed->is_pausable = is_pausable;
 }

@@ -41,7 +41,7 @@ struct mqtt_feed {
     void *caches[MQTT_FEED_RECEIVERS];
     struct rt_flush *observers[MQTT_FEED_OBSERVERS];
     enum mqtt_gate gate;
-    struct rt_buf gate_positions;
+    struct rt_buf gate_positions, mirrored_positions;
     uint32_t gate_lists;
     uint64_t gate_version;
 
@@ -127,7 +127,8 @@ struct mqtt_tap {
     uint64_t chunks_since_ns;             // when the oldest incomplete message became the oldest
     struct mqtt_position inherited;       // an earlier owner may have been offered all up to here
     bool lacks_inherited;
-    struct mqtt_position routed;  // in the other cluster's log, as of this version of the gate
+    // In the other cluster's log, as of this version of the gate.
+    struct mqtt_position routed, mirrored;
     uint64_t gate_version;
     struct mqtt_tap_goal goal;
     uint64_t round;            // the last one whose goal it has reached

@@ -33,6 +33,10 @@ static void skipped_count(const struct mqtt_tap *tap) {
     if (shard->index == 0) mqtt_count(shard->shards->server, MQTT_STATISTIC_SKIPPED, 1);
 }
 
+static struct mqtt_position original_of(const struct mqtt_item *item) {
+    return (struct mqtt_position){item->source.ledger, item->source.entry, item->position.index};
+}
+
 // Whether the other cluster of a standby namespace has given the message to its sessions.
 static bool was_routed(struct mqtt_tap *tap, const struct mqtt_item *item) {
     const struct mqtt_feed *feed = tap->feed;
@@ -40,9 +44,13 @@ static bool was_routed(struct mqtt_tap *tap, const struct mqtt_item *item) {
     if (item->source.ledger < 0)
         return feed->gate == MQTT_GATE_FOLLOWS || feed->gate == MQTT_GATE_MIRRORS;
     if (tap->gate_version != feed->gate_version) mqtt_tap_find_routed(tap);
-    return !is_after(
-        (struct mqtt_position){item->source.ledger, item->source.entry, item->position.index},
-        tap->routed);
+    return !is_after(original_of(item), tap->routed);
+}
+
+// Whether the retained messages were copied from that cluster after it had passed the message.
+static bool is_mirrored(struct mqtt_tap *tap, const struct mqtt_item *item) {
+    if (item->source.ledger < 0) return tap->feed->gate == MQTT_GATE_MIRRORS;
+    return was_routed(tap, item) && !is_after(original_of(item), tap->mirrored);
 }
 
 static bool gate_holds(struct mqtt_tap *tap, const struct mqtt_item *item) {
@@ -61,8 +69,8 @@ static void message_offer(struct mqtt_tap *tap, const struct mqtt_item *item,
                                .work = &feed->work,
                                .is_catching_up = !is_after(tap->position, tap->inherited)};
     feed->work += message->payload.size / BYTES_PER_WORK;
-    const bool is_mirrored = feed->gate == MQTT_GATE_MIRRORS && item->source.ledger < 0;
-    size_t first = message->retain && !is_mirrored ? MQTT_FEED_RETAINED : MQTT_FEED_SESSIONS;
+    size_t first =
+        message->retain && !is_mirrored(tap, item) ? MQTT_FEED_RETAINED : MQTT_FEED_SESSIONS;
     size_t end = was_routed(tap, item) ? MQTT_FEED_SESSIONS : MQTT_FEED_RECEIVERS;
     for (size_t i = first; i < end; i++) {
         offer.cache = &feed->caches[i];

@@ -126,6 +126,8 @@ static void entry_apply(struct mqtt_follower *self, struct mqtt_source_shard *so
         source->is_whole = true;
     }
     if (!(entry->flags & MQTT_JOURNAL_ENDS_ROUND)) return;
+    if (!source->has_positions && self->options.standing->retained_ms)
+        rt_buf_append(&source->first_positions, entry->positions);
     source->has_positions = true;
     source->is_final = entry->flags & MQTT_JOURNAL_IS_FINAL;
     rt_buf_clear(&source->positions);

@@ -7,8 +7,10 @@ enum { HAS_POSITIONS = 1, IS_FINAL = 2, IS_WHOLE = 4, HAS_RETAINED = 8 };
 enum { HAS_PASSED_OWN = 1, MIRRORS_RETAINED = 2, IS_FORCED = 4 };
 
 void mqtt_standing_reset_sources(struct mqtt_standing *standing, uint32_t shards, uint32_t count) {
-    for (uint32_t i = 0; i < standing->source_count; i++)
+    for (uint32_t i = 0; i < standing->source_count; i++) {
         rt_buf_fini(&standing->sources[i].positions);
+        rt_buf_fini(&standing->sources[i].first_positions);
+    }
     rt_free(standing->sources);
     standing->shards = shards;
     standing->source_count = count;
@@ -36,6 +38,7 @@ void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer
                          (source->is_final ? IS_FINAL : 0) | (source->is_whole ? IS_WHOLE : 0) |
                          (source->has_retained ? HAS_RETAINED : 0)));
         mqtt_text_write(w, rt_buf_bytes(&source->positions));
+        mqtt_text_write(w, rt_buf_bytes(&source->first_positions));
     }
 }
 
@@ -65,6 +68,7 @@ rt_err mqtt_standing_decode(struct mqtt_standing *standing, struct rt_reader *r)
         source->is_whole = flags & IS_WHOLE;
         source->has_retained = flags & HAS_RETAINED;
         rt_buf_append(&source->positions, mqtt_text_read(r));
+        rt_buf_append(&source->first_positions, mqtt_text_read(r));
     }
     return rt_reader_done(r) ? RT_OK : RT_ECORRUPT;
 }
@@ -100,5 +104,9 @@ void mqtt_standing_gate_set(const struct mqtt_standing *standing, struct mqtt_fe
         gate = standing->mirrors_retained ? MQTT_GATE_MIRRORS : MQTT_GATE_FOLLOWS;
     if (standing->final_series) gate = MQTT_GATE_CLOSED;
     mqtt_feed_set_gate(feed, gate, rt_buf_bytes(&positions), lists);
+    rt_buf_clear(&positions);
+    for (uint32_t i = 0; standing->mirrors_retained && i < lists; i++)
+        rt_buf_append(&positions, rt_buf_bytes(&standing->sources[i].first_positions));
+    mqtt_feed_set_mirrored(feed, rt_buf_bytes(&positions));
     rt_buf_fini(&positions);
 }

@@ -19,6 +19,9 @@ struct mqtt_source_shard {
     bool has_positions, is_final;
     bool has_retained;        // it has sent all that the follower has asked for
     struct rt_buf positions;  // of its feed
+    // Its first ones in the epoch, if retained messages are asked for. These need not be the result
+    // of earlier messages, which a refill may bring.
+    struct rt_buf first_positions;
 };
 
 // Zeroed, it is that of a namespace without standby mode.

@@ -6,6 +6,7 @@
 // As the number of a step, these let twelve messages be published. With the second the subscriber
 // of QoS 2 then stops acknowledging, and with the third the messages get time to travel.
 enum { PUBLISHES = 59, WITHHOLDS = 107, AWAITS_TRAVEL = 47 };
+enum { PUBLISHES_ONE = 48 };
 
 static struct step step_of(const char *act, unsigned region, unsigned number) {
     return (struct step){standby_act_find(act), region, 1, number, .duration_ms = 6000};
@@ -54,4 +55,13 @@ Test(sim_system, devices_leave_no_retained_message_from_unsent_messages) {
         step_of("publish, mostly in the active region", EAST, AWAITS_TRAVEL),
         step_of("promote the standby during an outage", WEST, PUBLISHES)};
     for (uint64_t seed = 6; seed <= 12; seed += 6) plan_check(seed, steps, COUNT_OF(steps));
+}
+
+// West is promoted without some messages, east copies its older values, and later refills west.
+Test(sim_system, devices_have_equal_retained_messages_after_a_late_refill) {
+    struct step steps[] = {step_of("back up the standby, and restore it", WEST, AWAITS_TRAVEL),
+                           step_of("promote the standby during an outage", WEST, PUBLISHES_ONE),
+                           step_of("promote the standby during an outage", EAST, PUBLISHES_ONE)};
+    steps[1].pause_ms = 15000;
+    plan_check(6, steps, COUNT_OF(steps));
 }
