@@ -73,7 +73,8 @@ bool backup_take(unsigned region) {
     const char *error = backup_try(region, began_ns);
     uint64_t before_ns = began_ns > SECONDS(BACKUP_S) ? began_ns - SECONDS(BACKUP_S) : 0;
     trace("the backup of %s ends: %s", region_names[region], error ? error : "stored");
-    if (error && region_was_faultless(region, before_ns, now_ns()))
+    if (error && region_was_faultless(region, before_ns, now_ns()) &&
+        store_has_worked_since(began_ns))
         rule_broken("backups succeed", "in %s: %s", region_names[region], error);
     if (error) return false;
     run.verdict->backups++;

@@ -88,11 +88,17 @@ static bool may_await_promotion(const struct message *message, struct audience_p
     return may_be_given_up(message, place) || (uses(KEY_SHARED) && is_retried(place));
 }
 
+// Limits remove dead letters too. What a former standby has removed follows when it is active.
+static bool may_be_lost_letter(const struct message *message, struct audience_place place) {
+    return has_trait(STANDBY) && message->in[!place.region].may_be_dropped &&
+           may_be_given_up(message, place);
+}
+
 bool queue_excuses(const struct message *message, struct audience_place place) {
     if (place.audience == DEAD_LETTERS || !is_wanted(message, place)) return true;
     if (has_colour(message, subscription_changes_of(place)->unsure_colours)) return true;
     if (place.audience == SHARED && message->in[place.region].is_dead_letter) return true;
-    if (may_await_promotion(message, place)) return true;
+    if (may_await_promotion(message, place) || may_be_lost_letter(message, place)) return true;
     return !keeps_expired(place) && queue_may_have_expired(message);
 }
 

@@ -208,6 +208,7 @@ ANYWHERE(offload, "offload")
 static void standby_restore(const struct step *step) {
     struct step lost = *step;
     lost.region = !standby_active();
+    lost.number |= step->number % 4 != 0;  // mostly in a bucket
     if (!standby_is_passive_since(lost.region, now_ns())) return;
     if (!backup_exists(lost.region)) restore(&lost);
     if (!backup_exists(lost.region)) return;
@@ -245,7 +246,7 @@ static const struct act rows[] = {
     {"compact", compact, WITH(COMPACTION), .weight = 3, .is_usual = true},
     {"offload", offload, WITH(OFFLOAD), .weight = 2},
     {"back up the running region", back_up_running, .weight = 1, .is_usual = true},
-    {"back up the standby, and restore it", standby_restore, .traits = STANDBY, .weight = 1,
+    {"back up the standby, and restore it", standby_restore, .traits = STANDBY, .weight = 2,
      .is_usual = true},
     {"write a last value, mostly in the active region", value_write, WITH(COMPACTION), .weight = 6,
      .is_usual = true},
