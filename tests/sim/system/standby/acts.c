@@ -62,7 +62,9 @@ static void switch_with_consumer(const struct step *step) {
     if (uses(TRANSACTIONS) && step->number % 3 == 0) worker_transact(from, topic, LEFT_OPEN);
     standby_note_messages();
     if (!switch_request(step->region, to)) return;
-    if (number_of("pauseMs") > PAUSE_MAX_MS && standby_was_calm(began_ns))
+    // A quota that refuses producers holds replication up.
+    bool is_held = oracle_limits(EAST).refuses || oracle_limits(WEST).refuses;
+    if (number_of("pauseMs") > PAUSE_MAX_MS && !is_held && standby_was_calm(began_ns))
         rule_broken("a switch pauses briefly", "%.200s", rest_text());
     roamer_move(topic);
     consumer_grant(roamer_place(topic), 30);
