@@ -27,6 +27,7 @@ struct traveller {
     bool is_active;     // it is consumed in this cluster
     bool has_news;      // it may have something to tell
     bool is_noted;      // by broker_subscription_note_consumed, since it was last looked at
+    bool had_consumer;  // at the last look; markers that it has passed since are no skip
     bool has_changed;   // since the last request of a handover
     bool repeats;       // it tells its whole state
     bool has_searched;  // since it last told all

@@ -167,6 +167,7 @@ void traveller_look(struct traveller *self) {
                           !broker_mirror_state(subscription).is_idle;
         self->has_news |= self->is_active;  // it may have passed a snapshot
     } else if (subscription->consumer_count || self->is_noted ||
+               (self->has_news && self->had_consumer) ||
                subscription->times.acked != self->acked_ms) {
         traveller_note_news(self);
     } else if (self->done != broker_subscription_acks(subscription)->done) {
@@ -175,6 +176,7 @@ void traveller_look(struct traveller *self) {
     self->has_changed |= subscription->times.acked != self->acked_ms;
     self->acked_ms = subscription->times.acked;
     self->is_noted = false;
+    self->had_consumer = subscription->consumer_count != 0;
 }
 
 struct traveller *traveller_get(struct broker_subscription *subscription) {
