@@ -18,8 +18,8 @@ void amqp_held_key_visit(struct broker_definition_lane *lane, const struct amqp_
 // Returns the value of the lane's key, which is such a key, or NULL.
 json_t *amqp_held_read(struct broker_definition_lane *lane, const struct amqp_model *model);
 
-// Checks an arrival that has been decided. RT_EREFUSED: it could remove
-// messages. RT_ENOTFOUND: that is not known yet.
+// Checks an arrival that has been decided. RT_EREFUSED: it could remove messages. RT_ENOTFOUND:
+// that is not known yet.
 RT_CHECK
 rt_err amqp_limits_check(struct broker_definition_lane *lane, const struct amqp_model *model,
                          const struct amqp_arrival *arrival, struct rt_why *why);
