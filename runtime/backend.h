@@ -141,6 +141,7 @@ struct rt_file_backend {
     rt_err (*exists)(struct rt_machine *machine, const char *path, bool *exists);
     uint64_t (*stamp)(const char *path);     // may be NULL
     uint64_t (*identity)(const char *path);  // may be NULL
+    uint64_t (*mount)(const char *path);     // may be NULL
     rt_err (*space)(struct rt_machine *machine, const char *path, struct rt_disk_space *space);
     rt_err (*lock)(struct rt_machine *machine, const char *path, struct rt_dir_lock **lock,
                    struct rt_why *why);

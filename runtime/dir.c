@@ -63,6 +63,10 @@ uint64_t rt_file_identity_now(struct rt_machine *machine, const char *path) {
     return files_of(machine)->identity ? files_of(machine)->identity(path) : 0;
 }
 
+uint64_t rt_file_mount_now(struct rt_machine *machine, const char *path) {
+    return files_of(machine)->mount ? files_of(machine)->mount(path) : 0;
+}
+
 static char *path_join(const char *dir, const char *name) {
     struct rt_buf joined = {0};
     rt_buf_print(&joined, "%s/%s", dir, name);

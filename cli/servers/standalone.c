@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "broker/node/start_checks.h"
+#include "broker/storage/offload/custody.h"
 #include "cli/servers/serving.h"
 #include "cli/servers/sizing.h"
 #include "meta/client/servers.h"
@@ -325,6 +326,16 @@ rt_err standalone_rehearse_now(struct rt_machine *machine, const struct standalo
     return err;
 }
 
+static void home_name(struct standalone *node, struct rt_machine *machine, const char *path) {
+    const uint64_t identity = rt_file_identity_now(machine, path);
+    const uint64_t mount = rt_file_mount_now(machine, path);
+    if (!identity) return;
+    const int size = snprintf(node->home, sizeof(node->home), "directory-%016" PRIx64, identity);
+    if (mount)
+        snprintf(node->home + size, sizeof(node->home) - (size_t)size,
+                 OFFLOAD_HOME_MOUNT "%016" PRIx64, mount);
+}
+
 rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
                            const struct standalone_options *options, struct rt_why *why) {
     *node = (struct standalone){.machine = machine,
@@ -349,8 +360,7 @@ rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
     node->opened_ns = rt_loop_clock(node->loop);
     err = directory_take(node, options->data_dir, why);
     if (err) return err;
-    uint64_t identity = rt_file_identity_now(machine, options->data_dir);
-    if (identity) snprintf(node->home, sizeof(node->home), "directory-%016" PRIx64, identity);
+    home_name(node, machine, options->data_dir);
     options->broker->process.home = node->home;
     standalone_bookie_make_room_now(machine, options->bookie, options->data_dir);
     err = http_open(node, options, why);

@@ -65,7 +65,7 @@ struct standalone {
     char bookie_bind_address[RT_HOST_TEXT_SIZE];
     int64_t bookie_port, broker_port;
     bool salvages;
-    char home[32];  // for the broker's configuration
+    char home[64];  // for the broker's configuration
     uint64_t opened_ns;
     char http_url[STANDALONE_ADDRESS_SIZE];  // URL for clients on this computer
     // host:port for clients on this computer; the next two likewise. "none": the port is closed.

@@ -219,6 +219,20 @@ uint64_t real_file_identity(const char *path) {
     return identity;
 }
 
+uint64_t real_file_mount(const char *path) {
+    enum { MIXER = 1000003, BOOT_ID_SIZE = 36 };
+    unsigned char boot[BOOT_ID_SIZE];
+    struct stat status;
+    const int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return 0;
+    const ssize_t size = read(fd, boot, sizeof(boot));
+    close(fd);
+    if (size != BOOT_ID_SIZE || stat(path, &status) != 0) return 0;
+    uint64_t mount = status.st_dev;
+    for (size_t i = 0; i < sizeof(boot); i++) mount = mount * MIXER + boot[i];
+    return mount;
+}
+
 rt_err real_dir_space(struct rt_machine *machine, const char *path, struct rt_disk_space *space) {
     (void)machine;
     struct statvfs status;

@@ -337,6 +337,7 @@ const struct rt_file_backend *real_file_backend(void) {
         .exists = real_path_exists,
         .stamp = real_file_stamp,
         .identity = real_file_identity,
+        .mount = real_file_mount,
         .space = real_dir_space,
         .lock = real_dir_lock,
         .unlock = real_dir_unlock,

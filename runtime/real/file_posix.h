@@ -81,6 +81,7 @@ rt_err real_path_rename(struct rt_machine *machine, const char *from, const char
 rt_err real_path_remove(struct rt_machine *machine, const char *path);
 uint64_t real_file_stamp(const char *path);
 uint64_t real_file_identity(const char *path);
+uint64_t real_file_mount(const char *path);
 rt_err real_path_exists(struct rt_machine *machine, const char *path, bool *exists);
 rt_err real_dir_space(struct rt_machine *machine, const char *path, struct rt_disk_space *space);
 rt_err real_dir_lock(struct rt_machine *machine, const char *path, struct rt_dir_lock **lock,

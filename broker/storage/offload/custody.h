@@ -11,7 +11,8 @@
 // A snapshot that starts before that renewal looks like the original after a restart. So a cluster
 // that has started deletes nothing until it is PROVEN: it has watched a store for two and a half
 // intervals without meeting a rival. A proven cluster overwrites the claim of a rival that is not,
-// and that rival becomes a copy. If neither is proven, both become copies.
+// and that rival becomes a copy. If neither is proven, both become copies. A standalone stays
+// proven while its directory stays on the same device of the same running kernel.
 //
 // Loop: the storage's.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CUSTODY_H
@@ -21,6 +22,8 @@
 
 // The record, in the cluster's own metadata store.
 #define OFFLOAD_CUSTODY_PATH "/admin/custody"
+// In the home of a standalone, this precedes the number of rt_file_mount_now.
+#define OFFLOAD_HOME_MOUNT "/mount="
 // The key of a claim is this prefix and the lineage of the cluster.
 #define OFFLOAD_CLAIM_PREFIX "geminga-claim-"
 

@@ -42,13 +42,13 @@ static inline uint64_t offload_custody_watch_ns(const struct offload_custody *cu
     return (uint64_t)custody->period_ms * 5 / 2 * RT_NS_PER_MS;
 }
 
-// Is called with each record that was read. A cluster that had never claimed a store at the start
-// has no past that it could share with a rival.
+// Is called with each record that was read.
 static inline void offload_custody_record_seen(struct offload_custody *custody,
                                                const json_t *record) {
     if (custody->knows_proof_before) return;
     custody->knows_proof_before = true;
-    custody->proof_before = json_object_get(record, "lineage") ? offload_custody_proof(record) : -1;
+    custody->proof_before =
+        offload_custody_needs_proof(record, custody->home) ? offload_custody_proof(record) : -1;
 }
 
 // Only the memory of a loop can renew the proof, so that of any loop counts for all.

@@ -82,6 +82,14 @@ int64_t offload_custody_proof(const json_t *record) {
     return number_of(record, "proof");
 }
 
+// A cluster that has never claimed a store has no past that it could share with a rival. And only
+// one process at a time can lock the directory in which a standalone was proven.
+bool offload_custody_needs_proof(const json_t *record, const char *home) {
+    const bool has_stayed = strstr(home, OFFLOAD_HOME_MOUNT) &&
+                            strcmp(broker_json_text_of(record, "prover"), home) == 0;
+    return json_object_get(record, "lineage") && !has_stayed;
+}
+
 static bool is_copy_since(const json_t *record, const char *reason) {
     return strcmp(broker_json_text_of(json_object_get(record, "copy"), "reason"), reason) == 0;
 }
@@ -149,7 +157,10 @@ void offload_custody_note_claim(json_t *record, const char *lineage, const char 
     json_t *runs = member_need(record, "runs", json_object());
     claim->epoch = number_of(record, "epoch");
     claim->number = number_of(record, "number") + 1;
-    if (is_proven) number_set(record, "proof", claim->number);
+    if (is_proven) {
+        number_set(record, "proof", claim->number);
+        text_set(record, "prover", home);
+    }
     claim->proof = offload_custody_proof(record);
     text_set(record, "lineage", lineage);
     if (*home) text_set(record, "home", home);

@@ -14,6 +14,7 @@
 //   home     where the metadata was last: words with commas between them
 //   number   of the last claim
 //   proof    number of the last claim of a proven run, or of an adoption; each claim repeats it
+//   prover   the home at the last claim of a proven run
 //   runs     the number of the last claim of each recent run
 //   floor    claims up to this number belong to runs that are no longer listed
 //   copy     only in a copy: {"reason":R,"since":MS,"epoch":that of a rival}. R is "restored",
@@ -46,6 +47,8 @@ bool offload_claim_is_of_rival(const json_t *record, const struct offload_claim 
 // Of a rival's claim: whether the rival was neither adopted nor proven later than this cluster.
 bool offload_claim_is_unproven(const json_t *record, const struct offload_claim *claim);
 int64_t offload_custody_proof(const json_t *record);
+// Whether a cluster that starts with this record may be a snapshot of one that is running.
+bool offload_custody_needs_proof(const json_t *record, const char *home);
 bool offload_custody_is_tied(const json_t *record);
 
 // These change the record. The first fills the numbers of the claim, whose run and time are set.

@@ -113,6 +113,8 @@ class Copies(StoreCase):
         wait_until("the original renews its claim", lambda: claim.read_bytes() != before[claim.name])
         self.assertEqual(texts_of(original, "kept", 2), ["a", "b"])
         self.assertEqual((copy_problems(original), original.metric("geminga_cluster_is_copy")), ([], 0))
+        # It has stayed on its disk, so it may delete at once.
+        geminga(original, "admin", "namespaces", "scan-offloaded-ledgers", "public/default", "--delete-orphans")
         copy.restart()
         wait_until("the copy is known", lambda: "is a copy" in "".join(copy_problems(copy)))
         self.assertEqual(copy.metric("geminga_cluster_is_copy"), 1)

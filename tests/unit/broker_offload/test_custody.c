@@ -76,6 +76,22 @@ Test(offload_custody, only_metadata_servers_that_are_all_new_raise_a_doubt) {
     json_decref(record);
 }
 
+Test(offload_custody, only_a_standalone_on_the_mount_of_its_last_proof_needs_no_new_one) {
+    static const char here[] = "directory-1" OFFLOAD_HOME_MOUNT "1";
+    static const char there[] = "directory-1" OFFLOAD_HOME_MOUNT "2";
+    struct offload_claim claim = {.run = "00000000000000ab"};
+    json_t *record = json_object();
+    offload_custody_note_claim(record, "east-1", here, true, &claim);
+    cr_expect_not(offload_custody_needs_proof(record, here));
+    cr_expect_eq(offload_custody_judge(record, there), OFFLOAD_CUSTODY_HELD);
+    offload_custody_note_claim(record, "east-1", there, false, &claim);
+    cr_expect(offload_custody_needs_proof(record, there), "a snapshot that restarts");
+    offload_custody_note_claim(record, "east-1", "a:2181", true, &claim);
+    cr_expect(offload_custody_needs_proof(record, "a:2181"));
+    cr_expect(offload_custody_needs_proof(record, here));
+    json_decref(record);
+}
+
 Test(offload_custody, a_restored_cluster_is_a_copy_and_inherits_only_by_an_adoption) {
     struct rt_arena arena = {0};
     json_t *record = offload_custody_decode(

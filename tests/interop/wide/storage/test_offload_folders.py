@@ -83,7 +83,7 @@ class Folders(PlacesCase):
 
 
 class Loading(PlacesCase):
-    config = ("transactionCoordinatorEnabled=true", "brokerDeduplicationEnabled=true", "geminga.claimIntervalSeconds=1",
+    config = ("transactionCoordinatorEnabled=true", "brokerDeduplicationEnabled=true",
               "brokerEntryMetadataInterceptors=org.apache.pulsar.common.intercept.AppendIndexMetadataInterceptor")
 
     def test_a_killed_broker_takes_messages_again_without_asking_the_store(self):
