@@ -17,7 +17,7 @@ struct replicated_send {
     struct client_send send;
     struct rt_list link;
     struct broker_replicator *replicator;
-    uint64_t ordinal;  // 0: of the compacted ledger, or of a non-persistent topic
+    uint64_t ordinal;  // 0: of the compacted ledger, or in no log
     uint64_t published_ms;
     struct proto_ml_position position;  // ledger -1: of a non-persistent topic
     struct broker_stored stored;
@@ -42,6 +42,7 @@ void replicator_patience_begin(struct broker_replicator *self);
 // replicator_send.c
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal);
 bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry);
+client_result replicator_subscriptions_send(struct broker_replicator *self);
 bool replicator_has_room(const struct broker_replicator *self);
 bool replicator_is_memory_scarce(const struct broker_replicator *self);
 

@@ -1,4 +1,5 @@
 // The sending side of a replicator: an entry from its sight to the other cluster's receipt.
+#include <assert.h>
 #include <stdio.h>
 
 #include "broker/forms/version.h"
@@ -6,6 +7,7 @@
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/entry_sight.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/pulsar_form.h"
@@ -38,7 +40,7 @@ static void confirmed(struct broker_replicator *self, const struct replicated_se
     replicator_recovered(self);
     if (sent->position.ledger < 0) return;
     replicator_entry_ack(self, sent->ordinal);
-    if (!sent->ordinal && self->cursor && self->state == REPLICATOR_STARTED)
+    if (!sent->ordinal && !sent->is_marker && self->cursor && self->state == REPLICATOR_STARTED)
         replication_compacted_confirm(&self->compacted, self->cursor, sent->position);
     if (!sent->is_marker) doubt_set(self, false);
     if (!sent->is_marker) confirmed_raise(self, sent->position);
@@ -191,6 +193,24 @@ static bool entry_skip(struct broker_replicator *self, const struct managed_entr
     client_result result = entry_send(self, &marker, &facts, (struct client_entry){0});
     rt_slice_drop(&marker.payload);
     return result_take(self, entry, result);
+}
+
+// The reports of positions lie behind all messages of a refill. Until they arrive, the standby
+// would have no subscription that keeps those messages from being trimmed.
+client_result replicator_subscriptions_send(struct broker_replicator *self) {
+    struct broker_entry_facts facts;
+    struct rt_buf bytes = {0};
+    replication_positions_introduce(self->topic, &bytes);
+    if (!bytes.size) return CLIENT_OK;
+    // It is in no log here. The position of a marker only names its receipt, so 0:0 will do.
+    struct managed_entry marker = {
+        .payload = rt_slice_copy(rt_loop_slabs(self->loop), NULL, rt_buf_bytes(&bytes))};
+    rt_buf_fini(&bytes);
+    rt_err err = broker_entry_facts(rt_slice_bytes(marker.payload), &facts);
+    assert(!err);
+    client_result result = entry_send(self, &marker, &facts, (struct client_entry){0});
+    rt_slice_drop(&marker.payload);
+    return result;
 }
 
 static void on_counted(struct broker_replicator *self, rt_err err) {

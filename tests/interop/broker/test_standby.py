@@ -260,6 +260,26 @@ class StandbyTest(unittest.TestCase):
         consumer = self.client(self.west).subscribe(self.topic, "s", consumer_type=pulsar.ConsumerType.Shared)
         self.assertEqual([consumer.receive(PATIENCE_MS).data() for _ in range(3)], [b"0", b"3", b"4"])
 
+    def test_standby_trims_no_backlog_during_a_refill(self):
+        self.turn_on()
+        topic, rate = f"persistent/{self.topic}", f"namespaces/{self.space}/replicatorDispatchRate"
+        self.east.ask("PUT", f"{topic}/subscription/s")
+        values = [b"%d" % i for i in range(6)]
+        for value in values:
+            self.publish(self.east, value)
+        wait_until("they have arrived", lambda: self.status(self.east)["loss"]["messages"] == 0)
+        self.east.ask("POST", rate, {"dispatchThrottlingRateInMsg": 2, "ratePeriodInSecond": 60})
+        self.west.ask("DELETE", f"{topic}?force=true")
+        wait_until("some have arrived again", lambda: self.status(self.east)["loss"]["messages"] in range(1, 6))
+        self.west.ask("PUT", f"{topic}/unload")
+        self.west.ask("POST", f"{topic}/trim")
+        self.east.ask("DELETE", rate)
+        self.east.ask("PUT", f"{topic}/unload")
+        self.run_in(self.east, "switch", "--to", "west")
+        consumer = self.client(self.west).subscribe(self.topic, "s")
+        for value in values:
+            self.assertEqual(consumer.receive(PATIENCE_MS).data(), value)
+
     def test_restored_standby_gets_only_what_it_lacks(self):
         self.turn_on()
         self.keep_for_kafka()

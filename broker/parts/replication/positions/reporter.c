@@ -3,6 +3,8 @@
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/topic/marker_entry.h"
+#include "broker/topic/mirror.h"
 
 enum {
     NAMED_MAX = 10000,  // a subscription that has passed more entries looks for a snapshot
@@ -45,7 +47,7 @@ void reporter_send(struct positions *self) {
     report_writer_fini(&self->report);
 }
 
-void reporter_begin(struct positions *self, const struct broker_subscription *subscription) {
+static void head_add(struct report_writer *report, const struct broker_subscription *subscription) {
     struct report_item item = {.kind = REPORT_SUBSCRIPTION,
                                .bytes = rt_bytes_of(subscription->name)};
     item.subscription.class = positions_class_of(subscription);
@@ -53,7 +55,25 @@ void reporter_begin(struct positions *self, const struct broker_subscription *su
     item.subscription.epoch = (uint64_t)group.epoch;
     item.subscription.moved_ms = (uint64_t)group.moved_ms;
     item.subscription.is_common = (group.flags & REPLICATION_GROUP_IS_COMMON) != 0;
-    report_add(&self->report, &item);
+    report_add(report, &item);
+}
+
+void reporter_begin(struct positions *self, const struct broker_subscription *subscription) {
+    head_add(&self->report, subscription);
+}
+
+void replication_positions_introduce(struct broker_topic *topic, struct rt_buf *entry) {
+    struct report_writer report = {0};
+    if (!positions_of(topic)) return;
+    positions_replicate_all(topic);
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (replication_position_travels(at) && !broker_subscription_only_shows(at))
+            head_add(&report, at);
+    }
+    if (report.bytes.size)
+        broker_marker_entry_encode(REPLICATION_REPORT, rt_buf_bytes(&report.bytes),
+                                   RT_BYTES(NULL, 0), broker_stats_now_ms(topic->topics), entry);
+    report_writer_fini(&report);
 }
 
 static void tell(struct telling *self, const struct report_item *item) {
