@@ -23,6 +23,7 @@ struct lane {
     // Sets of keys. In `noted` the value says whether a user has set the definition.
     json_t *noted, *listed;
     json_t *failed;  // to be tried again: [the reason to report or null, whether a user has set it]
+    int64_t noted_ms;  // no change in `noted` was reported before this time
     bool wants_list, has_list_failed;
     bool has_rested;  // it has read all keys of its first listing
 
@@ -51,6 +52,8 @@ static void step_soon(struct lane *self) {
 }
 
 static void key_note(struct lane *self, const char *key, bool is_explicit) {
+    if (!json_object_size(self->noted) && !(self->key && self->is_noted))
+        self->noted_ms = definitions_now_ms(self->face.service);
     is_explicit |= json_is_true(json_object_get(self->noted, key));
     json_object_set_new(self->noted, key, json_boolean(is_explicit));
     step_soon(self);
@@ -251,6 +254,10 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
     // Another value than the applied one is a change of this cluster, and must not be overwritten.
     if (self->applied) self->record.here.base = self->record.here.next = self->applied;
     self->step = definition_settle(&self->record, &sight);
+    // A change may have waited for the lane, and must not seem younger than it is.
+    const bool is_published = self->record.version != (stored ? stored->version : 0);
+    if (is_published && self->is_noted && self->record.local_ms)
+        self->record.local_ms = self->noted_ms;
     self->record.here.period_ms = period_ms;
     self->record.here.is_original = is_first ? value != NULL : former.is_original;
     if (sight.is_late && former.is_pending && !stored->value && self->record.value &&

@@ -3,6 +3,7 @@
 import contextlib
 import shutil
 import signal
+import time
 import unittest
 
 import pulsar
@@ -87,13 +88,14 @@ class Queues(RegionsCase):
         west = self.channel(self.west)
         west.call("queue.delete", queue=self.queue)
         west.call("exchange.delete", exchange=self.exchange)
+        time.sleep(0.5)  # the age of a deletion lacks the time in which it is sent
         come_back(space)
         self.pass_a_queue(self.west, self.east)
         self.assertEqual(self.count(self.east), 3)
         wait_until("the queue is back", lambda: self.count(self.west) is not None)
         self.publish(self.channel(self.east), [b"later"], self.exchange)
         wait_until("it gets messages again", lambda: self.count(self.west))
-        self.assertEqual(self.count(self.east), 4)
+        self.await_count(self.east, 4)
         self.channel(self.west).call("queue.delete", queue=self.queue)
         self.await_count(self.east, None)
 
