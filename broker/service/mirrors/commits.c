@@ -34,7 +34,9 @@ struct committing {
     struct rt_bytes topic, name;
     struct broker_mirror_commit commit;
     int64_t epoch;
-    uint64_t done;  // of the mirror, when the offset was asked for
+    uint64_t done;     // of the mirror, when the offset was asked for
+    uint32_t partial;  // likewise
+    bool settles;      // nothing is left to commit, if the mirror shows the coordinator's offset
     struct broker_offset_query query;
     struct broker_remote_call call;
 };
@@ -54,6 +56,13 @@ static void committing_end(struct committing *self, bool is_done) {
     if (mirror) replication_mirror_committed(mirror, is_done);
 }
 
+static bool is_unchanged(const struct committing *self, const struct broker_subscription *mirror) {
+    return replication_group_load(mirror).epoch == self->epoch &&
+           broker_subscription_acks(mirror)->done == self->done &&
+           broker_mirror_partial(mirror) == self->partial &&
+           broker_mirror_state(mirror).offset == self->commit.shown;
+}
+
 static void on_verdict(struct broker_remote_call *call, const struct broker_refusal *refusal,
                        struct rt_bytes answer) {
     struct committing *self = rt_container_of(call, struct committing, call);
@@ -67,6 +76,8 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
             group.arrived = -1;
         replication_group_store(mirror, &group);
     }
+    if (self->settles && verdict != BROKER_MIRROR_OUTDATED && is_unchanged(self, mirror))
+        replication_group_flag(mirror, PENDING, false);
     if (verdict == BROKER_MIRROR_SEPARATE) replication_note_conflict(mirror);
     if (verdict == BROKER_MIRROR_ABSENT && (group.flags & REPLICATION_GROUP_IS_DELETED) &&
         !mirror->is_fenced)
@@ -105,7 +116,7 @@ static void coordinator_ask(struct committing *self, const struct broker_subscri
 static int64_t offset_of(const struct broker_subscription *mirror,
                          const struct broker_offset_answer *answer) {
     const struct broker_acks *acks = broker_subscription_acks(mirror);
-    uint32_t consumed = broker_batch_acks_first_left(broker_acks_batch(acks, acks->done + 1));
+    uint32_t consumed = broker_mirror_partial(mirror);
     bool has_begun =
         consumed || acks->done > broker_ledger_list_first(managed_ledger_spans(mirror->topic->log));
     int64_t offset = has_begun ? answer->offset + consumed : answer->bounds.start;
@@ -123,8 +134,10 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
     if (offset > shown || (offset < shown && (group.flags & REPLICATION_GROUP_GOES_BACK))) {
         self->commit.act = BROKER_MIRROR_COMMITS;
         self->commit.offset = offset;
-    } else if (!(group.flags & REPLICATION_GROUP_HAS_COMMITTED)) {  // else `shown` is out of date
-        group.flags &= ~PENDING;
+    } else {
+        self->settles = true;
+        self->partial = broker_mirror_partial(mirror);
+        self->commit.shown = shown;
     }
     // The move for the last commit has not come yet, and has to be recognized.
     if (group.arrived >= 0 && self->commit.act == BROKER_MIRROR_COMMITS)

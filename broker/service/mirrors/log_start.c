@@ -99,16 +99,11 @@ static void position_ask(struct cut *self) {
 
 // FOR ANOTHER CLUSTER: the log start rises to the first record that it has not named.
 
-static uint32_t partial_of(const struct broker_subscription *mirror) {
-    const struct broker_acks *acks = broker_subscription_acks(mirror);
-    return broker_batch_acks_first_left(broker_acks_batch(acks, acks->done + 1));
-}
-
 // A report that has arrived meanwhile needs another round.
 static void arrival_end(struct cut *self, rt_err err) {
     struct broker_subscription *mirror = mirror_of(self);
     if (!mirror || broker_subscription_acks(mirror)->done != self->done ||
-        partial_of(mirror) != self->partial)
+        broker_mirror_partial(mirror) != self->partial)
         err = RT_EAGAIN;
     if (!err) replication_group_flag(mirror, REPLICATION_GROUP_ADVANCES, false);
     cut_end(self, err);
@@ -206,6 +201,6 @@ bool broker_log_start_follow(struct broker_service *service, struct broker_subsc
         return false;
     struct cut *self = cut_start(service, mirror->topic);
     self->done = broker_subscription_acks(mirror)->done;
-    self->partial = partial_of(mirror);
+    self->partial = broker_mirror_partial(mirror);
     return true;
 }

@@ -7,11 +7,19 @@
 
 #include "broker/parts/offsets/offsets.h"
 #include "broker/service/service.h"
+#include "broker/topic/batch_front.h"
+#include "broker/topic/subscription.h"
 
 // As broker_offsets_ask, for a client's BROKER_OFFSET_DELETE_BELOW.
 void broker_log_start_raise(struct broker_service *service, struct broker_topic *topic,
                             struct broker_offset_query *query);
 // The replication_commit_fn of that mirror.
 bool broker_log_start_follow(struct broker_service *service, struct broker_subscription *mirror);
+
+// Returns how many messages at the front of a mirror's next entry are acknowledged.
+static inline uint32_t broker_mirror_partial(const struct broker_subscription *mirror) {
+    const struct broker_acks *acks = broker_subscription_acks(mirror);
+    return broker_batch_acks_first_left(broker_acks_batch(acks, acks->done + 1));
+}
 
 #endif
