@@ -17,7 +17,7 @@ static struct log {
     struct known_record {
         int64_t offset;
         const struct message *message;
-        bool is_accepted;
+        uint64_t accepted_ns;  // by the share group; 0: not yet
     } records[RECORDS_MAX];
 } logs[REGIONS][TOPICS][PARTITIONS_MAX];
 
@@ -189,11 +189,13 @@ void offsets_check_gap(const struct channel *channel, int64_t first, int64_t end
     }
 }
 
+// After a forced promotion the former region's positions are replaced by those of the new one.
 void offsets_check_acquired(const struct channel *channel, const struct message *message,
                             int64_t offset) {
     offsets_check_record(channel, message, offset);
     EACH_RECORD(known, log_of(channel)) {
-        if (known->offset == offset && known->is_accepted)
+        if (known->offset == offset && known->accepted_ns &&
+            !standby_was_deposed_since(channel->process->region, known->accepted_ns))
             rule_broken("acknowledgements last", "the share group got %lld of %s again",
                         (long long)offset, log_text(channel));
     }
@@ -202,7 +204,7 @@ void offsets_check_acquired(const struct channel *channel, const struct message 
 void offsets_accept(const struct channel *channel, int64_t offset) {
     run.verdict->kafka_reached[KAFKA_ACCEPTED]++;
     EACH_RECORD(known, log_of(channel)) {
-        known->is_accepted |= known->offset == offset;
+        if (known->offset == offset) known->accepted_ns = now_ns();
     }
 }
 
@@ -254,7 +256,7 @@ void group_name_choose(struct kafka_process *process, const char *role) {
 struct commit *commit_add(const struct kafka_process *process, unsigned partition, int64_t offset) {
     if (commit_count == COMMITS_MAX) return NULL;
     struct commit *commit = &commits[commit_count];
-    *commit = (struct commit){.partition = partition, .offset = offset};
+    *commit = (struct commit){.partition = partition, .offset = offset, .sent_ns = now_ns()};
     memcpy(commit->group, process->group, sizeof(commit->group));
     snprintf(commit->metadata, sizeof(commit->metadata), "#%u", commit_count++);
     trace("%s commits %lld of partition %u as %s", commit->group, (long long)offset, partition,
@@ -293,6 +295,7 @@ static void commit_check_latest(const struct kafka_process *process,
         if ((int32_t)c->partition != fetched->partition_index || strcmp(c->group, group) != 0)
             continue;
         if (rt_bytes_equal(fetched->metadata, rt_bytes_of(c->metadata))) found = c;
+        if (standby_was_deposed_since(process->region, c->sent_ns)) continue;
         if (c->txn ? c->txn->state == TXN_COMMITTED : c->is_confirmed) latest = c;
     }
     int64_t expected = found ? found->offset : -1;

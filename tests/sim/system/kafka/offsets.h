@@ -44,6 +44,7 @@ struct commit {
     char group[KAFKA_NAME_SIZE], metadata[16];
     unsigned partition;
     int64_t offset;
+    uint64_t sent_ns;
     struct transaction *txn;  // or NULL
     bool is_confirmed;
 };

@@ -91,11 +91,14 @@ struct job *job_identify(struct rt_bytes data) {
     rule_broken("only what was sent arrives", "a job has %zu other bytes", data.size);
 }
 
+bool job_has_seen_promotion(const struct job *job) {
+    return standby_was_deposed_since(EAST, job->sent_ns) ||
+           standby_was_deposed_since(WEST, job->sent_ns);
+}
+
 bool job_is_undisturbed(const struct job *job) {
-    for (unsigned r = 0; r < 2; r++) {
-        if (!was_calm(r, job->sent_ns) || standby_was_deposed_since(r, job->sent_ns)) return false;
-    }
-    return !job->is_in_doubt;
+    return was_calm(EAST, job->sent_ns) && was_calm(WEST, job->sent_ns) &&
+           !job_has_seen_promotion(job) && !job->is_in_doubt;
 }
 
 bool job_take(struct job *job, enum job_stage stage) {
@@ -223,8 +226,7 @@ static void unsent_take(struct audience_place place, struct rt_bytes data) {
     struct job *job = job_identify(data);
     (void)place;
     job->is_unsent = true;
-    if (!standby_was_deposed_since(EAST, job->sent_ns) &&
-        !standby_was_deposed_since(WEST, job->sent_ns))
+    if (!job_has_seen_promotion(job))
         rule_broken("only a promotion sets messages aside", "job %u is unsent", job->number);
 }
 

@@ -38,6 +38,7 @@ void job_client_ended(enum job_client client, const char *why);
 
 bool job_may_take(void);
 struct job *job_identify(struct rt_bytes data);
+bool job_has_seen_promotion(const struct job *job);
 // Whether it has seen only planned switches since it was sent, and no fault, unload or promotion.
 bool job_is_undisturbed(const struct job *job);
 // Returns whether the worker acknowledges it. Otherwise it rejects it.

@@ -81,8 +81,9 @@ static void on_producer(struct client_producer_owner *owner, client_result resul
 
 // THE WORKER
 
+// A promotion may repeat the last attempt, whose failure has arrived without its dead letter.
 static void retry_check(const struct job *job, uint32_t count) {
-    if (count > RETRIES_MAX || count > job->rejections)
+    if ((count > RETRIES_MAX && !job_has_seen_promotion(job)) || count > job->rejections)
         rule_broken("retries have a limit", "job %u has the count %u after %u rejections",
                     job->number, count, job->rejections);
     if (!job->rejections || !job_is_undisturbed(job) || standby_may_refuse(worker_region, now_ns()))
