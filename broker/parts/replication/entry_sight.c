@@ -44,7 +44,6 @@ static void restriction_note(const struct broker_replicator *self,
 
 static bool is_addressed(const struct broker_replicator *self, const struct managed_entry *entry,
                          const struct broker_entry_facts *facts, struct rt_bytes *schema) {
-    // Only an adopted copy needs its metadata read.
     bool is_adopted =
         self->leads && replication_refill_adopts(&self->refill, self->cluster, entry, facts);
     if (facts->is_replicated && !is_adopted) return false;

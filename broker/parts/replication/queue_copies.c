@@ -3,6 +3,7 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/feed_starts.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/topic/marker_entry.h"
 #include "broker/topic/queue_topic.h"
@@ -47,13 +48,8 @@ static const struct broker_subscription *view_of(const struct broker_topic *topi
 // ORIGINS OF MESSAGES
 
 uint64_t queue_copies_id_of(const struct broker_producer *producer) {
-    struct rt_reader r = rt_reader_over(rt_buf_bytes(&producer->party.metadata));
-    for (struct proto_pulsar_property pair;
-         producer->is_replicator && broker_party_next(&r, &pair);) {
-        if (rt_bytes_equal(pair.key, RT_BYTES_LITERAL(BROKER_QUEUE_ID_PROPERTY)))
-            return broker_queue_id_parse(pair.value);
-    }
-    return 0;
+    if (!producer->is_replicator) return 0;
+    return broker_queue_id_parse(replication_property_of(producer, BROKER_QUEUE_ID_PROPERTY));
 }
 
 bool queue_copies_reach_origin(const struct broker_topic *topic, struct rt_bytes metadata,
@@ -94,7 +90,7 @@ rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes clu
 
 // The name of a replicator is "pulsar.repl.FROM-->TO".
 static void copies_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
-    static const struct rt_bytes prefix = RT_BYTES_LITERAL("pulsar.repl.");
+    static const struct rt_bytes prefix = RT_BYTES_LITERAL(REPLICATION_CURSOR_PREFIX);
     struct copies *self = producer->is_replicator ? copies_of(topic) : NULL;
     if (!self || !queue_copies_id_of(producer) || !rt_bytes_starts_with(producer->name, prefix))
         return;
