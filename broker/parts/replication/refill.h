@@ -4,8 +4,8 @@
 // The producer of the active cluster's replicator makes a claim: the last message of each cluster
 // that the standby must have. A standby that lacks one refuses the producer, and says what it has.
 // So no later message overtakes the lost ones, and a crash only repeats the refusal. The replicator
-// then moves its cursor back. Each producer of a refill first names the subscriptions, so that the
-// standby trims none of their messages.
+// then moves its cursor back. Each producer first names the subscriptions, so that the standby
+// trims none of their messages.
 //
 // Lost messages that the standby had itself published are adopted: they are sent, and named in
 // reports of positions, as if they had been published here.

@@ -280,7 +280,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     self->is_from_start = self->cursor && self->cursor->cursor &&
                           broker_subscription_acks(self->cursor)->done <=
                               broker_ledger_list_first(managed_ledger_spans(self->topic->log));
-    if (self->refill.state != REFILL_OVER && broker_replicator_has_additions(self))
+    if (self->leads && broker_replicator_has_additions(self))
         result = replicator_subscriptions_send(self);
     if (result) return replicator_fail(self, client_result_text(result));
     replicator_go_on(self);

@@ -195,8 +195,8 @@ static bool entry_skip(struct broker_replicator *self, const struct managed_entr
     return result_take(self, entry, result);
 }
 
-// The reports of positions lie behind all messages of a refill. Until they arrive, the standby
-// would have no subscription that keeps those messages from being trimmed.
+// A standby may have lost subscriptions, and the next report of positions lies behind the backlog.
+// Until that arrives, nothing there would keep their messages from being trimmed.
 client_result replicator_subscriptions_send(struct broker_replicator *self) {
     struct broker_entry_facts facts;
     struct rt_buf bytes = {0};

@@ -280,6 +280,21 @@ class StandbyTest(unittest.TestCase):
         for value in values:
             self.assertEqual(consumer.receive(PATIENCE_MS).data(), value)
 
+    def test_standby_that_has_lost_only_a_subscription_gets_it_before_the_next_message(self):
+        self.turn_on()
+        topic = f"persistent/{self.topic}"
+        self.run_in(self.east, "switch", "--to", "west")
+        self.west.ask("PUT", f"{topic}/subscription/s")
+        self.run_in(self.east, "switch", "--to", "east")
+        self.west.ask("DELETE", f"{topic}?force=true")
+        self.publish(self.east, b"waits")
+        wait_until("it has arrived", lambda: self.status(self.east)["loss"]["messages"] == 0)
+        self.west.ask("PUT", f"{topic}/unload")
+        self.west.ask("POST", f"{topic}/trim")
+        self.run_in(self.east, "switch", "--to", "west")
+        self.publish(self.west, b"later")
+        self.assertEqual(self.client(self.west).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"waits")
+
     def test_restored_standby_gets_only_what_it_lacks(self):
         self.turn_on()
         self.keep_for_kafka()
