@@ -94,8 +94,8 @@ struct mqtt_handover {
     uint64_t series;
     uint32_t period;  // of a follower: shards at this distance have the same sources
 };
-// `space` is valid. The caller waits for the log before it answers.
-struct mqtt_handover mqtt_shard_handover(struct mqtt_shard *shard, struct rt_bytes space,
+// `name` is a valid namespace. The caller waits for the log before it answers.
+struct mqtt_handover mqtt_shard_handover(struct mqtt_shard *shard, struct rt_bytes name,
                                          struct mqtt_handover_question question);
 
 #endif
