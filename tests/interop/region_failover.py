@@ -35,7 +35,7 @@ QUIET = pulsar.ConsoleLogger(pulsar.LoggerLevel.Error)  # With a logger of Pytho
 AGAIN_S, PAUSE_S, POLL_S, SEND_S, PATIENCE_S = 5, 5, 0.05, 0.02, 30
 # Kafka's consumers commit every 5 s by default, which comes on top of the time in which the commit travels.
 COMMIT_S = {"kafka": 5}
-SHORT_SESSION_S = 6
+SHORT_SESSION_S, DEFAULT_SESSION_S = 6, 45
 
 
 class Pulsar:
@@ -330,7 +330,8 @@ def switch_back(east, west, flows, counts, seconds):
     east.start()
     east.ask("POST", "clusters/west", west.addresses())
     wait_until("east follows", lambda: region_command(east, "standby", SPACE)["active"] == "west")
-    time.sleep(max(seconds, SHORT_SESSION_S + 1))  # until Kafka's lost consumer has left its group in east
+    session_s = SHORT_SESSION_S if Kafka.hurries else DEFAULT_SESSION_S
+    time.sleep(max(seconds, session_s + 1))  # until Kafka's lost consumer has left its group in east
     stop([flow.consumer for flow in flows])
     before = {flow.name: {number: len(times) for number, times in flow.delivered.items()} for flow in flows}
     pause_ms = region_command(east, "switch", SPACE, "--to", "east")["pauseMs"]
