@@ -226,13 +226,14 @@ static bool is_late(const struct lane *self, const struct broker_definition *rec
                definitions_period_ms(self->space, self->kind->has_messages(record->key));
 }
 
-// At the first read in a period, only a change that the kind has reported is known to be of it.
+// At the first read in a period, only a change that the kind has reported since is of it.
 static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
     const struct broker_definition *stored = record_load(self);
     const struct broker_definition_here former = self->record.here;
     const int64_t period_ms =
         self->kind->has_messages ? definitions_period_ms(self->space, true) : 0;
     const bool is_first = former.period_ms != period_ms;
+    const bool is_reported = self->is_noted && self->noted_ms >= period_ms;
     const struct definition_sight sight = {.value = value,
                                            .made_ms = self->face.made_ms,
                                            .lacks_subject = lacks_subject,
@@ -245,7 +246,7 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
                                            .publishes = json_array_size(self->face.clusters) > 0,
                                            .is_late = is_late(self, &self->record),
                                            .may_be_old =
-                                               is_first && (!self->is_noted || former.is_pending),
+                                               is_first && (!is_reported || former.is_pending),
                                            .cluster = definitions_cluster(self->space),
                                            .now_ms = definitions_now_ms(self->face.service)};
     if (value &&

@@ -85,6 +85,7 @@ class Queues(RegionsCase):
         self.await_count(self.west, 3)
         self.pass_a_queue(self.east, self.west)
         leave(space)
+        time.sleep(0.5)  # brokers learn of it after the answer
         west = self.channel(self.west)
         west.call("queue.delete", queue=self.queue)
         west.call("exchange.delete", exchange=self.exchange)
