@@ -198,6 +198,7 @@ void broker_origins_forget(const struct broker_auth *auth, const struct broker_n
 struct origin_notes *origin_notes_new(struct rt_machine *machine, struct broker_tables *tables) {
     struct origin_notes *self = RT_NEW(struct origin_notes);
     self->machine = machine;
+    self->log_limit.burst = 2;
     self->tables = tables;
     return self;
 }
