@@ -59,6 +59,9 @@ void broker_subscription_replicate(struct broker_subscription *subscription);
 // The acknowledgements of a subscription travel while it has a consumer. This call lets them travel
 // that were made without one.
 void broker_subscription_note_consumed(struct broker_subscription *subscription);
+// The broker has dropped an entry that no consumer would get, which is no operator's skip. `done`:
+// the subscription's position before that.
+void replication_note_swept(struct broker_subscription *subscription, uint64_t done);
 // Stored entries are hidden from now on (broker/parts/standby), and stop no position.
 void broker_replication_note_hidden(struct broker_topic *topic);
 // An entry has failed, and its new count is stored (broker/parts/queues/retries).

@@ -1,5 +1,6 @@
 #include "broker/parts/queues/shared/sweeper.h"
 
+#include "broker/parts/replication/replication.h"
 #include "broker/storage/log/scattered_read.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/delivery.h"
@@ -90,8 +91,11 @@ static bool entry_judge(struct queue_sweeper *self, const struct managed_entry *
     if (sight == BROKER_SIGHT_WAITS) return false;
     (void)broker_ordinal_set_remove(&self->due, entry->ordinal);
     if (sight == BROKER_SIGHT_SKIPPED ||
-        (sight == BROKER_SIGHT_SENT && self->owner->removes(self->owner, entry, &facts)))
+        (sight == BROKER_SIGHT_SENT && self->owner->removes(self->owner, entry, &facts))) {
+        const uint64_t done = broker_subscription_acks(self->subscription)->done;
         (void)broker_subscription_ack(self->subscription, entry->ordinal, NULL, 0);
+        replication_note_swept(self->subscription, done);
+    }
     return true;
 }
 

@@ -99,6 +99,12 @@ void broker_subscription_note_consumed(struct broker_subscription *subscription)
     positions_tick_later(self);
 }
 
+void replication_note_swept(struct broker_subscription *subscription, uint64_t done) {
+    struct traveller *traveller = traveller_find(subscription);
+    if (traveller && traveller->has_news && traveller->done == done)
+        traveller->done = broker_subscription_acks(subscription)->done;
+}
+
 void replication_note_retry(struct broker_subscription *subscription, uint64_t ordinal) {
     struct traveller *traveller = ready_of(subscription) ? traveller_get(subscription) : NULL;
     if (traveller) traveller_look(traveller);
