@@ -94,7 +94,7 @@ bool replication_leads(const struct broker_subscription *cursor) {
     return is_standby;
 }
 
-static struct broker_dedup_last last_copy_of(const struct broker_subscription *cursor) {
+struct broker_dedup_last replication_last_copy_of(const struct broker_subscription *cursor) {
     struct rt_buf name = {0};
     rt_buf_print(&name, "%s-->%s", cursor->name, cursor->topic->topics->spaces.cluster);
     const struct broker_dedup_last last = broker_dedup_last_of(cursor->topic, rt_buf_bytes(&name));
@@ -107,7 +107,7 @@ static struct broker_dedup_last last_copy_of(const struct broker_subscription *c
 static struct claim claim_of(const struct broker_subscription *cursor,
                              struct proto_ml_position confirmed) {
     const struct replication_refill refill = replication_refill_load(cursor);
-    const struct broker_dedup_last copy = last_copy_of(cursor);
+    const struct broker_dedup_last copy = replication_last_copy_of(cursor);
     bool is_adopted = !broker_position_compare(copy.position, refill.source);
     if (confirmed.ledger < 0 && refill.state != REFILL_WHOLE)
         confirmed = replication_lacks_older(cursor);
@@ -162,8 +162,9 @@ struct replication_refill replication_refill_begin(struct broker_subscription *c
     if (is_before(holdings->of_standby, claim_of(cursor, confirmed).holdings.of_standby)) {
         replication_cursor_position_set(cursor->cursor, ADOPTED, end);
         replication_cursor_position_set(cursor->cursor, KEPT, holdings->of_standby);
-        replication_cursor_position_set(cursor->cursor, SOURCE, last_copy_of(cursor).position);
-        replication_lacks_note_lost(cursor, last_copy_of(cursor).position);
+        replication_cursor_position_set(cursor->cursor, SOURCE,
+                                        replication_last_copy_of(cursor).position);
+        replication_lacks_note_lost(cursor, replication_last_copy_of(cursor).position);
     }
     replication_cursor_position_set(cursor->cursor, END, end);
     managed_cursor_set_number(cursor->cursor, STATE, &state);

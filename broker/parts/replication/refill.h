@@ -14,6 +14,7 @@
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REFILL_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_REFILL_H
 
+#include "broker/parts/dedup/losses.h"
 #include "broker/topic/topic.h"
 
 #define REPLICATION_CLAIM_PROPERTY "geminga.claim"
@@ -42,6 +43,8 @@ struct replication_refill replication_refill_find(const struct broker_topic *top
 bool replication_refill_adopts(const struct replication_refill *refill, const char *cluster,
                                const struct managed_entry *entry,
                                const struct broker_entry_facts *facts);
+// Returns the last message that the cursor's cluster has sent here.
+struct broker_dedup_last replication_last_copy_of(const struct broker_subscription *cursor);
 
 // THE ACTIVE CLUSTER. `confirmed` is the last message that the standby has confirmed.
 

@@ -345,6 +345,46 @@ class StandbyTest(unittest.TestCase):
         self.topic = late
         self.assertEqual(self.records(self.west), [(0, b"old"), (1, b"new")])
 
+    def trim_in_west(self):
+        for region in self.regions:
+            wait_until("they have arrived", lambda at=region: self.status(at)["loss"]["messages"] == 0)
+        topic = f"persistent/{self.topic}"
+        self.west.ask("PUT", f"{topic}/unload")
+        wait_until("they are trimmed", lambda: self.west.ask("POST", f"{topic}/trim") or not self.west.ask(
+            "GET", f"{topic}/internalStats")["numberOfEntries"])
+
+    def test_backlog_that_the_standby_had_trimmed_holds_up_a_switch_until_a_refill(self):
+        replicate(self.regions, self.space)
+        self.east.ask("PUT", f"persistent/{self.topic}/subscription/s")
+        self.publish(self.east, b"old")
+        self.trim_in_west()
+        self.turn_on()
+        self.assertIn("a backlog that the standby lacks",
+                      self.run_in(self.east, "switch", "--to", "west", "--timeout", "1", status=1))
+        self.assertIsNone(self.status(self.east)["loss"]["messages"])
+        self.west.ask("DELETE", f"persistent/{self.topic}?force=true")
+        self.run_in(self.east, "switch", "--to", "west")
+        self.assertEqual(self.client(self.west).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"old")
+
+    def test_own_messages_that_a_promoted_standby_had_trimmed_stay_unacknowledged(self):
+        replicate(self.regions, self.space)
+        self.east.ask("PUT", f"persistent/{self.topic}/subscription/s")
+        self.publish(self.west, b"old")
+        self.trim_in_west()
+        self.turn_on()
+        wait_until("the lack is known", lambda: self.status(self.east)["loss"]["messages"] is None)
+        self.run_in(self.west, "promote", "--force")
+        consumer = self.client(self.west).subscribe(self.topic, "s")
+        for _ in range(3):  # each report takes a tick, so a snapshot is among them
+            self.publish(self.west, b"new")
+            wait_until("it has arrived", lambda: self.status(self.west)["loss"]["messages"] == 0)
+            before = self.backlog(self.east)
+            consumer.acknowledge(consumer.receive(PATIENCE_MS))
+            wait_until("it is acknowledged", lambda limit=before: self.backlog(self.east) < limit)
+        consumer.close()
+        self.run_in(self.west, "switch", "--to", "east")
+        self.assertEqual(self.client(self.east).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"old")
+
     def test_pause_of_the_replication_is_filled(self):
         self.keep_for_kafka()
         self.turn_on()

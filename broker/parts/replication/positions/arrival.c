@@ -65,6 +65,9 @@ static void group_restart(struct broker_subscription *subscription, struct repli
                       REPLICATION_GROUP_IS_BEHIND_LOG | REPLICATION_GROUP_HAS_COMMITTED);
     group->flags |= REPLICATION_GROUP_IS_COPY | (subscription->is_mirror ? pending : 0);
     replication_group_store(subscription, group);
+    // The epoch of a promotion only undoes what was consumed here.
+    if (group->epoch > positions_epoch_min(subscription->topic))
+        replication_start_note(subscription);
     positions_of(subscription->topic)->is_resetting = true;
     broker_subscription_reset(
         subscription, broker_ledger_list_first(managed_ledger_spans(subscription->topic->log)));

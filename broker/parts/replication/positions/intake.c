@@ -8,7 +8,10 @@
 #include "broker/parts/replication/positions/arrival.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "runtime/log.h"
+
+#define START_SEEN "geminga.start.seen"  // the id of the last start that was applied
 
 enum {
     QUEUE_BYTES = 16 << 20,
@@ -31,9 +34,10 @@ struct horizon {
 
 struct section {
     struct arrival arrival;
-    struct rt_buf items, horizons;  // ACKED, PARTIAL and RETRY, by origin
+    struct rt_buf items, horizons;  // ACKED, PARTIAL and RETRY, or START, by origin
     uint64_t position;              // the subscription has consumed up to this ordinal
     uint64_t at;                    // the search has looked at the entries in front of this one
+    int64_t start;                  // the id, if the section tells a start
     unsigned waits;
 };
 
@@ -140,6 +144,7 @@ static void item_take(struct intake *self, const struct report_item *item) {
         section->arrival.deleted_ms = item->deletion.time_ms;
         section->arrival.heard_ms = item->deletion.heard_ms;
         return;
+    case REPORT_START: section->start = (int64_t)item->id; return item_keep(self, item);
     default: return item_keep(self, item);
     }
 }
@@ -326,6 +331,47 @@ static bool items_apply(struct intake *self) {
     return true;
 }
 
+static void missed_match(struct intake *self, const struct origin_run *run) {
+    const struct report_item *items = (const void *)self->section.items.data;
+    for (size_t i = 0; i < self->section.items.size / sizeof(*items); i++) {
+        const struct entry_origin *start = &items[i].origin;
+        int order = entry_origin_compare_ledgers(&run->origin, start);
+        int64_t count = order ? INT64_MAX : start->position.entry - run->origin.position.entry;
+        if (!rt_bytes_equal(run->origin.cluster, start->cluster) || order > 0 || count <= 0)
+            continue;
+        replication_lacks_note_missed(self->subscription, (uint64_t)count > run->last - run->first
+                                                              ? run->last
+                                                              : run->first + (uint64_t)count - 1);
+    }
+}
+
+// Finds the unacknowledged messages that the sender's copy never had. A start creates no
+// subscription, and counts in any epoch.
+static bool start_apply(struct intake *self) {
+    struct section *section = &self->section;
+    struct broker_subscription *subscription = self->subscription;
+    uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic_of(self)->log));
+    struct origin_run run;
+    int64_t seen = 0;
+    if (!subscription || !replication_position_travels(subscription) ||
+        positions_class_of(subscription) != section->arrival.head.subscription.class)
+        return true;
+    if (managed_cursor_number(subscription->cursor, START_SEEN, &seen) && seen == section->start)
+        return true;
+    const struct broker_acks *acks = broker_subscription_acks(subscription);
+    for (; (section->at = broker_acks_next_open(acks, section->at ? section->at : 1)) <= last &&
+           !is_searched(section, section->at);
+         section->at = run.last + 1) {
+        if (!run_find(self, section->at, &run)) return false;
+        if (run.kind != ORIGIN_NAMED) continue;
+        missed_match(self, &run);
+        horizon_pass(section, &run);
+    }
+    managed_cursor_set_number(subscription->cursor, START_SEEN, &section->start);
+    replication_cursor_flush(subscription->cursor);
+    return true;
+}
+
 static void intake_run(struct intake *self);
 
 static void on_created(struct broker_wait *wait, rt_err err) {
@@ -355,6 +401,7 @@ static bool subscription_create(struct intake *self) {
 static bool section_apply(struct intake *self) {
     struct arrival *arrival = &self->section.arrival;
     self->subscription = broker_topic_subscription(topic_of(self), arrival->head.bytes);
+    if (self->section.start) return start_apply(self);
     if (!self->subscription) return subscription_create(self);
     if (self->subscription->is_fenced) return !pause_begin(self);
     if (!arrival_admit(arrival, self->subscription)) return true;

@@ -17,6 +17,7 @@
 #define LOST "geminga.lost"
 #define LOST_SOURCE "geminga.lostSource"  // the last lost message, in the former log
 #define BIRTH "geminga.birth"
+#define MISSED "geminga.missed"
 
 enum { LEDGERS_MAX = 16 };  // at each end
 
@@ -63,6 +64,12 @@ bool replication_log_has(struct rt_bytes text, struct proto_ml_position position
             return position.entry < entries && (uint64_t)date_ms <= latest_ms;
     }
     return false;
+}
+
+static uint64_t ordinal_of(const struct broker_subscription *cursor, const char *name) {
+    const struct proto_ml_position position = replication_cursor_position(cursor->cursor, name);
+    if (position.ledger < 0) return 0;
+    return broker_ordinal_upto(managed_ledger_spans(cursor->topic->log), position);
 }
 
 // NOTING
@@ -122,7 +129,13 @@ void replication_lacks_note_refill(struct broker_subscription *cursor, bool is_w
     const struct proto_ml_position none = {-1, -1};
     if (!broker_position_compare(replication_cursor_position(cursor->cursor, LOST_SOURCE), adopted))
         replication_cursor_position_set(cursor->cursor, LOST, none);
-    if (is_whole) replication_cursor_position_set(cursor->cursor, UNSENT, none);
+    if (!is_whole) return;
+    replication_cursor_position_set(cursor->cursor, UNSENT, none);
+    for (struct broker_subscription *at = cursor->topic->subscriptions; at; at = at->hh.next) {
+        if (!at->cursor || !ordinal_of(at, MISSED)) continue;
+        replication_cursor_position_set(at->cursor, MISSED, none);
+        replication_cursor_flush(at->cursor);
+    }
 }
 
 struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
@@ -146,15 +159,17 @@ struct broker_subscription *replication_lacks_note_loss(const struct broker_prod
 
 void replication_lacks_note_birth(struct broker_subscription *subscription) {
     replication_cursor_position_set(subscription->cursor, BIRTH, end_of(subscription->topic));
+    replication_start_note(subscription);
+}
+
+void replication_lacks_note_missed(struct broker_subscription *subscription, uint64_t ordinal) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(subscription->topic->log);
+    if (ordinal > ordinal_of(subscription, MISSED))
+        replication_cursor_position_set(subscription->cursor, MISSED,
+                                        broker_position_of(spans, ordinal));
 }
 
 // ASKING
-
-static uint64_t ordinal_of(const struct broker_subscription *cursor, const char *name) {
-    const struct proto_ml_position position = replication_cursor_position(cursor->cursor, name);
-    if (position.ledger < 0) return 0;
-    return broker_ordinal_upto(managed_ledger_spans(cursor->topic->log), position);
-}
 
 struct proto_ml_position replication_lacks_older(const struct broker_subscription *cursor) {
     bool is_in_log = ordinal_of(cursor, UNSENT) >
@@ -178,7 +193,9 @@ uint64_t replication_lacks_until(const struct broker_subscription *subscription,
         if (unsent > until) until = unsent;
         if (lost > until) until = lost;
     }
-    return until > ordinal_of(subscription, BIRTH) ? until : 0;
+    if (until <= ordinal_of(subscription, BIRTH)) until = 0;
+    const uint64_t missed = ordinal_of(subscription, MISSED);
+    return missed > until ? missed : until;
 }
 
 bool replication_lacks_backlog(const struct broker_topic *topic, const char *cluster) {

@@ -8,6 +8,9 @@
 //
 // A subscription that another cluster has created later does not wait for them.
 //
+// In a standby namespace a subscription also stores where its MISSED messages end: the other
+// cluster had trimmed them when it created or reset its copy of the subscription (starts.c).
+//
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LACKS_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LACKS_H
@@ -48,6 +51,10 @@ void replication_lacks_note_refill(struct broker_subscription *cursor, bool is_w
                                    struct proto_ml_position adopted);
 // Another cluster has just created the subscription.
 void replication_lacks_note_birth(struct broker_subscription *subscription);
+// Another cluster has just put the subscription at the start of the log.
+void replication_start_note(struct broker_subscription *subscription);
+// The subscription's copy in the other cluster never had this entry.
+void replication_lacks_note_missed(struct broker_subscription *subscription, uint64_t ordinal);
 
 // Returns the last entry from before the replication to the cursor's cluster. Ledger -1: the log
 // has none.

@@ -12,7 +12,8 @@ static const struct {
                              [REPORT_RETRY] = {.has_origin = true, .numbers = 3},
                              [REPORT_DELETED] = {.numbers = 2},
                              [REPORT_REQUEST] = {.numbers = 1},
-                             [REPORT_CONFIRMATION] = {.numbers = 1}};
+                             [REPORT_CONFIRMATION] = {.numbers = 1},
+                             [REPORT_START] = {.has_origin = true, .numbers = 1}};
 
 int entry_origin_compare_ledgers(const struct entry_origin *a, const struct entry_origin *b) {
     int order = rt_bytes_compare(a->cluster, b->cluster);
@@ -75,6 +76,7 @@ static bool is_sound(const struct report_item *item) {
     if (item->kind == REPORT_POSITION) return true;
     if (origin->position.ledger < 0 || origin->position.entry < 0) return false;
     if (item->kind == REPORT_RETRY) return true;
+    if (item->kind == REPORT_START) return item->id != 0;
     if (!item->count || item->count > (uint64_t)(INT64_MAX - origin->position.entry)) return false;
     return item->kind == REPORT_ACKED || (item->bytes.size && item->bytes.size % 8 == 0);
 }

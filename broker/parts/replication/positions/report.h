@@ -26,6 +26,7 @@ enum report_kind {
     REPORT_DELETED,           // the group was deleted
     REPORT_REQUEST,           // the receiver is to confirm that it has stored all up to here
     REPORT_CONFIRMATION,
+    REPORT_START,  // it never had the earlier messages of that cluster
     REPORT_KIND_END
 };
 
@@ -34,7 +35,7 @@ enum report_class { REPORT_OF_PULSAR, REPORT_OF_MIRROR, REPORT_OF_SHARE_GROUP };
 
 struct report_item {
     enum report_kind kind;
-    struct entry_origin origin;  // POSITION, ACKED, PARTIAL, RETRY
+    struct entry_origin origin;  // POSITION, ACKED, PARTIAL, RETRY, START
     // SUBSCRIPTION: its name. PARTIAL: be64 words with a bit for each message that is left.
     struct rt_bytes bytes;
     union {
@@ -49,7 +50,7 @@ struct report_item {
             uint64_t time_ms, heard_ms;
         } deletion;
         uint64_t count;  // ACKED: entries. PARTIAL: messages of the entry
-        uint64_t id;     // REQUEST, CONFIRMATION
+        uint64_t id;     // REQUEST, CONFIRMATION, START
     };
 };
 

@@ -210,7 +210,7 @@ static bool news_tell(struct telling *self) {
     struct traveller *traveller = self->traveller;
     struct broker_subscription *subscription = traveller->subscription;
     if (replication_mirror_is_displaced(subscription)) return true;
-    if (!markers_pass(self)) return false;
+    if ((self->wanted = start_tell(traveller)) || !markers_pass(self)) return false;
     uint64_t now_ns = rt_loop_now(subscription->topic->loop);
     if (!traveller->has_news) {
         traveller->is_active &=

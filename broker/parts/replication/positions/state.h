@@ -24,6 +24,8 @@ struct traveller {
     uint64_t acked_ms;  // times.acked, when it was last looked at
     uint64_t done;      // its mark-delete position, likewise
     uint64_t told_ns, read_turn;
+    uint64_t start_passed;  // the search for its start has found no copy up to here
+    bool has_told_start;
     bool is_active;     // it is consumed in this cluster
     bool has_news;      // it may have something to tell
     bool is_noted;      // by broker_subscription_note_consumed, since it was last looked at
@@ -130,6 +132,11 @@ void traveller_moved(struct traveller *self);       // its cursor was reset
 bool reporter_run(struct positions *self);
 void reporter_begin(struct positions *self, const struct broker_subscription *subscription);
 void reporter_send(struct positions *self);
+
+// starts.c
+// Adds the start of the subscription to the report as a section of its own, if that is due. Returns
+// the entry that has to be read first, or 0.
+uint64_t start_tell(struct traveller *traveller);
 
 // intake.c
 // Takes a report that came from this cluster and is stored.

@@ -104,6 +104,7 @@ void traveller_repeat(struct traveller *self) {
     if (!self->repeats) self->repeated = told;
     self->repeats = true;
     self->snapshot = 0;
+    self->has_told_start = false;
     self->has_news |= self->is_active;
     if (!self->is_active) return;
     partials_note(self);
