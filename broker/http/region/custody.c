@@ -5,6 +5,11 @@
 #include "broker/http/region/region.h"
 #include "broker/storage/backup/restored.h"
 
+struct adopt_call {
+    struct admin_call call;
+    struct offload_custody_ask ask;
+};
+
 static bool adopt(struct admin_call *call, json_t *record) {
     struct rt_why why;
     if (!offload_custody_adopt(call->site->topics->storage->offload, record,
@@ -15,9 +20,47 @@ static bool adopt(struct admin_call *call, json_t *record) {
 }
 
 // A cluster without a record may still meet the claim of its original, so it gets an epoch, too.
-static void post_adopt(struct admin_call *call) {
-    if (admin_query_is_true(call, "force", false)) call->audit_detail = "forced";
+static void adoption_store(struct admin_call *call) {
     if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update_or_create(call, adopt, admin_finish);
+}
+
+// The custody has noted the time of the claim.
+static void on_source_asked(struct offload_custody_ask *ask, rt_err err) {
+    struct admin_call *call = &rt_container_of(ask, struct adopt_call, ask)->call;
+    (void)err;  // a copy is always denied
+    if (ask->knows_claim) return adoption_store(call);
+    admin_refuse(
+        call, 409,
+        "Not adopted: the place of the backup has not told whether the original is running");
+}
+
+// The original has left its claim at the place of the backup, which a copy may not use otherwise.
+static void source_ask(struct admin_call *call, rt_err err) {
+    struct offload_custody_ask *ask = &rt_container_of(call, struct adopt_call, call)->ask;
+    const struct broker_config_backup *config = &call->site->config->backup;
+    const struct backup_login login = {config->url, config->key_id, config->key_secret};
+    struct backup_restored restored;
+    struct backup_place place;
+    struct rt_why why;
+    if (err == RT_ENOTFOUND) return adoption_store(call);
+    if (err) return admin_finish(call, err);
+    *ask = (struct offload_custody_ask){.storage = call->site->topics->storage->offload,
+                                        .done = on_source_asked};
+    if (backup_restored_decode(call->steps.record.data, call->arena, &restored, &why) ||
+        backup_restored_place(&restored, login, call->arena, &place, &why) ||
+        offload_custody_place_store(ask->storage, &place.settings, &ask->store, &why))
+        return admin_refuse(call, 409, "Not adopted: the place of the backup: %s", why.text);
+    ask->prefix = place.prefix;
+    offload_custody_ask(ask);
+}
+
+static void post_adopt(struct admin_call *call) {
+    bool is_forced = admin_query_is_true(call, "force", false);
+    if (is_forced) call->audit_detail = "forced";
+    if (is_forced ||
+        offload_custody_state(call->site->topics->storage->offload) != OFFLOAD_CUSTODY_COPY)
+        return adoption_store(call);
+    if (admin_path(call, BACKUP_RESTORED_PATH)) admin_read(call, source_ask);
 }
 
 static void progress_read(struct admin_call *call, rt_err err) {
@@ -33,7 +76,7 @@ static void get_progress(struct admin_call *call) {
 static const struct admin_route routes[] = {
     {"GET", "/admin/v2/restore/progress", ADMIN_SUPERUSER, get_progress,
      .help = "Get how far a restored cluster has copied its backup to the bookies"},
-    {"POST", "/admin/v2/restore/adopt", ADMIN_SUPERUSER, post_adopt,
+    {"POST", "/admin/v2/restore/adopt", ADMIN_SUPERUSER, post_adopt, sizeof(struct adopt_call),
      .help = "Let this copy of a cluster delete objects, replicate and take backups"},
 };
 const struct admin_table admin_custody = ADMIN_TABLE(routes);

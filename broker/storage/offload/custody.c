@@ -271,8 +271,9 @@ static const char *or_empty(const char *text) {
     return text ? text : "";
 }
 
-void offload_custody_follow_place(struct offload_storage *storage,
-                                  const struct object_store_settings *place, const char *prefix) {
+rt_err offload_custody_place_store(struct offload_storage *storage,
+                                   const struct object_store_settings *place,
+                                   struct object_store **store, struct rt_why *why) {
     const struct offload_settings settings = {.driver = place->driver,
                                               .bucket = or_empty(place->bucket),
                                               .region = or_empty(place->region),
@@ -284,10 +285,15 @@ void offload_custody_follow_place(struct offload_storage *storage,
                                               .key_file = or_empty(place->key_file),
                                               .folder = or_empty(place->folder),
                                               .bucket_in_host = place->bucket_in_host};
+    return offload_store_at(storage, &settings, (struct object_mark){0}, store, why);
+}
+
+void offload_custody_follow_place(struct offload_storage *storage,
+                                  const struct object_store_settings *place, const char *prefix) {
     struct object_store *store;
     struct rt_why why;
     if (!storage->custody || storage->closed ||
-        offload_store_at(storage, &settings, (struct object_mark){0}, &store, &why))
+        offload_custody_place_store(storage, place, &store, &why))
         return;  // the user of the place reports that it cannot be opened
     followed_need(storage->custody, store, prefix);
 }

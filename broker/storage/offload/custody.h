@@ -75,6 +75,11 @@ void offload_custody_follow(struct offload_storage *storage, struct object_store
 // The same for a place that the operator has named, such as that of backups. All is copied.
 void offload_custody_follow_place(struct offload_storage *storage,
                                   const struct object_store_settings *place, const char *prefix);
+// Returns the store at such a place, for a single question. It belongs to the storage.
+RT_CHECK
+rt_err offload_custody_place_store(struct offload_storage *storage,
+                                   const struct object_store_settings *place,
+                                   struct object_store **store, struct rt_why *why);
 // The cluster shares something else than objects with its copies: another cluster that it sends to.
 // Creates the record if there is none, so that a copy in another place is in doubt.
 void offload_custody_share(struct offload_storage *storage);

@@ -130,6 +130,26 @@ class Copies(StoreCase):
         original.restart()
         wait_until("the former original stands back", lambda: copy_problems(original))
 
+    def test_a_rehearsal_looks_for_its_original_at_the_place_of_the_backup(self):
+        original, copy = self.enterContext(KafkaStandalone([], "east")), KafkaStandalone([], "east")
+        place, key = self.store / "backups", self.store / "key"
+        place.mkdir()
+        key.write_text("k" * 64)
+        geminga(original, "backup", "--to", place, "--key-file", key)
+        subprocess.run([program(), "restore", "--from", place, "--key-file", key, "--data-dir",
+                        f"{copy.folder.name}/data"], capture_output=True, timeout=START_TIMEOUT_S, check=True)
+        self.enterContext(copy)
+        geminga(copy, "restore", "status", "--wait")
+        self.assertIn("may be running", geminga(copy, "restore", "adopt", status=1))
+        original.end(signal.SIGTERM)
+        claim, = place.glob("geminga-claim-*")
+        claim.write_text(json.dumps(json.loads(claim.read_text()) | {"time": 1}))
+        place.rename(self.store / "away")
+        copy.restart()
+        self.assertIn("the place of the backup", geminga(copy, "restore", "adopt", status=1))
+        (self.store / "away").rename(place)
+        geminga(copy, "restore", "adopt")
+
     def test_disks_that_are_put_back_in_place_replicate_only_after_an_adoption(self):
         east = self.enterContext(self.server())
         west = self.enterContext(KafkaStandalone(KEEPS_ALL, "west"))
