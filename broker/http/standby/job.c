@@ -129,6 +129,8 @@ void standby_adopt(struct standby_job *job, const struct broker_standby *later,
     struct broker_standby wanted = *later;
     bool is_deposed = standby_is_active_here(job) && later->active[0] &&
                       strcmp(later->active, job->site->cluster) != 0;
+    // A restored cluster also meets the later epochs of planned switches.
+    is_deposed &= later->forced_epoch > job->record.epoch || later->epoch == job->record.epoch;
     wanted.is_draining = wanted.is_peer_away = false;
     wanted.deposed_epoch = is_deposed ? job->record.epoch : 0;
     standby_store(job, &wanted, next);

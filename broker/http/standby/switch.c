@@ -12,6 +12,7 @@
 
 #include "broker/http/call/fields.h"
 #include "broker/http/standby/job.h"
+#include "broker/storage/offload/custody.h"
 
 enum {
     TIMEOUT_S = 30,
@@ -252,10 +253,11 @@ static void on_exchanged(struct standby_job *job) {
                               self->enables || standby_is_active_here(job)
                                   ? ""
                                   : "; if that cluster is lost, see 'geminga region promote'");
-    if (json_is_true(json_object_get(job->answer, "isCopy")))
+    bool is_copy = offload_custody_is_denied(job->site->topics->storage->offload);
+    if (is_copy || json_is_true(json_object_get(job->answer, "isCopy")))
         return standby_refuse(
             job, 412, "Cluster %s may be a copy of another one: run 'geminga restore adopt' there",
-            job->peer);
+            is_copy ? job->site->cluster : job->peer);
     if (!brokers_obey(job)) return;
     if (strcmp(self->to, job->peer) != 0) return forward(job);
     self->epoch = record->epoch;

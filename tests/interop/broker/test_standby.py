@@ -313,6 +313,20 @@ class StandbyTest(unittest.TestCase):
         self.run_in(self.east, "switch", "--to", "west")
         self.assertEqual(self.records(self.west), [(i, b"%d" % i) for i in range(4)])
 
+    def test_copy_takes_no_switch_for_a_promotion_and_is_told_to_adopt(self):
+        self.turn_on()
+        self.fill_from_both(b"0")
+        self.run_in(self.east, "switch", "--to", "west")
+        self.restart_west(lambda data: shutil.copytree(data, f"{data}.backup"))
+        self.run_in(self.east, "switch", "--to", "east")
+        self.restart_west(lambda data: (shutil.rmtree(data), shutil.move(f"{data}.backup", data)))
+        self.addCleanup(self.west.ask, "POST", "restore/adopt")
+        wait_until("it is on standby", lambda: "is active in east" in self.run_in(self.west, "standby"))
+        self.assertNotIn("was promoted", self.run_in(self.west, "standby"))
+        self.run_in(self.west, "promote", "--force")
+        self.assertRegex(self.run_in(self.west, "switch", "--to", "east", "--timeout", "1", status=1),
+                         "west may be a copy.*restore adopt")
+
     def test_standby_on_an_empty_disk_is_filled_although_nothing_is_published(self):
         self.turn_on()
         self.east.ask("PUT", f"persistent/{self.topic}/subscription/s")
