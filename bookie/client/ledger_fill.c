@@ -253,8 +253,10 @@ void ledger_fill_start(struct ledger_client *client, struct ledger_fill *fill) {
                       on_metadata);
 }
 
+// The client may be closed before the last request has ended, so the ledger leaves its list.
 void ledger_fill_abandon(struct ledger_fill *fill) {
     fill->state->fill = NULL;
+    if (fill->state->ledger) rt_list_remove(&fill->state->ledger->link);
     if (rt_timer_is_armed(&fill->state->pause)) rt_timer_after(&fill->state->pause, 0);
     if (fill->state->is_at_store) ledger_store_cancel(&fill->state->op);
 }

@@ -15,7 +15,7 @@
 #include "tests/sim/system/queues.h"
 
 enum { SEEDS = 160, QUEUE_SEEDS = 70, KAFKA_SEEDS = 70, DAMAGE_SEEDS = 40, COVERING_SEEDS = 1000 };
-enum { DELETION_SEEDS = 4, THINNING_SEEDS = 12, RESTORE_SEEDS = 12 };
+enum { DELETION_SEEDS = 4, THINNING_SEEDS = 12, RESTORE_SEEDS = 11 };
 
 static bool is_set_to(const char *name, const char *value) {
     const char *text = getenv(name);
@@ -386,7 +386,8 @@ static void restore_plan_draw(struct plan *plan, uint64_t seed) {
 
 Test(sim_system, a_restored_region_has_all_that_was_confirmed_before_its_backup, .timeout = 100000,
      .description = TEST_SEEDED) {
-    struct test_seeds seeds = test_seeds_begin(RESTORE_SEEDS, NULL, 0);
+    static const uint64_t known[] = {14071};
+    struct test_seeds seeds = test_seeds_begin(RESTORE_SEEDS, known, COUNT_OF(known));
     unsigned restores = 0, failures = 0;
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
         struct plan plan;
