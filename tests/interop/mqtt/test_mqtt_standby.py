@@ -1,6 +1,7 @@
 """Sessions of a standby namespace, over planned switches and the loss of a region."""
 
 import json
+import shutil
 import signal
 import time
 import unittest
@@ -122,6 +123,27 @@ class Standby(unittest.TestCase):
         self.assertEqual(self.waiting(sleeper), [b"back"])
         self.assertEqual(self.waiting(worker), [b"back"])
         self.assertFalse(self.resume(gone).connack.session_present)
+
+    def test_a_restored_standby_gets_the_changes_of_sessions_that_are_idle_since(self):
+        old, late, data = unique("c"), unique("c"), f"{self.standby.folder.name}/data"
+        self.resume(old).disconnect()
+        self.switch()
+        self.switch()
+        self.standby.end(signal.SIGKILL)
+        shutil.copytree(data, f"{data}.backup")
+        self.standby.start()
+        for client_id in (old, late):
+            self.subscribe(client_id, 1).disconnect()
+        self.publish([b"waits"])
+        self.await_copies()
+        self.standby.end(signal.SIGKILL)
+        shutil.rmtree(data)
+        shutil.move(f"{data}.backup", data)
+        self.standby.start()
+        self.standby.ask("POST", "restore/adopt")
+        self.await_copies()
+        self.switch()
+        self.assertEqual([self.waiting(old), self.waiting(late)], [[b"waits"]] * 2)
 
     def test_a_switch_to_a_region_without_the_listener_is_refused(self):
         sleeper = unique("c")

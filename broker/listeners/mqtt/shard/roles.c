@@ -361,6 +361,8 @@ static const char *follower_objection(const struct mqtt_role *self, bool is_fina
         if (!standing->sources[i].series || !standing->sources[i].is_whole) return copying;
         view->series ^= standing->sources[i].series;
     }
+    if (!is_final && !mqtt_follower_has_answers(self->follower))
+        return "it has not yet heard whether its sessions are current";
     if (!is_final && mqtt_standing_lacks_retained(standing))
         return "it is still copying the retained messages";
     if (!standing->has_passed_own) return "it has not yet read the earlier messages of its topics";

@@ -3,6 +3,7 @@
 #include "broker/listeners/mqtt/retained/copying.h"
 #include "broker/listeners/mqtt/sessions/copying.h"
 #include "broker/listeners/mqtt/standby/journal.h"
+#include "broker/service/holds/holds.h"
 
 enum {
     // A request makes the other cluster send everything again, so the pauses double.
@@ -18,7 +19,10 @@ struct mqtt_follower {
     struct mqtt_journal_writer writer;
     struct rt_timer ask;
     uint64_t ask_ms;
-    uint64_t heard_ns;  // when a source last sent an entry, or the finish began
+    struct mqtt_position asked;  // its first request in the journal; only with `has_asked`
+    uint64_t heard_ns;           // when a source last sent an entry, or the finish began
+    bool has_asked, is_ask_due;
+    bool has_answered[BROKER_HOLDERS_MAX];  // for each source: an entry lies behind `asked`
     bool has_moved, is_finishing, has_finished;
 };
 
@@ -36,8 +40,17 @@ static bool is_in_step(const struct mqtt_follower *self) {
     return standing->source_count > 0;
 }
 
+bool mqtt_follower_has_answers(const struct mqtt_follower *follower) {
+    for (uint32_t i = 0; i < follower->options.standing->source_count; i++) {
+        if (!follower->has_answered[i]) return false;
+    }
+    return true;
+}
+
 static void ask_later(struct mqtt_follower *self) {
-    if ((is_in_step(self) && !mqtt_standing_lacks_retained(self->options.standing)) ||
+    const struct mqtt_standing *standing = self->options.standing;
+    if ((is_in_step(self) && mqtt_follower_has_answers(self) &&
+         !mqtt_standing_lacks_retained(standing)) ||
         self->is_finishing) {
         self->ask_ms = ASK_MS;
         rt_timer_cancel(&self->ask);
@@ -46,22 +59,33 @@ static void ask_later(struct mqtt_follower *self) {
     }
 }
 
-static void on_ask_due(struct rt_timer *timer) {
-    struct mqtt_follower *self = rt_container_of(timer, struct mqtt_follower, ask);
+// Each source answers, also a request for nothing.
+static void request_write(struct mqtt_follower *self, uint8_t flags) {
     const struct mqtt_standing *standing = self->options.standing;
     const struct mqtt_journal_entry request = {
-        .flags = is_in_step(self) ? 0 : MQTT_JOURNAL_ASKS,
+        .flags = flags,
         .shard = self->shard->index,
         .shards = self->shard->count,
         .retained_ms = mqtt_standing_lacks_retained(standing) ? standing->retained_ms : 0};
-    if (!mqtt_journal_is_writing(&self->writer))
-        mqtt_journal_write(&self->writer, self->shard, self->options.space->name, &request);
+    mqtt_journal_write(&self->writer, self->shard, self->options.space->name, &request);
+}
+
+static void on_ask_due(struct rt_timer *timer) {
+    struct mqtt_follower *self = rt_container_of(timer, struct mqtt_follower, ask);
+    self->is_ask_due = mqtt_journal_is_writing(&self->writer);
+    if (self->is_ask_due) return;
+    request_write(self, is_in_step(self) ? 0 : MQTT_JOURNAL_ASKS);
     if (self->ask_ms < ASK_MAX_MS) self->ask_ms *= 2;
     ask_later(self);
 }
 
+// After a failure the timer asks again.
 static void on_asked(struct mqtt_journal_writer *writer, const char *failure) {
-    (void)failure;  // the timer asks again
+    struct mqtt_follower *self = rt_container_of(writer, struct mqtt_follower, writer);
+    if (!self->has_asked)
+        self->asked = (struct mqtt_position){writer->stored.ledger, writer->stored.entry, 0};
+    self->has_asked |= !failure;
+    if (self->is_ask_due) rt_timer_after(&self->ask, 0);
     mqtt_journal_writer_close(writer);
 }
 
@@ -142,6 +166,19 @@ static void retained_renew(struct mqtt_follower *self, struct mqtt_source_shard 
     rt_timer_after(&self->ask, 0);
 }
 
+// The answer may have taken long, since a restored cluster sends nothing until it is adopted. So
+// the pauses begin anew, and a gap that it shows is closed at once.
+static void answer_note(struct mqtt_follower *self, uint32_t source, bool has_gap) {
+    const struct mqtt_position at = {self->reader.after.ledger, self->reader.after.entry, 0};
+    if (self->has_answered[source] || !self->has_asked ||
+        mqtt_position_compare(at, self->asked) <= 0)
+        return;
+    self->has_answered[source] = true;
+    if (!has_gap) return;
+    self->ask_ms = ASK_MS / 2;
+    rt_timer_after(&self->ask, 0);
+}
+
 // A writer sends an entry again if its receipt was lost.
 static void on_entry(struct mqtt_journal_reader *reader, const struct mqtt_journal_entry *entry) {
     struct mqtt_follower *self = rt_container_of(reader, struct mqtt_follower, reader);
@@ -153,6 +190,8 @@ static void on_entry(struct mqtt_journal_reader *reader, const struct mqtt_journ
     if (standing->shards != entry->shards || standing->source_count != entry->shards / period)
         mqtt_standing_reset_sources(standing, entry->shards, entry->shards / period);
     struct mqtt_source_shard *source = &standing->sources[entry->shard / period];
+    answer_note(self, entry->shard / period,
+                entry->sequence > (entry->series == source->series ? source->sequence : 0));
     if (entry->series != source->series) {
         source->series = entry->sequence ? 0 : entry->series;
         source->sequence = 0;
@@ -205,7 +244,10 @@ struct mqtt_follower *mqtt_follower_new(const struct mqtt_follower_options *opti
     rt_timer_init(&self->ask, self->shard->loop, on_ask_due, "mqtt.follower");
     mqtt_journal_reader_open(&self->reader, self->shard, options->space->name);
     ask_later(self);
-    if (mqtt_standing_lacks_retained(standing)) rt_timer_after(&self->ask, 0);
+    if (mqtt_standing_lacks_retained(standing))
+        rt_timer_after(&self->ask, 0);
+    else
+        request_write(self, 0);
     return self;
 }
 

@@ -19,6 +19,9 @@ struct mqtt_follower_options {
     struct rt_flush *finished;
 };
 struct mqtt_follower *mqtt_follower_new(const struct mqtt_follower_options *options);
+// Whether each source has sent an entry since this follower has first asked. Until then later
+// entries may be missing without a gap, as after a restore.
+bool mqtt_follower_has_answers(const struct mqtt_follower *follower);
 // A switch waits for the copies, so a request for a new series is not put off for long.
 void mqtt_follower_urge(struct mqtt_follower *follower);
 // This cluster has become the active one without a planned switch. Reads the journal to its end,

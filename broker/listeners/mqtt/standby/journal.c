@@ -72,7 +72,10 @@ static void writing_end(struct mqtt_journal_writer *writer, const char *failure)
 
 static void on_written(struct broker_write *write, const struct broker_write_result *written) {
     struct mqtt_journal_writer *writer = rt_container_of(write, struct mqtt_journal_writer, write);
-    if (writer->inner) writing_end(writer, written->result.status ? written->result.why : NULL);
+    if (!writer->inner) return;
+    if (written->result.status) return writing_end(writer, written->result.why);
+    writer->stored = (struct proto_ml_position){written->id.ledger, written->id.entry};
+    writing_end(writer, NULL);
 }
 
 static enum broker_handle_status entry_send(struct mqtt_journal_writer *writer) {

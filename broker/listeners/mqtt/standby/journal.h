@@ -43,6 +43,7 @@ uint32_t mqtt_shards_period(uint32_t shards, uint32_t other_shards);
 struct mqtt_journal_writer {
     // After an error the entry may be missing. It may close the writer, or write the next entry.
     void (*written)(struct mqtt_journal_writer *writer, const char *failure);
+    struct proto_ml_position stored;  // of the last entry that was written without an error
 
     struct broker_writer *inner;  // private from here
     struct broker_writer_owner owner;

@@ -55,6 +55,7 @@ struct mqtt_leader {
     struct rt_buf positions;
     uint8_t flags;  // of the entry that ends the round; 0: none is due
     bool is_first_round, wants_final, is_final_round;
+    bool owes_answer;  // to a request: any entry shows the follower whether it lacks earlier ones
 
     struct rt_buf operations, text;
     struct sent_message *messages;  // of `operations`
@@ -279,6 +280,7 @@ static void entry_write(struct mqtt_leader *self, uint8_t flags) {
         .retained_ms = self->retained.size ? self->retained_ms : 0,
         .retained = rt_buf_bytes(&self->retained)};
     mqtt_journal_write(&self->writer, self->shard, self->options.space->name, &entry);
+    self->owes_answer = false;
     rt_buf_fini(&self->operations);
     rt_buf_fini(&self->retained);
     messages_forget(self);
@@ -296,7 +298,7 @@ static void retained_send(struct mqtt_leader *self) {
 }
 
 static void round_end(struct mqtt_leader *self) {
-    if (self->flags || self->operations.size) entry_write(self, self->flags);
+    if (self->flags || self->operations.size || self->owes_answer) entry_write(self, self->flags);
     rt_buf_fini(&self->due);
     self->is_first_round = false;
     self->phase = self->is_final_round ? PHASE_FINISHED : PHASE_RESTS;
@@ -388,6 +390,7 @@ static void on_entry(struct mqtt_journal_reader *reader, const struct mqtt_journ
     struct mqtt_leader *self = rt_container_of(reader, struct mqtt_leader, reader);
     const uint32_t period = mqtt_shards_period(entry->shards, self->shard->count);
     if (entry->series || entry->shard % period != self->shard->index % period) return;
+    self->owes_answer = true;
     if (entry->retained_ms > self->retained_ms) retained_begin(self, entry->retained_ms);
     if (entry->flags != MQTT_JOURNAL_ASKS || self->is_first_round ||
         rt_loop_now(self->shard->loop) < self->series_ns + SERIES_MIN_MS * RT_NS_PER_MS)
