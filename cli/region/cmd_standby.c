@@ -51,6 +51,11 @@ static void state_print(struct region_run *run, json_t *state) {
             "A switch has stopped the producers in %s. If it was interrupted, repeat it, or "
             "run 'geminga region switch %s --abort'.",
             here, run->words[0]);
+    if (json_is_true(json_object_get(state, "isRestored")) && strcmp(active, here) == 0)
+        SAY(run,
+            "%s was restored, and refuses producers. Send 'geminga region promote %s' to %s, which "
+            "may have later messages; or to %s, to go on without them.",
+            here, run->words[0], peer, here);
     if (json_object_get(state, "pauseMs"))
         SAY(run, "Producers were stopped for %lld ms.", number_of(state, "pauseMs"));
     if (number_of(state, "abortedTransactions"))

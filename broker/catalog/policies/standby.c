@@ -14,7 +14,8 @@ rt_err broker_standby_from_json(const json_t *record, struct broker_standby *sta
     const json_t *active = json_object_get(record, "active");
     struct broker_standby read = {
         .is_draining = json_is_true(json_object_get(record, "isDraining")),
-        .is_peer_away = json_is_true(json_object_get(record, "isPeerAway"))};
+        .is_peer_away = json_is_true(json_object_get(record, "isPeerAway")),
+        .is_restored = json_is_true(json_object_get(record, "isRestored"))};
     *standby = (struct broker_standby){0};
     if (!json_is_string(active) || json_string_length(active) > BROKER_STANDBY_NAME_MAX ||
         !epoch_take(json_object_get(record, "epoch"), &read.epoch) ||
@@ -38,11 +39,12 @@ rt_err broker_standby_decode(struct rt_bytes data, struct broker_standby *standb
 }
 
 json_t *broker_standby_to_json(const struct broker_standby *standby) {
-    return json_pack("{s:o, s:I, s:I, s:I, s:b, s:b}", "active",
+    return json_pack("{s:o, s:I, s:I, s:I, s:b, s:b, s:b}", "active",
                      broker_json_text(rt_bytes_of(standby->active)), "epoch",
                      (json_int_t)standby->epoch, "forcedEpoch", (json_int_t)standby->forced_epoch,
                      "deposedEpoch", (json_int_t)standby->deposed_epoch, "isDraining",
-                     standby->is_draining, "isPeerAway", standby->is_peer_away);
+                     standby->is_draining, "isPeerAway", standby->is_peer_away, "isRestored",
+                     standby->is_restored);
 }
 
 bool broker_standby_is_later(const struct broker_standby *a, const struct broker_standby *b) {
@@ -58,7 +60,7 @@ enum broker_standby_role broker_standby_role_of(const struct broker_standby *sta
     if (standby->is_draining) return BROKER_STANDBY_DRAINS;
     if (!standby->active[0]) return BROKER_STANDBY_OFF;
     if (strcmp(standby->active, local) != 0) return BROKER_STANDBY_FOLLOWS;
-    return is_doubted ? BROKER_STANDBY_ASKS : BROKER_STANDBY_ACTIVE;
+    return is_doubted || standby->is_restored ? BROKER_STANDBY_ASKS : BROKER_STANDBY_ACTIVE;
 }
 
 static bool is_unsent(struct rt_bytes local) {

@@ -3,7 +3,7 @@
 // docs/failover.md. Pure.
 //
 //   {"active": "east", "epoch": 3, "forcedEpoch": 2, "deposedEpoch": 0, "isDraining": false,
-//    "isPeerAway": false}
+//    "isPeerAway": false, "isRestored": false}
 //
 // The first three members travel between the clusters, and the later record wins
 // (broker_standby_is_later). The others say what this cluster is doing.
@@ -30,6 +30,9 @@ struct broker_standby {
     uint64_t deposed_epoch;
     bool is_draining;   // this cluster hands the namespace over; also while the mode is off
     bool is_peer_away;  // a broker that starts accepts producers without the other one's answer
+    // Set by a restore. If this cluster is the active one, its standby may have later messages, so
+    // it accepts no producers until one of the two is promoted.
+    bool is_restored;
 };
 
 // Empty `data` is a namespace without a record. RT_ECORRUPT: it is no such record.

@@ -132,6 +132,7 @@ void standby_adopt(struct standby_job *job, const struct broker_standby *later,
     // A restored cluster also meets the later epochs of planned switches.
     is_deposed &= later->forced_epoch > job->record.epoch || later->epoch == job->record.epoch;
     wanted.is_draining = wanted.is_peer_away = false;
+    wanted.is_restored = job->record.is_restored && strcmp(later->active, job->site->cluster) == 0;
     wanted.deposed_epoch = is_deposed ? job->record.epoch : 0;
     standby_store(job, &wanted, next);
 }
@@ -255,7 +256,9 @@ static void records_compare(struct standby_job *job) {
     if (!their_record(job, &theirs)) return job->exchanged(job);
     if (broker_standby_is_later(&theirs, &job->record))
         return standby_adopt(job, &theirs, records_compare);
-    if (!broker_standby_is_later(&job->record, &theirs)) return job->exchanged(job);
+    // A restored standby learns that it has not become the active cluster since its backup.
+    bool confirms = theirs.is_restored && standby_is_active_here(job);
+    if (!confirms && !broker_standby_is_later(&job->record, &theirs)) return job->exchanged(job);
     if (job->has_told) {
         snprintf(job->trouble, sizeof(job->trouble), "Cluster %.100s has not taken the record",
                  job->peer);

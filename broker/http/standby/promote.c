@@ -78,12 +78,15 @@ static void promote(struct standby_job *job) {
     struct broker_standby wanted = job->record;
     if (!is_on(job)) return;
     if (!standby_is_active_here(job)) {
-        if (!job->trouble[0] && !promote_of(job)->is_forced)
+        // A restored cluster accepts no producers, and waits for this promotion.
+        bool is_forced =
+            promote_of(job)->is_forced || json_is_true(json_object_get(job->answer, "isRestored"));
+        if (!job->trouble[0] && !is_forced)
             return standby_refuse(job, 409,
                                   "Cluster %s is active and answers: 'geminga region switch' loses "
                                   "nothing. --force promotes this cluster all the same",
                                   job->peer);
-        if (!peer_is_silent(job) && !promote_of(job)->is_forced)
+        if (!peer_is_silent(job) && !is_forced)
             return standby_refuse(job, 409,
                                   "%s. It may still serve producers. --force promotes this "
                                   "cluster all the same",
@@ -92,7 +95,7 @@ static void promote(struct standby_job *job) {
             (struct broker_standby){.epoch = wanted.epoch + 1, .forced_epoch = wanted.epoch + 1};
         snprintf(wanted.active, sizeof(wanted.active), "%s", job->site->cluster);
     }
-    wanted.is_draining = false;
+    wanted.is_draining = wanted.is_restored = false;
     wanted.is_peer_away = job->trouble[0] != '\0';
     standby_store(job, &wanted, on_promoted);
 }

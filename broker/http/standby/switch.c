@@ -241,6 +241,11 @@ static void on_exchanged(struct standby_job *job) {
     if (is_done && record->is_draining)
         return standby_refuse(job, 409, "A switch to %s is under way: repeat it, or abort it",
                               job->peer);
+    if (record->is_restored && standby_is_active_here(job))
+        return standby_refuse(job, 409,
+                              "Cluster %s was restored, and may lack later messages: send 'geminga "
+                              "region promote' to cluster %s",
+                              job->site->cluster, job->peer);
     if (is_done) return on_told(job);
     if (!self->enables && !record->active[0])
         return standby_refuse(job, 412, "Standby mode is off: see 'geminga region standby'");

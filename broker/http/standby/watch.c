@@ -115,7 +115,15 @@ static void on_exchanged(struct standby_job *job) {
     failures = job->trouble[0] ? failures + 1 : 0;
     json_object_set_new(self->failures, job->space, json_integer(failures));
     if (failures && !job->status) json_object_set_new(self->silent, job->peer, json_true());
-    if (!failures || wanted.is_peer_away || !standby_is_active_here(job)) doubt_end(self);
+    bool is_restored = wanted.is_restored && standby_is_active_here(job);
+    if (is_restored && is_doubted(self))
+        rt_log_warn("broker",
+                    "producers are refused, since this cluster was restored and its standby may "
+                    "have later messages; send 'geminga region promote' to the standby "
+                    "namespace=%s",
+                    job->space);
+    if (is_restored || !failures || wanted.is_peer_away || !standby_is_active_here(job))
+        doubt_end(self);
     if (failures == 1 && is_doubted(self))
         rt_log_warn("broker",
                     "producers are refused until the other cluster says whether it was promoted; "

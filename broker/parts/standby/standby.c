@@ -243,8 +243,8 @@ static void refusal_print(struct standby *self) {
         rt_buf_print(&self->refusal, "The namespace is being switched to another cluster");
     else
         rt_buf_print(&self->refusal,
-                     "The other cluster has not said whether this one is still active; "
-                     "'geminga region promote' goes on without it");
+                     "The other cluster has not said whether this one is still active, or this "
+                     "one was restored; 'geminga region promote' ends the wait");
     rt_buf_append(&self->refusal, RT_BYTES("", 1));
 }
 

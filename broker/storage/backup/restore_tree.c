@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "bookie/client/archive.h"
+#include "broker/json.h"
 #include "broker/storage/backup/restore.h"
 #include "broker/storage/log/record_codec.h"
 #include "broker/storage/offload/custody.h"
@@ -13,6 +14,7 @@
 enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
 
 #define OFFLOAD_FOLDERS "/admin/offload-folders"
+#define STANDBY_ROOT "/admin/standby"  // broker/catalog/policies/standby.h has its records
 #define TOPICS_ROOT "/managed-ledgers"
 #define OFFSETS_PROPERTY "geminga.offsets"  // "LEDGER:ENTRY,END_OFFSET,…"
 #define TRANSACTION_LOGS TOPICS_ROOT "/pulsar/system/persistent/__transaction_log_"
@@ -139,6 +141,21 @@ static struct rt_bytes topic_change(struct tree *self, struct rt_bytes path,
     return rt_buf_bytes(&self->data);
 }
 
+// STANDBY NAMESPACES
+
+static struct rt_bytes standby_change(struct tree *self, struct rt_bytes stored) {
+    json_t *record = NULL;
+    if (!broker_json_parse(stored, &record, NULL) &&
+        json_string_length(json_object_get(record, "active"))) {
+        json_object_set_new(record, "isRestored", json_true());
+        rt_buf_clear(&self->data);
+        broker_json_print(record, &self->data);
+        stored = rt_buf_bytes(&self->data);
+    }
+    json_decref(record);
+    return stored;
+}
+
 // THE NODES OF THE SNAPSHOT
 
 static void acl_keep(struct tree *self, const struct proto_zk_acls *acl) {
@@ -176,6 +193,7 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
         .creates = (int32_t)(((uint32_t)seen->cversion + (uint32_t)seen->children) / 2)};
     struct rt_bytes data =
         is_topic(record->path) ? topic_change(self, record->path, record->data) : record->data;
+    if (is_below(record->path, STANDBY_ROOT)) data = standby_change(self, data);
     return node_add(self, record->path, data, &stat, &record->acl);
 }
 

@@ -8,6 +8,7 @@ import unittest
 from urllib.error import HTTPError
 from urllib.request import urlopen
 
+from tests.interop.restore_drill import Place, geminga
 from tests.interop.support.mqtt_servers import MqttStandalone
 from tests.interop.support.mqtt_wire import (DISCONNECT, PUBCOMP, PUBLISH, PUBREC, PUBREL, Client, Refused, Will,
                                              ack_packet, unique)
@@ -144,6 +145,27 @@ class Standby(unittest.TestCase):
         self.await_copies()
         self.switch()
         self.assertEqual([self.waiting(old), self.waiting(late)], [[b"waits"]] * 2)
+
+    def test_a_restored_active_region_waits_for_the_promotion_of_its_standby(self):
+        sleeper, lost = unique("c"), self.active
+        place, data = Place(lost.folder.name), f"{lost.folder.name}/data"
+        self.subscribe(sleeper, 1).disconnect()
+        geminga("backup", "--to", place.url, "--key-file", place.key, "--admin-url", lost.http)
+        self.publish([b"later"])
+        self.await_copies()
+        lost.end(signal.SIGKILL)
+        shutil.rmtree(data)
+        place.restore("--data-dir", data)
+        lost.start()
+        lost.ask("POST", "restore/adopt?force=true")
+        with self.assertRaises(HTTPError) as refused:
+            self.switch()
+        with refused.exception as answer:
+            self.assertIn(b"was restored", answer.read())
+        self.standby.ask("POST", f"{STANDBY}/promote")
+        self.turn()
+        self.switch()
+        self.assertEqual(set(self.waiting(sleeper)), {b"later"})
 
     def test_a_switch_to_a_region_without_the_listener_is_refused(self):
         sleeper = unique("c")

@@ -6,7 +6,7 @@
 
 static const char record_text[] =
     "{\"active\":\"east\",\"epoch\":3,\"forcedEpoch\":2,\"deposedEpoch\":1,\"isDraining\":true,"
-    "\"isPeerAway\":false}";
+    "\"isPeerAway\":false,\"isRestored\":true}";
 static const char tails_text[] =
     "{\"cluster\":\"west\",\"copied\":[7,12],\"tails\":[[7,10,7,19],[9,0,11,4]]}";
 
