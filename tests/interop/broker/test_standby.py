@@ -389,12 +389,15 @@ class StandbyTest(unittest.TestCase):
         wait_until("the lack is known", lambda: self.status(self.east)["loss"]["messages"] is None)
         self.run_in(self.west, "promote", "--force")
         consumer = self.client(self.west).subscribe(self.topic, "s")
-        for _ in range(3):  # each report takes a tick, so a snapshot is among them
+
+        def acknowledged():
+            cursor = self.east.ask("GET", f"persistent/{self.topic}/internalStats")["cursors"]["s"]
+            return cursor["markDeletePosition"], cursor["individuallyDeletedMessages"]
+        for _ in range(4):  # each report takes a tick, so a snapshot is among them
             self.publish(self.west, b"new")
-            wait_until("it has arrived", lambda: self.status(self.west)["loss"]["messages"] == 0)
-            before = self.backlog(self.east)
+            before = acknowledged()
             consumer.acknowledge(consumer.receive(PATIENCE_MS))
-            wait_until("it is acknowledged", lambda limit=before: self.backlog(self.east) < limit)
+            wait_until("a report has arrived", lambda former=before: acknowledged() != former)
         consumer.close()
         self.run_in(self.west, "switch", "--to", "east")
         self.assertEqual(self.client(self.east).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"old")
