@@ -4,12 +4,15 @@
 #include "broker/parts/replication/feed_starts.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/parts/replication/replicator_private.h"
+#include "broker/topic/events.h"
 #include "broker/topic/marker_entry.h"
 #include "broker/topic/queue_topic.h"
 
 enum { SENDER_PATIENCE_MS = 15000, ANSWER_PATIENCE_MS = 10000, QUESTION_PAUSE_MAX_MS = 300000 };
-enum { LOST_MS = 10000, LOST_UNUSED_MS = 300000 };
+enum { LOST_MS = 10000, LOST_UNUSED_MS = 300000, CLOSE_AGAIN_MS = 100 };
 enum { QUESTION = 0, YES = 1, PAYLOAD_SIZE = 9 };
 
 struct copies {
@@ -17,7 +20,8 @@ struct copies {
     struct broker_producer producer;  // of markers; the topic does not know it
     json_t *senders;                  // the queue's id in each cluster whose replicator has come
     struct feed_starts starts;
-    uint64_t doubted_ns;  // when a sender was first missed; 0: never
+    struct rt_timer closing;  // of producers whose clusters have left the list
+    uint64_t doubted_ns;      // when a sender was first missed; 0: never
     bool is_unused;
     uint64_t question, asked_ns;  // 0: none was asked since the queue was last used
     uint64_t pause_ms;            // before the next one
@@ -101,6 +105,59 @@ static void copies_arrives(struct broker_topic *topic, const struct broker_produ
         json_object_setn_new_nocheck(self->senders, (const char *)route.data,
                                      (size_t)(arrow - route.data),
                                      json_integer((json_int_t)queue_copies_id_of(producer)));
+}
+
+// CLUSTERS THAT ARE APART
+
+static bool is_unlisted(const struct broker_producer *producer) {
+    if (!queue_copies_id_of(producer)) return false;
+    const struct broker_subscription *cursor = replication_cursor_of(producer);
+    return !cursor || !broker_replicator_of(cursor);
+}
+
+static bool copies_refuses(const struct broker_topic *topic, const struct broker_producer *producer,
+                           struct broker_refusal *refusal) {
+    if (!copies_of(topic) || !is_unlisted(producer)) return false;
+    *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED,
+                                       "This cluster does not share the queue with the sender"};
+    return true;
+}
+
+static void closing_fire(struct rt_timer *timer) {
+    const struct copies *self = rt_container_of(timer, struct copies, closing);
+    rt_list_each_safe (node, &self->part.topic->producers) {
+        struct broker_producer *producer = rt_container_of(node, struct broker_producer, link);
+        if (!is_unlisted(producer)) continue;
+        producer->is_stopped = true;
+        if (producer->state == BROKER_PRODUCER_IN && rt_list_is_empty(&producer->publishes)) {
+            broker_topic_produced(producer);
+            producer->events->closed(producer);
+        } else {
+            rt_timer_after(timer, CLOSE_AGAIN_MS * RT_NS_PER_MS);
+        }
+    }
+}
+
+// Returns NULL if the topic has none.
+static struct broker_subscription *queue_of(struct broker_topic *topic) {
+    struct broker_subscription *queue =
+        broker_topic_subscription(topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
+    return queue && queue->cursor ? queue : NULL;
+}
+
+void queue_copies_note_removal(struct broker_topic *topic, uint64_t ordinal) {
+    if (!copies_of(topic) || !queue_of(topic)) return;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        const struct broker_replicator *replicator = broker_replicator_of(at);
+        if (replicator && replicator->queue < REPLICATED_QUEUE_REFUSED) return;
+    }
+    replication_position_withhold(queue_of(topic), ordinal);
+}
+
+static void copies_happened(struct broker_part *part, const struct broker_event *event) {
+    if ((event->kind == BROKER_EVENT_CLEARED || event->kind == BROKER_EVENT_EXPIRED) &&
+        event->subscription && broker_subscription_is_queue(event->subscription))
+        queue_copies_note_removal(part->topic, event->last);
 }
 
 // ASKING WHETHER THE QUEUE IS UNUSED
@@ -213,9 +270,8 @@ static void on_throttled(struct broker_producer *producer, uint64_t wait_ns) {
     (void)wait_ns;
 }
 
-static void copies_configure(struct broker_topic *topic) {
+static struct copies *copies_add(struct broker_topic *topic) {
     static const struct broker_producer_events events = {.throttled = on_throttled};
-    if (!topic->settings.replicates || !broker_topic_is_queue(topic) || copies_of(topic)) return;
     struct copies *self = RT_NEW(struct copies);
     self->senders = json_object();
     self->agreed = json_object();
@@ -226,12 +282,26 @@ static void copies_configure(struct broker_topic *topic) {
                                               .state = BROKER_PRODUCER_IN};
     rt_list_init(&self->producer.link);
     rt_list_init(&self->producer.publishes);
+    rt_timer_init(&self->closing, topic->loop, closing_fire, "broker.queue_copies");
     broker_part_add(topic, &self->part, &broker_part_queue_copies);
+    return self;
+}
+
+// A local queue that was shared once may still have copies.
+static void copies_configure(struct broker_topic *topic) {
+    struct copies *self = copies_of(topic);
+    if (!self && broker_topic_is_queue(topic) &&
+        (topic->settings.replicates ||
+         (queue_of(topic) && replication_position_was_told(queue_of(topic)))))
+        self = copies_add(topic);
+    if (self && topic->state == BROKER_TOPIC_READY) rt_timer_after(&self->closing, 0);
 }
 
 static void copies_close(struct broker_part *part, bool deletes) {
+    struct copies *self = rt_container_of(part, struct copies, part);
     (void)deletes;
-    feed_starts_cancel(&rt_container_of(part, struct copies, part)->starts);
+    rt_timer_cancel(&self->closing);
+    feed_starts_cancel(&self->starts);
 }
 
 static void copies_end(struct broker_part *part) {
@@ -246,7 +316,9 @@ static void copies_end(struct broker_part *part) {
 const struct broker_part_kind broker_part_queue_copies = {.name = "queue copies",
                                                           .configure = copies_configure,
                                                           .arrives = copies_arrives,
+                                                          .refuses = copies_refuses,
                                                           .opened = feed_start_note,
                                                           .close = copies_close,
                                                           .publish = copies_publish,
+                                                          .happened = copies_happened,
                                                           .end = copies_end};

@@ -4,6 +4,9 @@
 // producer. The other cluster admits it only while it has that queue, so no message goes to a topic
 // without a queue, or to that of a deleted queue with the same name.
 //
+// A cluster takes a queue only from the clusters to which it sends it. So both know when they are
+// apart, and what an operator removes from the queue then stays in the other copies.
+//
 // A queue deletes itself only after all its copies have said that they are unused, too. A marker of
 // the type QUEUE_MARKER asks or answers that. Its payload is a byte (0: the question, 1: yes) and
 // the number of the question (8 bytes, big-endian).
@@ -30,6 +33,9 @@ bool queue_copies_reach_origin(const struct broker_topic *topic, struct rt_bytes
 RT_CHECK
 rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes cluster,
                                  const char *partition, struct rt_bytes entry);
+
+// An operator removes messages of the queue up to this ordinal.
+void queue_copies_note_removal(struct broker_topic *topic, uint64_t ordinal);
 
 // Sets what the other clusters are told when they ask.
 void queue_copies_set_unused(struct broker_topic *topic, bool is_unused);

@@ -1,5 +1,6 @@
 // Flushing, purging, and reading a taken message again.
 #include "broker/parts/delayed/delaying.h"
+#include "broker/parts/replication/queue_copies.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/events.h"
@@ -146,6 +147,7 @@ void broker_backlog_purge(struct broker_backlog *backlog, struct broker_backlog_
     op->purged = backlog->purges++ ? 0 : broker_backlog_counts(backlog).ready;
     self->known_delays = broker_delaying_count(backlog->topic);
     self->last = broker_topic_last_readable(backlog->topic);
+    queue_copies_note_removal(backlog->topic, self->last);
     backlog_intake_release(backlog);
     purge_prepare(self);
 }

@@ -215,6 +215,17 @@ static bool run_find(struct intake *self, uint64_t ordinal, struct origin_run *r
     return true;
 }
 
+// The sender has consumed the withheld entries itself, so snapshots may be told again.
+static void withheld_release(struct intake *self) {
+    struct managed_cursor *cursor = self->subscription->cursor;
+    const struct proto_ml_position last = replication_cursor_position(cursor, POSITIONS_WITHHELD);
+    if (last.ledger >= 0 &&
+        self->section.position >
+            broker_ordinal_upto(managed_ledger_spans(topic_of(self)->log), last))
+        replication_cursor_position_set(cursor, POSITIONS_WITHHELD,
+                                        (struct proto_ml_position){-1, -1});
+}
+
 static bool position_apply(struct intake *self) {
     struct arrival *arrival = &self->section.arrival;
     struct broker_subscription *subscription = self->subscription;
@@ -408,6 +419,7 @@ static bool section_apply(struct intake *self) {
     self->traveller = traveller_get(self->subscription);
     traveller_look(self->traveller);
     self->acks = broker_subscription_acks(self->subscription);
+    withheld_release(self);
     bool is_done = position_apply(self) && items_apply(self);
     arrival_applied(arrival, self->subscription, is_done);
     return is_done;

@@ -1,5 +1,5 @@
 // The row `positions`: exact positions of subscriptions between clusters of Geminga 0.4. README.md
-// says how they travel. All functions do nothing on a topic that is not replicated.
+// says how they travel. Nothing is told on a topic that is not replicated.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_POSITIONS_H
@@ -16,6 +16,12 @@ void replication_group_moved(struct broker_subscription *subscription, bool goes
 void replication_group_replicate(struct broker_subscription *subscription, bool is_wanted);
 // A client of this cluster deletes a group. To be called before its subscription is deleted.
 void replication_group_deleted(struct broker_subscription *subscription);
+
+// Whether other clusters have ever been told the position of this durable subscription.
+bool replication_position_was_told(const struct broker_subscription *subscription);
+// Other clusters are not told its acknowledgements up to this ordinal. A snapshot would cover them,
+// so it tells only names, until another cluster has consumed that far by itself.
+void replication_position_withhold(struct broker_subscription *subscription, uint64_t ordinal);
 
 // In a standby namespace all subscriptions begin to travel by themselves. `note` hears of each that
 // has properties, since its settings have to follow.

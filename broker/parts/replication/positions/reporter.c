@@ -111,6 +111,18 @@ static bool markers_pass(struct telling *self) {
     return true;
 }
 
+// Counts the withheld entries as told. Returns false if there are none.
+static bool withheld_pass(struct traveller *traveller) {
+    const struct broker_subscription *subscription = traveller->subscription;
+    const struct proto_ml_position last =
+        replication_cursor_position(subscription->cursor, POSITIONS_WITHHELD);
+    if (last.ledger < 0) return false;
+    (void)broker_acks_add_upto(
+        &traveller->told,
+        broker_ordinal_upto(managed_ledger_spans(subscription->topic->log), last));
+    return true;
+}
+
 static bool snapshot_tell(struct telling *self) {
     struct traveller *traveller = self->traveller;
     struct replicated_subscriptions *snapshots = self->positions->snapshots;
@@ -218,8 +230,8 @@ static bool news_tell(struct telling *self) {
         return true;
     }
     (void)broker_acks_add_upto(&traveller->told, log_first(subscription));
-    if (!snapshot_tell(self) || !acks_tell(self) || !retries_tell(self) || !partials_tell(self))
-        return false;
+    if (!withheld_pass(traveller) && !snapshot_tell(self)) return false;
+    if (!acks_tell(self) || !retries_tell(self) || !partials_tell(self)) return false;
     // After a reset to the start of the log there is no other item.
     bool has_resets =
         replication_is_group(subscription) || replication_group_load(subscription).epoch;

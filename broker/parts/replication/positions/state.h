@@ -8,6 +8,7 @@
 #include "broker/parts/replication/positions/positions.h"
 
 #define POSITIONS_TOLD "geminga.told"  // a position: reports have covered the log up to here
+#define POSITIONS_WITHHELD "geminga.withheld"  // a position: see replication_position_withhold
 
 // Of a subscription whose position travels, or for which one has arrived.
 struct traveller {

@@ -75,6 +75,19 @@ void positions_tick_later(struct positions *self) {
 
 // WHAT THERE IS TO TELL
 
+bool replication_position_was_told(const struct broker_subscription *subscription) {
+    return replication_cursor_position(subscription->cursor, POSITIONS_TOLD).ledger >= 0;
+}
+
+void replication_position_withhold(struct broker_subscription *subscription, uint64_t ordinal) {
+    struct managed_cursor *cursor = subscription->cursor;
+    const struct proto_ml_position position =
+        broker_position_of(managed_ledger_spans(subscription->topic->log), ordinal);
+    if (broker_position_compare(position, replication_cursor_position(cursor, POSITIONS_WITHHELD)) >
+        0)
+        replication_cursor_position_set(cursor, POSITIONS_WITHHELD, position);
+}
+
 static void partials_note(struct traveller *self) {
     const struct broker_batch_acks *batch = broker_subscription_acks(self->subscription)->batches;
     for (; batch; batch = batch->hh.next)

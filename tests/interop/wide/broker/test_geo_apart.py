@@ -111,6 +111,57 @@ class Queues(RegionsCase):
         self.clean_up_west(lambda space: self.west.ask("PUT", path.format(space) + "/local"),
                            lambda space: self.west.ask("PUT", path.format(space) + "/shared"))
 
+    def purge_west(self, leave, come_back, remove=None):
+        space = self.new_vhost()
+        path = f"persistent/{space}/amqp.{self.queue}"
+        replicate(self.both, space)
+        self.fill(self.east, 3)
+        self.await_count(self.west, 3)
+        self.publish(self.channel(self.west), numbered(2, 3))
+        self.await_count(self.east, 5)
+        leave(space)
+        time.sleep(0.5)  # brokers learn of it after the answer
+        if remove:
+            remove(path)
+        else:
+            self.channel(self.west).call("queue.purge", queue=self.queue)
+        self.await_count(self.west, 0)
+        come_back(space)
+        for body in numbered(5, 100):
+            self.publish(self.channel(self.east), [body])
+            self.await_count(self.west, 1)
+            self.assertEqual(self.bodies(self.west), [body])
+            wait_until("east has followed", lambda: self.count(self.east) <= 5)
+            time.sleep(0.15)  # for a snapshot
+        self.assertEqual(self.count(self.east), 5)
+
+        def withholds():
+            return "geminga.withheld" in str(self.west.ask("GET", f"{path}/internalStats"))
+        self.assertTrue(withholds())
+        self.assertEqual(self.bodies(self.east), numbered(5))
+        wait_until("west tells snapshots again", lambda: not withholds())
+
+    def test_a_purge_off_the_list_stays_in_its_region(self):
+        self.purge_west(lambda space: replicate([self.west], space), lambda space: replicate(self.both, space))
+
+    def test_a_purge_stays_in_a_region_that_only_the_others_took_off_the_list(self):
+        self.purge_west(lambda space: replicate([self.east], space), lambda space: replicate(self.both, space))
+
+    def test_a_purge_of_a_local_queue_stays_in_its_region(self):
+        path = "namespaces/{}/property/geminga.amqpQueues"
+        self.purge_west(lambda space: self.west.ask("PUT", path.format(space) + "/local"),
+                        lambda space: self.west.ask("PUT", path.format(space) + "/shared"))
+
+    def test_a_skip_or_expiry_off_the_list_stays_in_its_region_although_the_topic_was_loaded_again(self):
+        for route in ("skip_all", "skip/1000", "expireMessages/0"):
+            def remove(path, route=route):
+                self.west.ask("PUT", f"{path}/unload")
+                self.west.ask("POST", f"{path}/subscription/amqp/{route}")
+                self.west.ask("PUT", f"{path}/unload")
+            with self.subTest(route):
+                self.purge_west(lambda space: replicate([self.west], space),
+                                lambda space: replicate(self.both, space), remove)
+
     def test_a_restore_undoes_the_deletion_of_a_queue(self):
         data, backup = (f"{self.west.folder.name}/{name}" for name in ("data", "backup"))
         self.fill(self.east, 3)
