@@ -4,6 +4,8 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "proto/decimal.h"
+
 enum { DAY_MS = 24 * 3600 * 1000, NUMBER_SIZE = 64 };
 #define DIRTY_RATIO 0.5
 
@@ -16,18 +18,10 @@ struct rt_bytes broker_log_value_trim(struct rt_bytes text) {
 }
 
 bool broker_log_integer_parse(struct rt_bytes text, int64_t *number) {
-    int64_t value = 0;
     text = broker_log_value_trim(text);
-    if (!text.size) return false;
-    int sign = text.data[0] == '-' ? -1 : 1;
-    if (sign < 0 || text.data[0] == '+') text = rt_bytes_skip(text, 1);
-    for (size_t i = 0; i < text.size; i++) {
-        if (!isdigit(text.data[i]) || __builtin_mul_overflow(value, 10, &value) ||
-            __builtin_add_overflow(value, sign * (text.data[i] - '0'), &value))
-            return false;
-    }
-    *number = value;
-    return text.size > 0;
+    if (text.size > 1 && text.data[0] == '+' && isdigit(text.data[1]))
+        text = rt_bytes_skip(text, 1);
+    return proto_decimal_read(text, number);
 }
 
 bool broker_log_ratio_parse(struct rt_bytes text, double *ratio) {

@@ -8,7 +8,7 @@
 
 // Replicators have the name pulsar.repl.<source>--><this cluster>, old ones pulsar.repl.<source>.
 static struct rt_bytes source_of(const struct broker_producer *producer) {
-    static const char prefix[] = "pulsar.repl.", arrow[] = "-->";
+    static const char prefix[] = REPLICATION_CURSOR_PREFIX, arrow[] = "-->";
     struct rt_bytes name = producer->name;
     if (!producer->is_replicator || !rt_bytes_starts_with(name, rt_bytes_of(prefix)))
         return RT_BYTES(NULL, 0);

@@ -10,6 +10,7 @@
 #include "broker/parts/offload/offload.h"
 #include "broker/parts/queues/priorities/priorities.h"
 #include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/parts/transactions/figures.h"
 #include "broker/parts/trends/stalls.h"
 #include "broker/storage/log/absence.h"
@@ -178,7 +179,7 @@ static bool is_replicated(const struct managed_cursor *cursor) {
     const struct proto_ml_number *numbers =
         cursor ? managed_cursor_position_properties(cursor, &count) : NULL;
     for (size_t i = 0; i < count; i++) {
-        if (rt_bytes_equal(numbers[i].name, RT_BYTES_LITERAL("pulsar.replicated.subscription")))
+        if (rt_bytes_equal(numbers[i].name, RT_BYTES_LITERAL(REPLICATION_SUBSCRIPTION_MARK)))
             return numbers[i].value != 0;
     }
     return false;

@@ -16,6 +16,7 @@
 #include "broker/http/call/redirect.h"
 #include "broker/http/stats/rate_history.h"
 #include "broker/parts/offsets/offsets.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/parts/trends/stalls.h"
 #include "broker/storage/log/managed_stats.h"
 
@@ -201,10 +202,9 @@ static void partition_merge(struct summaries *self, const struct broker_topic *t
 }
 
 static void replicators_add(struct summaries *self, const struct broker_topic *topic) {
-    static const char prefix[] = "pulsar.repl.";
     for (const struct broker_subscription *item = topic->cursors; item; item = item->hh.next) {
-        if (strncmp(item->name, prefix, strlen(prefix)) != 0) continue;
-        const char *cluster = item->name + strlen(prefix);
+        const char *cluster = broker_replication_cluster(item);
+        if (!cluster) continue;
         json_int_t sum = json_integer_value(json_object_get(self->unreplicated, cluster));
         field_int(self->unreplicated, cluster, (uint64_t)sum + broker_subscription_backlog(item));
     }

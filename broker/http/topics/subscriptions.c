@@ -258,7 +258,7 @@ static void get_properties(struct admin_call *call) {
 // WHETHER A SUBSCRIPTION IS REPLICATED to the other clusters of its topic. Pulsar's brokers read
 // the same number of the cursor.
 
-static const struct rt_bytes replicated_number = RT_BYTES_LITERAL("pulsar.replicated.subscription");
+static const struct rt_bytes replicated_number = RT_BYTES_LITERAL(REPLICATION_SUBSCRIPTION_MARK);
 
 // Kafka's groups travel by themselves, if their topic does.
 static bool is_replicated(const struct broker_subscription *subscription) {

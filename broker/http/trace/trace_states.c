@@ -10,6 +10,7 @@
 #include "broker/parts/queues/priorities/priorities.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/queues/retries/sent_back.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/parts/transactions/figures.h"
 #include "broker/topic/blocked_reason.h"
 
@@ -265,10 +266,6 @@ static json_t *state_json(const struct broker_subscription *subscription,
     return view.out;
 }
 
-static bool is_replicator(const struct broker_subscription *cursor) {
-    return rt_bytes_starts_with(rt_bytes_of(cursor->name), RT_BYTES_LITERAL("pulsar.repl."));
-}
-
 size_t trace_states_add(const struct broker_topic *topic, const struct trace_subject *subject,
                         const char *only, json_t *states) {
     size_t omitted = 0;
@@ -276,7 +273,7 @@ size_t trace_states_add(const struct broker_topic *topic, const struct trace_sub
         const struct broker_subscription *one = of_cursors ? topic->cursors : topic->subscriptions;
         for (; one; one = one->hh.next) {
             if (one->is_system || (only && strcmp(one->name, only) != 0) ||
-                (of_cursors && !is_replicator(one)))
+                (of_cursors && !broker_replication_cluster(one)))
                 continue;
             if (json_array_size(states) == STATES_MAX)
                 omitted++;

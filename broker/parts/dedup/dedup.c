@@ -223,7 +223,7 @@ static void replayed(struct broker_dedup *self, struct broker_sequence_ids *sequ
     if (!lasts && !self->part.topic->settings.deduplicates) return;
     self->has_lasting |= lasts;
     if (sequence_ids->is_replicated) {
-        rt_buf_print(&name, "pulsar.repl.%.*s-->%s", (int)sequence_ids->producer.size,
+        rt_buf_print(&name, REPLICATION_CURSOR_PREFIX "%.*s-->%s", (int)sequence_ids->producer.size,
                      (const char *)sequence_ids->producer.data,
                      self->part.topic->topics->spaces.cluster);
         sequence_ids->producer = rt_buf_bytes(&name);

@@ -7,6 +7,7 @@
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/queue_topic.h"
@@ -315,7 +316,8 @@ static void on_room(struct client_producer_owner *owner) {
 static void producer_open(struct broker_replicator *self) {
     struct rt_buf name = {0}, log = {0}, claim = {0};
     self->state = REPLICATOR_STARTING;
-    rt_buf_print(&name, "pulsar.repl.%s-->%s", self->topic->topics->spaces.cluster, self->cluster);
+    rt_buf_print(&name, REPLICATION_CURSOR_PREFIX "%s-->%s", self->topic->topics->spaces.cluster,
+                 self->cluster);
     rt_buf_append(&name, RT_BYTES("", 1));
     if (self->topic->log) replication_log_describe(self->topic, self->confirmed, &log);
     if (self->leads) replication_claim_print(self->cursor, self->confirmed, &claim);

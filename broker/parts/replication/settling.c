@@ -101,7 +101,7 @@ static bool has_sent_all(struct question *self, const json_t *stats) {
     struct proto_ml_position sent;
     struct rt_buf name = {0};
     const json_t *cursors = json_object_get(stats, "cursors");
-    rt_buf_print(&name, "pulsar.repl.%s", self->all->topic->topics->spaces.cluster);
+    rt_buf_print(&name, REPLICATION_CURSOR_PREFIX "%s", self->all->topic->topics->spaces.cluster);
     const json_t *cursor = json_object_getn(cursors, (const char *)name.data, name.size);
     rt_buf_fini(&name);
     if (!cursor) return json_is_object(cursors);

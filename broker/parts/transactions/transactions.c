@@ -12,7 +12,6 @@
 // messages stay unacknowledged, because another broker may still end them, and all others are
 // delivered.
 #include "broker/parts/transactions/transactions.h"
-#include "broker/config/log_configs.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,6 +22,7 @@
 #include "broker/storage/log/loading_reads.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/trimming.h"
+#include "proto/decimal.h"
 #include "runtime/log.h"
 
 // REPORT_MS: a transaction that holds messages back for so long is logged once.
@@ -92,7 +92,7 @@ static struct broker_txn_buffer *buffer_add(struct broker_topic *topic) {
     struct broker_txn_buffer *self = broker_txn_buffer_new();
     broker_part_add(topic, &self->part, &broker_part_transactions);
     const struct rt_bytes restored = managed_ledger_property(topic->log, BROKER_TXN_RESTORED_KEY);
-    if (!broker_log_integer_parse(restored, &self->restored_last)) self->restored_last = -1;
+    if (!proto_decimal_read(restored, &self->restored_last)) self->restored_last = -1;
     self->advance = broker_txn_buffer_advance;
     rt_timer_init(&self->inquiry, topic->loop, inquiry_fire, "broker.txn_inquiry");
     broker_txn_replay_init(self);

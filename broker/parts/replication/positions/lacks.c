@@ -5,11 +5,11 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/config/log_configs.h"
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
+#include "proto/decimal.h"
 #include "runtime/log.h"
 
 #define UNSENT "geminga.unsent"
@@ -45,7 +45,7 @@ bool replication_number_take(struct rt_bytes *text, int64_t *number) {
     if (!end) return false;
     struct rt_bytes digits = RT_BYTES(text->data, (size_t)(end - text->data));
     *text = rt_bytes_skip(*text, digits.size + 1);
-    return broker_log_integer_parse(digits, number);
+    return proto_decimal_read(digits, number);
 }
 
 bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
