@@ -2,9 +2,10 @@
 
     ./bench users [--users N] [--devices N] [--rounds N] [--seconds N]
 
-publish  Two servers take turns: one has a single user, the other --users. Each user has a rule of Mosquitto, and the
-         publisher also an ACL of Kafka. The figure is the server's CPU time for a message, by MQTT with QoS 1 and by
-         Pulsar's protocol without batches. The ratio is the median of the pairs of rounds.
+publish  Two servers run side by side: one has a single user, the other --users. Each user has a rule of Mosquitto, and
+         the publisher also an ACL of Kafka. The figure is the server's CPU time for a message, by MQTT with QoS 1 and
+         by Pulsar's protocol without batches. Single rounds differ by 10 % even between equal servers, so the ratio is
+         the geometric mean of many, with its 95 % confidence interval.
 logins   --devices log in by MQTT at once, each as its own user with PBKDF2 of 4,096 rounds. A device that is turned
          away tries again after a second. Another client publishes 1,000 messages a second, before and meanwhile.
 """
@@ -15,12 +16,14 @@ import base64
 import hashlib
 import hmac
 import json
+import math
 import os
 import signal
 import statistics
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
@@ -104,7 +107,6 @@ def cpu_us(server, protocol, seconds):
     timing = ("--rate=0", f"--test-duration={seconds}")
     command = (server.mqtt_load("--publishers=100", *timing) if protocol == "MQTT" else
                server.pulsar_load("--size=100", *timing))
-    wait_quiet(QUIET_S)
     before = cpu_s(server.process)
     lines = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=True).stdout.splitlines()
     whole = json.loads(lines[-1])
@@ -113,17 +115,24 @@ def cpu_us(server, protocol, seconds):
 
 
 def publishes_measure(one, many, options):
-    print(f"\n| CPU, µs a publish | 1 user | {options.users:,} users | ratio | goal of {GOAL} |")
-    print("| --- | ---: | ---: | ---: | --- |")
+    print(f"\n| CPU, µs a publish | 1 user | {options.users:,} users | ratio | interval | goal of {GOAL} |")
+    print("| --- | ---: | ---: | ---: | ---: | --- |")
     for protocol in ("MQTT", "Pulsar"):
         costs = {one: [], many: []}
-        for number in range(options.rounds + 1):
-            for server in (one, many) if number % 2 else (many, one):
-                costs[server].append(cpu_us(server, protocol, options.seconds))
+        wait_quiet(QUIET_S)
+        with ThreadPoolExecutor(2) as pool:
+            for number in range(options.rounds + 1):
+                rounds = {server: pool.submit(cpu_us, server, protocol, options.seconds)
+                          for server in ((one, many) if number % 2 else (many, one))}
+                for server, cost in rounds.items():
+                    costs[server].append(cost.result())
         few, lots = costs[one][1:], costs[many][1:]  # the first round warms up
-        ratio = statistics.median(b / a for a, b in zip(few, lots))
+        logs = [math.log(b / a) for a, b in zip(few, lots)]
+        margin = 2 * statistics.pstdev(logs) / math.sqrt(len(logs))
+        low, ratio, high = (math.exp(statistics.mean(logs) + side * margin) for side in (-1, 0, 1))
+        verdict = "met" if high <= GOAL else "MISSED" if low > GOAL else "UNDECIDED"
         print(f"| {protocol} | {statistics.median(few):.2f} | {statistics.median(lots):.2f} | {ratio:.3f} | "
-              f"{'met' if ratio <= GOAL else 'MISSED'} |", flush=True)
+              f"{low:.3f} to {high:.3f} | {verdict} |", flush=True)
 
 
 async def device_log_in(port, name, writers):
@@ -166,7 +175,7 @@ def beside_publisher(server, work):
 
 def logins_measure(server, options):
     wait_quiet(QUIET_S)
-    _, alone = beside_publisher(server, lambda: time.sleep(options.seconds))
+    _, alone = beside_publisher(server, lambda: time.sleep(QUIET_S))
     (seconds, refusals), beside = beside_publisher(
         server, lambda: asyncio.run(devices_log_in(server.mqtt_port, options.devices)))
     print(f"\n{options.devices:,} devices logged in within {seconds:.1f} s, after {refusals:,} refusals")
@@ -179,7 +188,7 @@ def logins_measure(server, options):
 def main():
     parser = argparse.ArgumentParser(prog="./bench users", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    for name, default in (("users", 100_000), ("devices", 10_000), ("rounds", 7), ("seconds", 3)):
+    for name, default in (("users", 100_000), ("devices", 10_000), ("rounds", 100), ("seconds", 1)):
         parser.add_argument(f"--{name}", type=int, default=default)
     options = parser.parse_args()
     if min(vars(options).values()) < 1 or options.devices >= options.users:
