@@ -125,8 +125,8 @@ static bool keeps_denials(struct amqp_dead_letters *letters,
     return known->keeps_denials;
 }
 
-// Other protocols do not look at the history of a letter. So the topic of each target gets those of
-// the queue as its origins first. Returns whether all have them.
+// Other protocols do not look at the history of a letter. So the queue's topics are first stored
+// as origins of each target's topic. Returns whether all targets have them.
 static bool origins_note(struct amqp_dead_letters *letters, const struct amqp_route *route) {
     const struct amqp_queue *queue = letters->queue;
     const struct broker_service *service = queue->server->service;

@@ -314,7 +314,7 @@ static void on_tables(struct broker_manage_request *tables) {
 }
 
 // The namespace may be newer than this broker's copy of the deletions. With a clock that is behind,
-// its first records would then count as those of the deleted one. An empty edit updates the copy.
+// its first records would seem to belong to the deleted one. An empty edit updates the copy.
 static void tables_await(struct access_check *check) {
     const struct kafka_conn *conn = check->request->conn;
     const char *tenant =
