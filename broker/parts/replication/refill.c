@@ -162,9 +162,9 @@ struct replication_refill replication_refill_begin(struct broker_subscription *c
     if (is_before(holdings->of_standby, claim_of(cursor, confirmed).holdings.of_standby)) {
         replication_cursor_position_set(cursor->cursor, ADOPTED, end);
         replication_cursor_position_set(cursor->cursor, KEPT, holdings->of_standby);
-        replication_cursor_position_set(cursor->cursor, SOURCE,
-                                        replication_last_copy_of(cursor).position);
-        replication_lacks_note_lost(cursor, replication_last_copy_of(cursor).position);
+        const struct proto_ml_position source = replication_last_copy_of(cursor).position;
+        replication_cursor_position_set(cursor->cursor, SOURCE, source);
+        replication_lacks_note_lost(cursor, source);
     }
     replication_cursor_position_set(cursor->cursor, END, end);
     managed_cursor_set_number(cursor->cursor, STATE, &state);

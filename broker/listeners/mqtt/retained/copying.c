@@ -4,7 +4,7 @@
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
 
-enum { RANGE_BYTES = 256 << 10, LOAD_COUNT_MAX = 1024, US_PER_MS = 1000 };
+enum { RANGE_BYTES = 256 << 10, LOAD_COUNT_MAX = 1024 };
 
 // ONE VALUE
 

@@ -11,6 +11,7 @@
 #include "runtime/hash.h"
 #include "runtime/machine.h"
 
+enum { US_PER_MS = 1000 };
 enum { MQTT_RETAINED_VISITS_MAX = 4096 };  // topics that one callback looks at
 
 // For this long a deletion wins against older messages that come from another partition.

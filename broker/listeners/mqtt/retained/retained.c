@@ -1,8 +1,6 @@
 // The part of a shard for retained messages: what it takes from the feed, and what operators do.
 #include "broker/listeners/mqtt/retained/internal.h"
 
-enum { US_PER_MS = 1000 };
-
 // Another cluster may send an older value at any time, so a deletion with a version has no
 // deadline.
 static uint64_t deletion_deadline_ms(const struct mqtt_retained_space *space,
