@@ -1,5 +1,5 @@
 // Where the copies of a queue have begun to read its x-pulsar-topic. Each copy moves the messages
-// of its own cluster into the queue, but cannot move those that were deleted there before it
+// of its own cluster into the queue, but cannot move messages that were deleted there before it
 // subscribed. So its subscription stores the ledger from which the log had no gap, and other
 // clusters ask for that number.
 //

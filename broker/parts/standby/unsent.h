@@ -31,7 +31,7 @@ enum broker_sight unsent_sees(const struct unsent *self, const struct managed_en
                               const struct broker_entry_facts *facts);
 // Returns the first ordinal that is still to be copied; 0: there is none.
 uint64_t unsent_first_needed(const struct unsent *self);
-// The same, without those that TOPIC-unsent has confirmed since the progress was stored.
+// The same, without entries that TOPIC-unsent has confirmed since the progress was stored.
 uint64_t unsent_first_uncopied(const struct unsent *self);
 const char *unsent_trouble(const struct unsent *self);  // why copying stands still; "": it does not
 

@@ -63,7 +63,7 @@ void last_values_back_up(unsigned region) {
     backups_ns[region] = now_ns();
 }
 
-// The model does not know which values had been replicated, and nobody sends them again.
+// The model does not know which values had been replicated, and no region sends them again.
 void last_values_restore(unsigned region) {
     for (struct value *value = values; value < values + value_count; value++) {
         if (value->region == region && value->confirmed_ns < backups_ns[region]) continue;

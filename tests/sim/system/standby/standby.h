@@ -54,7 +54,7 @@ bool standby_is_passive_since(unsigned region, uint64_t time_ns);  // for certai
 // From the promotion of the other region until the next switch.
 bool standby_was_deposed_since(unsigned region, uint64_t time_ns);
 bool standby_had_promotion(void);
-void standby_letters_read(void);  // those that a promotion has set aside
+void standby_letters_read(void);  // dead letters that a promotion has set aside
 bool standby_offsets_are_equal(const struct message *message);
 void standby_rules_check(void);
 
