@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "proto/decimal.h"
 #include "runtime/digest/md5.h"
 #include "runtime/digest/password_hash.h"
 #include "runtime/digest/sha256.h"
@@ -45,14 +46,6 @@ struct parts {
 };
 
 // READING
-
-// Returns the text before `mark` and skips the mark, or all text if there is no mark.
-static struct rt_bytes field_next(struct rt_bytes *rest, char mark) {
-    const uint8_t *end = rest->size ? memchr(rest->data, mark, rest->size) : NULL;
-    struct rt_bytes field = RT_BYTES(rest->data, end ? (size_t)(end - rest->data) : rest->size);
-    *rest = rt_bytes_skip(*rest, field.size + 1);
-    return field;
-}
 
 static bool prefix_skip(struct rt_bytes *text, const char *prefix) {
     if (!rt_bytes_starts_with(*text, rt_bytes_of(prefix))) return false;
@@ -103,10 +96,10 @@ const char *broker_hash_rabbit_algorithm(struct rt_bytes hash) {
 }
 
 struct broker_scram_verifier broker_scram_verifier_of(struct rt_bytes hash) {
-    const struct rt_bytes mechanism = field_next(&hash, '$');
-    struct broker_scram_verifier verifier = {.iterations = number_of(field_next(&hash, ':'))};
-    verifier.salt = field_next(&hash, '$');
-    verifier.stored_key = field_next(&hash, ':');
+    const struct rt_bytes mechanism = proto_text_take(&hash, '$');
+    struct broker_scram_verifier verifier = {.iterations = number_of(proto_text_take(&hash, ':'))};
+    verifier.salt = proto_text_take(&hash, '$');
+    verifier.stored_key = proto_text_take(&hash, ':');
     verifier.server_key = hash;
     for (size_t i = 0; i < BROKER_SCRAM_KINDS; i++) {
         const struct broker_scram_kind *kind = &broker_scram_kinds[i];
@@ -121,16 +114,18 @@ struct broker_scram_verifier broker_scram_verifier_of(struct rt_bytes hash) {
 // Reads "SALT$SUM" of Mosquitto.
 static bool mosquitto_read(struct rt_bytes rest, struct parts *parts) {
     parts->digest = "SHA-512";
-    parts->salt = field_next(&rest, '$');
+    parts->salt = proto_text_take(&rest, '$');
     parts->sum = rest;
     return base64_size(parts->salt) && base64_size(parts->sum) == SHA512_SIZE;
 }
 
 // Reads "[rounds=N$]SALT$SUM" of crypt(3), which takes no fewer than 1,000 rounds.
 static bool sha_crypt_read(struct rt_bytes rest, size_t sum_size, struct parts *parts) {
-    if (prefix_skip(&rest, "rounds=") && (parts->rounds = number_of(field_next(&rest, '$'))) < 1000)
+    if (prefix_skip(&rest, "rounds=") &&
+        (parts->rounds = number_of(proto_text_take(&rest, '$'))) < 1000)
         return false;
-    return field_next(&rest, '$').size <= CRYPT_SALT_MAX && is_crypt_text(rest, sum_size, sum_size);
+    return proto_text_take(&rest, '$').size <= CRYPT_SALT_MAX &&
+           is_crypt_text(rest, sum_size, sum_size);
 }
 
 // Reads what follows "$NAME$".
@@ -138,13 +133,13 @@ static enum form named_form_read(struct rt_bytes name, struct rt_bytes rest, str
     const bool is_apr1 = rt_bytes_equal(name, RT_BYTES_LITERAL("apr1"));
     const int number = name.size == 1 ? name.data[0] : 0;
     if (name.size == 2 && name.data[0] == '2' && memchr("aby", name.data[1], 3)) {
-        const struct rt_bytes cost = field_next(&rest, '$');
+        const struct rt_bytes cost = proto_text_take(&rest, '$');
         parts->bcrypt_cost = cost.size == 2 ? number_of(cost) : 0;
         if (parts->bcrypt_cost >= BCRYPT_COST_MIN &&
             is_crypt_text(rest, BCRYPT_SUM_SIZE, BCRYPT_SUM_SIZE))
             return FORM_CRYPT;
     } else if (is_apr1 || number == '1') {
-        parts->salt = field_next(&rest, '$');
+        parts->salt = proto_text_take(&rest, '$');
         parts->sum = rest;
         if (parts->salt.size && parts->salt.size <= MD5_SALT_MAX &&
             is_crypt_text(rest, MD5_SUM_SIZE, MD5_SUM_SIZE))
@@ -154,7 +149,7 @@ static enum form named_form_read(struct rt_bytes name, struct rt_bytes rest, str
         if (number == '6' && mosquitto_read(rest, parts)) return FORM_SALT_BEHIND;
         if (sha_crypt_read(rest, number == '5' ? 43 : 86, parts)) return FORM_CRYPT;
     } else if (number == '7') {
-        parts->rounds = number_of(field_next(&rest, '$'));
+        parts->rounds = number_of(proto_text_take(&rest, '$'));
         if (parts->rounds && mosquitto_read(rest, parts)) return FORM_PBKDF2;
     }
     return FORM_UNKNOWN;
@@ -177,7 +172,7 @@ static struct parts parts_of(struct rt_bytes hash) {
                               .sum = scram.stored_key};
     if (is_crypt_text(hash, DES_SIZE, DES_SIZE)) return (struct parts){.form = FORM_CRYPT};
     if (prefix_skip(&hash, "$")) {
-        const struct rt_bytes name = field_next(&hash, '$');
+        const struct rt_bytes name = proto_text_take(&hash, '$');
         parts.form = named_form_read(name, hash, &parts);
     } else if (prefix_skip(&hash, "{SHA}") && base64_size(hash) == SHA1_SIZE) {
         parts = (struct parts){.form = FORM_SALT_BEHIND, .digest = "SHA1", .sum = hash};

@@ -5,6 +5,7 @@
 #include "broker/auth/hashes.h"
 #include "broker/listeners/kafka/security/acl_rules.h"
 #include "broker/service/identity/sasl.h"
+#include "proto/decimal.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/session.h"
 #include "runtime/address.h"
@@ -138,7 +139,7 @@ static void on_challenge(struct talk *self, const void *answer) {
     const struct proto_kafka_sasl_authenticate_response *response = answer;
     if (is_refused(self, response->error_code, response->error_message)) return;
     struct rt_bytes rest = response->auth_bytes;
-    struct rt_bytes nonce = broker_sasl_cut(&rest, ','), salt_text = broker_sasl_cut(&rest, ',');
+    struct rt_bytes nonce = proto_text_take(&rest, ','), salt_text = proto_text_take(&rest, ',');
     struct rt_buf salt = {0};
     uint8_t salted[RT_DIGEST_SIZE_MAX];
     size_t size = 0;

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "proto/decimal.h"
+
 bool bookie_cookie_paths_equal(const struct proto_cookie *a, const struct proto_cookie *b) {
     return rt_bytes_equal(a->journal_dirs, b->journal_dirs) &&
            rt_bytes_equal(a->ledger_dirs, b->ledger_dirs) &&
@@ -20,14 +22,6 @@ static bool is_of_standalone(struct rt_bytes id) {
     return true;
 }
 
-// Removes the first item from a list and returns it.
-static struct rt_bytes item_pop(struct rt_bytes *list, char separator) {
-    const uint8_t *end = memchr(list->data, separator, list->size);
-    struct rt_bytes item = RT_BYTES(list->data, end ? (size_t)(end - list->data) : list->size);
-    *list = rt_bytes_skip(*list, item.size + (end != NULL));
-    return item;
-}
-
 static struct rt_bytes last_part(struct rt_bytes path) {
     const uint8_t *slash = path.size ? memrchr(path.data, '/', path.size) : NULL;
     return slash ? rt_bytes_skip(path, (size_t)(slash - path.data) + 1) : path;
@@ -37,7 +31,7 @@ static bool is_relative_end_of(struct rt_bytes end, struct rt_bytes path) {
     if (!end.size || end.data[0] == '/') return false;
     while (rt_bytes_starts_with(end, RT_BYTES_LITERAL("./")) ||
            rt_bytes_starts_with(end, RT_BYTES_LITERAL("../")))
-        item_pop(&end, '/');
+        proto_text_take(&end, '/');
     if (!end.size || end.size > path.size) return false;
     size_t start = path.size - end.size;
     return rt_bytes_equal(rt_bytes_skip(path, start), end) &&
@@ -47,7 +41,8 @@ static bool is_relative_end_of(struct rt_bytes end, struct rt_bytes path) {
 // A list of ledger or index directories begins with their number, which matches only itself.
 static bool lists_match(struct rt_bytes a, struct rt_bytes b, char separator, bool may_move) {
     while (a.size && b.size) {
-        struct rt_bytes one = item_pop(&a, separator), other = item_pop(&b, separator);
+        struct rt_bytes one = proto_text_take(&a, separator),
+                        other = proto_text_take(&b, separator);
         if (may_move && rt_bytes_equal(last_part(one), last_part(other))) continue;
         if (!rt_bytes_equal(one, other) && !is_relative_end_of(one, other) &&
             !is_relative_end_of(other, one))

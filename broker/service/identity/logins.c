@@ -5,6 +5,7 @@
 #include "broker/auth/known_users.h"
 #include "broker/service/identity/password_queue.h"
 #include "broker/service/identity/sasl.h"
+#include "proto/decimal.h"
 
 enum { CHECKS_A_TURN = 32, ARENA_BYTES = 256 };
 // A wrong password is refused no sooner than the slowest hash ends, so the time does not show
@@ -130,7 +131,7 @@ static rt_err proof_begin(struct proof *proof) {
         return password_prove(proof, login->user, login->password);
     if (!rt_bytes_equal(login->method, RT_BYTES_LITERAL("basic")))
         return method_prove(proof, login->method, login->data);
-    const struct rt_bytes user = broker_sasl_cut(&password, ':');
+    const struct rt_bytes user = proto_text_take(&password, ':');
     return password_prove(proof, user, password);
 }
 

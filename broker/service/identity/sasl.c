@@ -1,11 +1,6 @@
 #include "broker/service/identity/sasl.h"
 
-struct rt_bytes broker_sasl_cut(struct rt_bytes *text, char separator) {
-    const uint8_t *end = text->size ? memchr(text->data, separator, text->size) : NULL;
-    struct rt_bytes head = {text->data, end ? (size_t)(end - text->data) : text->size};
-    *text = rt_bytes_skip(*text, head.size + 1);
-    return head;
-}
+#include "proto/decimal.h"
 
 bool broker_sasl_strip(struct rt_bytes *text, const char *prefix) {
     if (!rt_bytes_starts_with(*text, rt_bytes_of(prefix))) return false;
@@ -34,8 +29,8 @@ bool broker_sasl_name_unescape(struct rt_bytes *name, struct rt_arena *arena) {
 
 bool broker_sasl_plain_read(struct rt_bytes message, struct broker_login *login) {
     const size_t size = message.size;
-    const struct rt_bytes acts_as = broker_sasl_cut(&message, '\0');
-    login->user = broker_sasl_cut(&message, '\0');
+    const struct rt_bytes acts_as = proto_text_take(&message, '\0');
+    login->user = proto_text_take(&message, '\0');
     login->password = message;
     bool has_separators = acts_as.size + login->user.size + message.size + 2 == size;
     return has_separators && (!acts_as.size || rt_bytes_equal(acts_as, login->user));
@@ -50,7 +45,7 @@ bool broker_sasl_external_read(struct rt_bytes message, struct broker_login *log
 
 struct rt_bytes broker_sasl_bearer_value(struct rt_bytes message, const char *prefix) {
     while (message.size) {
-        struct rt_bytes pair = broker_sasl_cut(&message, '\1');
+        struct rt_bytes pair = proto_text_take(&message, '\1');
         if (broker_sasl_strip(&pair, prefix)) return pair;
     }
     return message;
@@ -60,7 +55,7 @@ struct rt_bytes broker_sasl_bearer_value(struct rt_bytes message, const char *pr
 bool broker_sasl_bearer_read(struct rt_bytes message, struct rt_arena *arena,
                              struct broker_login *login) {
     if (!broker_sasl_strip(&message, "n,")) return false;
-    struct rt_bytes role = broker_sasl_cut(&message, ',');
+    struct rt_bytes role = proto_text_take(&message, ',');
     if (role.size && !broker_sasl_strip(&role, "a=")) return false;
     login->wanted_role = role;
     if (broker_sasl_name_unescape(&role, arena)) login->wanted_role = role;

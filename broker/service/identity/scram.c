@@ -3,6 +3,7 @@
 #include "broker/auth/auth.h"
 #include "broker/auth/known_users.h"
 #include "broker/service/identity/sasl.h"
+#include "proto/decimal.h"
 #include "runtime/digest/password_hash.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/text/base64.h"
@@ -47,11 +48,11 @@ bool broker_scram_read_first(struct broker_scram *scram, struct rt_bytes message
     if (!is_text(message)) return false;
     struct rt_bytes rest = scram->header = rt_arena_copy(&scram->arena, message);
     if (!broker_sasl_strip(&rest, "n,") && !broker_sasl_strip(&rest, "y,")) return false;
-    struct rt_bytes acts_as = broker_sasl_cut(&rest, ',');
+    struct rt_bytes acts_as = proto_text_take(&rest, ',');
     scram->header.size -= rest.size;
     scram->client_first = rest;
-    struct rt_bytes name = broker_sasl_cut(&rest, ',');
-    scram->nonce = broker_sasl_cut(&rest, ',');
+    struct rt_bytes name = proto_text_take(&rest, ',');
+    scram->nonce = proto_text_take(&rest, ',');
     if (!broker_sasl_strip(&name, "n=") || !broker_sasl_strip(&scram->nonce, "r=")) return false;
     if (acts_as.size && !(broker_sasl_strip(&acts_as, "a=") && rt_bytes_equal(acts_as, name)))
         return false;
@@ -116,10 +117,10 @@ struct rt_bytes broker_scram_verify(struct broker_scram *scram, struct rt_bytes 
     struct rt_arena *arena = &scram->arena;
     struct rt_bytes rest = message, proof = {0};
     if (!is_text(message) || !broker_sasl_strip(&rest, "c=")) return refusal;
-    if (!rt_bytes_equal(bytes_of_base64(arena, broker_sasl_cut(&rest, ',')), scram->header) ||
-        !nonce_is_repeated(scram, broker_sasl_cut(&rest, ',')))
+    if (!rt_bytes_equal(bytes_of_base64(arena, proto_text_take(&rest, ',')), scram->header) ||
+        !nonce_is_repeated(scram, proto_text_take(&rest, ',')))
         return refusal;
-    while (rest.size) proof = broker_sasl_cut(&rest, ',');
+    while (rest.size) proof = proto_text_take(&rest, ',');
     if (!broker_sasl_strip(&proof, "p=")) return refusal;
     message.size = (size_t)(proof.data - message.data) - strlen(",p=");
     const char *exchange = rt_arena_print(arena, "%.*s,%.*s,%.*s", TEXT(scram->client_first),

@@ -5,6 +5,7 @@
 #include "broker/listeners/kafka/core/endpoints.h"
 #include "broker/service/identity/sasl.h"
 #include "broker/service/identity/scram.h"
+#include "proto/decimal.h"
 #include "tests/fuzz/fuzz.h"
 
 static void scram_try(struct broker_scram *scram, struct rt_bytes first, struct rt_bytes last) {
@@ -20,7 +21,7 @@ static void scram_try(struct broker_scram *scram, struct rt_bytes first, struct 
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    struct rt_bytes second = {data, size}, first = broker_sasl_cut(&second, '\n');
+    struct rt_bytes second = {data, size}, first = proto_text_take(&second, '\n');
     struct broker_scram scram = {.kind = &broker_scram_kinds[0]};
     struct broker_login login = {0};
     struct kafka_endpoints all;

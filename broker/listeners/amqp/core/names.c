@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/own_names.h"
+#include "proto/decimal.h"
 #include "runtime/machine.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/comma_list.h"
@@ -26,22 +27,14 @@ static bool is_part(struct rt_bytes text) {
     return !rt_bytes_starts_with(RT_BYTES_LITERAL(".."), text);
 }
 
-// Returns the text before the first separator, and leaves the text after it in `rest`.
-static struct rt_bytes cut(struct rt_bytes *rest, char separator) {
-    const uint8_t *at = rest->size ? memchr(rest->data, separator, rest->size) : NULL;
-    struct rt_bytes before = at ? RT_BYTES(rest->data, (size_t)(at - rest->data)) : *rest;
-    *rest = rt_bytes_skip(*rest, before.size + 1);
-    return before;
-}
-
 bool amqp_namespace_is_valid(struct rt_bytes space) {
-    return is_part(cut(&space, '/')) && is_part(space);
+    return is_part(proto_text_take(&space, '/')) && is_part(space);
 }
 
 static bool alias_next(const char **list, struct rt_bytes *vhost, struct rt_bytes *space) {
     *space = rt_comma_list_next(list);
     bool is_there = space->size > 0;
-    *vhost = cut(space, '=');
+    *vhost = proto_text_take(space, '=');
     return is_there;
 }
 
@@ -111,7 +104,7 @@ void amqp_namespace_vhost(const struct amqp_settings *settings, struct rt_bytes 
     }
     if (leads_to(settings, RT_BYTES_LITERAL("/"), space))
         return rt_buf_append(vhost, RT_BYTES_LITERAL("/"));
-    cut(&local, '/');
+    proto_text_take(&local, '/');
     unescape(local, '=', &plain);
     local = rt_buf_bytes(&plain);
     rt_buf_append(vhost, leads_to(settings, local, space) ? local : space);

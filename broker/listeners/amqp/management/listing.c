@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/listeners/amqp/management/values.h"
+#include "proto/decimal.h"
 #include "runtime/machine.h"
 #include "runtime/text/comma_list.h"
 #include "runtime/text/search.h"
@@ -56,17 +57,9 @@ void amqp_step_filter_rows(struct amqp_call *call) {
 
 // COLUMNS, which are named by paths such as message_stats.publish
 
-// Removes the first name from the path, and returns it.
-static struct rt_bytes path_next(struct rt_bytes *path) {
-    const uint8_t *dot = memchr(path->data, '.', path->size);
-    struct rt_bytes name = RT_BYTES(path->data, dot ? (size_t)(dot - path->data) : path->size);
-    *path = rt_bytes_skip(*path, name.size + 1);
-    return name;
-}
-
 static json_t *column_get(json_t *value, struct rt_bytes path) {
     while (value && path.size) {
-        struct rt_bytes name = path_next(&path);
+        struct rt_bytes name = proto_text_take(&path, '.');
         value = json_object_getn(value, (const char *)name.data, name.size);
     }
     return value;
@@ -74,7 +67,7 @@ static json_t *column_get(json_t *value, struct rt_bytes path) {
 
 static void column_set(json_t *object, struct rt_bytes path, json_t *value) {
     while (path.size) {
-        struct rt_bytes name = path_next(&path);
+        struct rt_bytes name = proto_text_take(&path, '.');
         const char *key = (const char *)name.data;
         if (!path.size)
             json_object_setn(object, key, name.size, value);

@@ -5,8 +5,9 @@
 #include "broker/config/config.h"
 #include "broker/listeners/amqp/management/routes.h"
 #include "broker/service/audit.h"
-#include "broker/service/identity/sasl.h"
+#include "broker/service/identity/logins.h"
 #include "broker/tenant_name.h"
+#include "proto/decimal.h"
 #include "runtime/address.h"
 #include "runtime/http/http_origin.h"
 #include "runtime/http/http_route.h"
@@ -168,7 +169,7 @@ static void on_login(void *owner, rt_err err, const struct broker_identity *iden
 static struct broker_login login_read(struct rt_http_request *http) {
     struct broker_login login = broker_login_of_http(http, false);
     if (!rt_bytes_equal(login.method, RT_BYTES_LITERAL("basic"))) return login;
-    login.user = broker_sasl_cut(&login.data, ':');
+    login.user = proto_text_take(&login.data, ':');
     login.password = login.data;
     login.method = login.data = (struct rt_bytes){0};
     return login;

@@ -1,7 +1,7 @@
 #include "broker/listeners/kafka/quotas/entities.h"
 
 #include "broker/json.h"
-#include "broker/service/identity/sasl.h"
+#include "proto/decimal.h"
 
 const char *const kafka_quota_rate_names[] = {"producer_byte_rate", "consumer_byte_rate"};
 const char *const kafka_quota_part_names[] = {"user", "client-id"};
@@ -20,7 +20,7 @@ void kafka_quota_key_write(const struct kafka_quota_entity *entity, struct rt_bu
 struct kafka_quota_entity kafka_quota_key_read(struct rt_bytes key) {
     struct kafka_quota_entity entity = {0};
     for (size_t i = 0; i < KAFKA_QUOTA_PARTS; i++) {
-        const struct rt_bytes text = broker_sasl_cut(&key, '\n');
+        const struct rt_bytes text = proto_text_take(&key, '\n');
         if (text.size) entity.parts[i].kind = KAFKA_QUOTA_DEFAULT;
         if (text.size > 1)
             entity.parts[i] = (struct kafka_quota_part){KAFKA_QUOTA_NAMED, rt_bytes_skip(text, 1)};

@@ -3,8 +3,8 @@
 #include "broker/listeners/kafka/core/access.h"
 #include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/quotas/limits.h"
-#include "broker/service/identity/sasl.h"
 #include "broker/service/manage/table_edits.h"
+#include "proto/decimal.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/security.h"
 
@@ -223,7 +223,7 @@ static void edits_start(struct kafka_request *request, json_t *edits) {
     const struct proto_kafka_alter_client_quotas_request *body = request->body;
     struct altering *self = rt_arena_alloc(&request->arena, sizeof(*self));
     struct rt_bytes space = rt_bytes_of(request->conn->space);
-    const char *tenant = rt_arena_text(&request->arena, broker_sasl_cut(&space, '/'));
+    const char *tenant = rt_arena_text(&request->arena, proto_text_take(&space, '/'));
     request->state = edits;
     *self = (struct altering){.request = request,
                               .manage = {.action = BROKER_MANAGE_EDIT_QUOTAS,

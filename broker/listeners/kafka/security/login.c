@@ -3,6 +3,7 @@
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/service/identity/sasl.h"
 #include "broker/service/identity/scram.h"
+#include "proto/decimal.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/session.h"
 #include "runtime/text/comma_list.h"
@@ -130,8 +131,8 @@ static bool namespace_enter(struct login *login) {
 // Takes "user", "tenant/namespace" or "tenant/namespace/user" apart.
 static void name_split(struct login *login, struct rt_bytes name) {
     struct rt_bytes rest = name;
-    struct rt_bytes tenant = broker_sasl_cut(&rest, '/');
-    struct rt_bytes space = broker_sasl_cut(&rest, '/');
+    struct rt_bytes tenant = proto_text_take(&rest, '/');
+    struct rt_bytes space = proto_text_take(&rest, '/');
     login->space = RT_BYTES(name.data, space.size ? tenant.size + 1 + space.size : 0);
     login->user = space.size ? rest : name;
 }

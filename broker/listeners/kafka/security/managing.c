@@ -1,6 +1,6 @@
 #include "broker/listeners/kafka/security/managing.h"
 
-#include "broker/service/identity/sasl.h"
+#include "proto/decimal.h"
 #include "proto/kafka/errors.h"
 
 struct managing {
@@ -32,7 +32,7 @@ void kafka_security_manage(struct kafka_request *request, enum broker_manage_act
                            json_t *value, kafka_security_done_fn *done) {
     struct managing *managing = rt_arena_alloc(&request->arena, sizeof(*managing));
     struct rt_bytes space = rt_bytes_of(request->conn->space);
-    const char *tenant = rt_arena_text(&request->arena, broker_sasl_cut(&space, '/'));
+    const char *tenant = rt_arena_text(&request->arena, proto_text_take(&space, '/'));
     *managing = (struct managing){.request = request,
                                   .done = done,
                                   .manage = {.action = action,

@@ -1,18 +1,12 @@
 #include "broker/parts/queues/trace/message_keys.h"
 
-enum { NAMES_MAX = 16, NAMES_SIZE_MAX = 1024 };
+#include "proto/decimal.h"
 
-// Removes the bytes up to the next separator from `rest`, and the separator.
-static struct rt_bytes item_pop(struct rt_bytes *rest, char separator) {
-    const uint8_t *end = memchr(rest->data, separator, rest->size);
-    struct rt_bytes item = RT_BYTES(rest->data, end ? (size_t)(end - rest->data) : rest->size);
-    *rest = rt_bytes_skip(*rest, item.size + 1);
-    return item;
-}
+enum { NAMES_MAX = 16, NAMES_SIZE_MAX = 1024 };
 
 static bool is_indexed(struct rt_bytes names, struct rt_bytes name) {
     while (names.size) {
-        if (rt_bytes_equal(item_pop(&names, ','), name)) return true;
+        if (rt_bytes_equal(proto_text_take(&names, ','), name)) return true;
     }
     return rt_bytes_equal(name, RT_BYTES_LITERAL("half.id"));
 }
@@ -30,7 +24,7 @@ bool trace_keys_next(struct trace_keys *keys, struct rt_bytes *key) {
     keys->key.size = 0;
     while (!key->size) {
         if (keys->words.size)
-            *key = item_pop(&keys->words, ' ');
+            *key = proto_text_take(&keys->words, ' ');
         else if (!broker_property_next(&keys->rest, &property))
             return false;
         else if (rt_bytes_equal(property.key, RT_BYTES_LITERAL("KEYS")))
@@ -62,7 +56,7 @@ uint64_t trace_key_hash(struct rt_bytes key) {
 rt_err trace_property_names_check(struct rt_bytes text, struct rt_why *why) {
     bool is_valid = text.size && text.size <= NAMES_SIZE_MAX && text.data[text.size - 1] != ',';
     for (unsigned count = 1; is_valid && text.size; count++) {
-        struct rt_bytes name = item_pop(&text, ',');
+        struct rt_bytes name = proto_text_take(&text, ',');
         is_valid = count <= NAMES_MAX && name.size && name.data[0] != ' ' &&
                    name.data[name.size - 1] != ' ';
     }
