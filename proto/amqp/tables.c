@@ -137,6 +137,14 @@ bool proto_amqp_table_find(struct rt_bytes table, struct rt_bytes name,
     return false;
 }
 
+bool proto_amqp_find_string(struct rt_bytes table, const char *name, struct rt_bytes *text) {
+    struct proto_amqp_value value;
+    if (!proto_amqp_table_find(table, rt_bytes_of(name), &value) || value.kind != PROTO_AMQP_STRING)
+        return false;
+    *text = value.bytes;
+    return true;
+}
+
 // TEXT
 
 const char *proto_amqp_value_type_name(const struct proto_amqp_value *value) {

@@ -43,6 +43,8 @@ bool proto_amqp_table_next(struct rt_reader *r, struct rt_bytes *name,
 bool proto_amqp_array_next(struct rt_reader *r, struct proto_amqp_value *value);
 bool proto_amqp_table_find(struct rt_bytes table, struct rt_bytes name,
                            struct proto_amqp_value *value);
+// Leaves `text` alone and returns false if the field is missing or is no string.
+bool proto_amqp_find_string(struct rt_bytes table, const char *name, struct rt_bytes *text);
 // The name of the value's type in RabbitMQ's error texts, such as "longstr" or "signedint".
 const char *proto_amqp_value_type_name(const struct proto_amqp_value *value);
 // Appends a string as it is, and a boolean, number or timestamp as text. Returns false for the

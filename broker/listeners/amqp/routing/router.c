@@ -215,13 +215,11 @@ static struct router_node *rarest_condition_ensure(struct amqp_router *router,
 
 static struct amqp_rule *headers_rule_add(struct amqp_router *router, struct rt_bytes arguments,
                                           void *target) {
-    struct proto_amqp_value match;
     struct rt_buf conditions = {0};
     struct amqp_rule *rule;
     struct field field;
-    bool has_mode = proto_amqp_table_find(arguments, RT_BYTES_LITERAL("x-match"), &match) &&
-                    match.kind == PROTO_AMQP_STRING;
-    struct rt_bytes mode = has_mode ? match.bytes : RT_BYTES_LITERAL("all");
+    struct rt_bytes mode = RT_BYTES_LITERAL("all");
+    (void)proto_amqp_find_string(arguments, "x-match", &mode);
     bool includes_x =
         rt_bytes_equal(rt_bytes_skip(mode, strlen("all")), RT_BYTES_LITERAL("-with-x"));
     size_t count = conditions_select(arguments, includes_x, &conditions);

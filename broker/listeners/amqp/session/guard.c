@@ -195,15 +195,6 @@ bool amqp_guard_origins(struct amqp_guard *guard, const struct amqp_message *mes
 
 // THE WAYS OF DEAD LETTERS
 
-static bool argument_find(struct rt_bytes arguments, const char *name, struct rt_bytes *text) {
-    struct proto_amqp_value value;
-    if (!proto_amqp_table_find(arguments, rt_bytes_of(name), &value) ||
-        value.kind != PROTO_AMQP_STRING)
-        return false;
-    *text = value.bytes;
-    return true;
-}
-
 static bool all_queues_check(struct amqp_guard *guard, enum broker_operation operation) {
     const bool has_denials = amqp_guard_limits_topics(guard, operation);
     for (const struct amqp_queue_definition *at = NULL;
@@ -221,8 +212,9 @@ static bool reach_check(struct amqp_guard *guard, struct rt_bytes name) {
     if (!exchange || (!is_ruled(guard) && !amqp_guard_limits_topics(guard, BROKER_OP_WRITE)))
         return true;
     const struct amqp_policy *policy = amqp_exchange_policy(exchange);
-    if (!name.size || argument_find(exchange->arguments, "alternate-exchange", &alternate) ||
-        (policy && argument_find(policy->definition, "alternate-exchange", &alternate)))
+    if (!name.size ||
+        proto_amqp_find_string(exchange->arguments, "alternate-exchange", &alternate) ||
+        (policy && proto_amqp_find_string(policy->definition, "alternate-exchange", &alternate)))
         return all_queues_check(guard, BROKER_OP_WRITE);
     for (const struct amqp_binding *at = NULL; (at = amqp_binding_next_from(exchange, at));) {
         if (at->is_to_exchange) return all_queues_check(guard, BROKER_OP_WRITE);
@@ -243,7 +235,8 @@ static bool queue_reach_check(struct amqp_guard *guard, struct rt_bytes name) {
 // As in RabbitMQ, repeating the declare of an object needs no right to the exchange that it names.
 static bool is_repeated(struct rt_bytes former, struct rt_bytes arguments, const char *name) {
     struct rt_bytes had = {0}, has = {0};
-    return argument_find(former, name, &had) == argument_find(arguments, name, &has) &&
+    return proto_amqp_find_string(former, name, &had) ==
+               proto_amqp_find_string(arguments, name, &has) &&
            rt_bytes_equal(had, has);
 }
 
@@ -254,8 +247,9 @@ static bool dead_letters_check(struct amqp_guard *guard, struct rt_bytes name,
     const struct amqp_queue_definition *former = amqp_queue_find(guard->vhost, name);
     struct rt_bytes exchange, key;
     // A policy may name the default exchange for the key.
-    if (!argument_find(arguments, exchange_argument, &exchange))
-        return !argument_find(arguments, key_argument, &key) || queue_reach_check(guard, key);
+    if (!proto_amqp_find_string(arguments, exchange_argument, &exchange))
+        return !proto_amqp_find_string(arguments, key_argument, &key) ||
+               queue_reach_check(guard, key);
     if (!name_check(guard, BROKER_ON_QUEUE, BROKER_OP_CONFIGURE, name, BOTH_RIGHTS)) return false;
     if (former && is_repeated(former->arguments, arguments, exchange_argument) &&
         is_repeated(former->arguments, arguments, key_argument))
@@ -264,7 +258,7 @@ static bool dead_letters_check(struct amqp_guard *guard, struct rt_bytes name,
         !name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_WRITE, exchange, 0) ||
         !queue_topic_check(guard, BROKER_OP_READ, name))
         return false;
-    if (exchange.size || !argument_find(arguments, key_argument, &key))
+    if (exchange.size || !proto_amqp_find_string(arguments, key_argument, &key))
         return reach_check(guard, exchange);
     return queue_reach_check(guard, key);
 }
@@ -273,7 +267,7 @@ static bool queue_declare_check(struct amqp_guard *guard, struct rt_bytes name,
                                 const struct amqp_change_request *request) {
     struct rt_bytes given;
     struct rt_buf topic = {0};
-    const bool is_tied = argument_find(request->arguments, "x-pulsar-topic", &given);
+    const bool is_tied = proto_amqp_find_string(request->arguments, "x-pulsar-topic", &given);
     if (!name_check(guard, BROKER_ON_QUEUE, BROKER_OP_CONFIGURE, name, is_tied ? BOTH_RIGHTS : 0) ||
         !dead_letters_check(guard, name, request->arguments))
         return false;
@@ -295,7 +289,7 @@ static bool exchange_declare_check(struct amqp_guard *guard, struct rt_bytes nam
     const struct amqp_exchange *former = amqp_exchange_find(guard->vhost, name);
     struct rt_bytes alternate;
     if (!name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_CONFIGURE, name, 0)) return false;
-    if (!argument_find(arguments, "alternate-exchange", &alternate) ||
+    if (!proto_amqp_find_string(arguments, "alternate-exchange", &alternate) ||
         (former && is_repeated(former->arguments, arguments, "alternate-exchange")))
         return true;
     return name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_READ, name, 0) &&
@@ -320,9 +314,9 @@ static bool binding_check(struct amqp_guard *guard, struct rt_bytes name,
 // A policy can lead the messages of any queue to any other.
 static bool policy_check(struct amqp_guard *guard, struct rt_bytes definition) {
     struct rt_bytes text;
-    if (!argument_find(definition, "dead-letter-exchange", &text) &&
-        !argument_find(definition, "dead-letter-routing-key", &text) &&
-        !argument_find(definition, "alternate-exchange", &text))
+    if (!proto_amqp_find_string(definition, "dead-letter-exchange", &text) &&
+        !proto_amqp_find_string(definition, "dead-letter-routing-key", &text) &&
+        !proto_amqp_find_string(definition, "alternate-exchange", &text))
         return true;
     return all_queues_check(guard, BROKER_OP_READ) && all_queues_check(guard, BROKER_OP_WRITE);
 }

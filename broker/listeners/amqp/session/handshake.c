@@ -52,17 +52,9 @@ void amqp_handshake_begin(struct amqp_conn *conn, struct rt_bytes header) {
 
 // MECHANISMS. Each returns whether the response has its form.
 
-static bool string_find(struct rt_bytes table, const char *name, struct rt_bytes *text) {
-    struct proto_amqp_value value;
-    if (!proto_amqp_table_find(table, rt_bytes_of(name), &value) || value.kind != PROTO_AMQP_STRING)
-        return false;
-    *text = value.bytes;
-    return true;
-}
-
 static bool amqplain_read(struct rt_bytes response, struct broker_login *login) {
-    return string_find(response, "LOGIN", &login->user) &&
-           string_find(response, "PASSWORD", &login->password);
+    return proto_amqp_find_string(response, "LOGIN", &login->user) &&
+           proto_amqp_find_string(response, "PASSWORD", &login->password);
 }
 
 static bool anonymous_read(struct rt_bytes response, struct broker_login *login) {
