@@ -167,3 +167,16 @@ void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message) {
         message->topic.size > PROTO_MQTT_STRING_MAX)
         rt_reader_fail(r);
 }
+
+bool mqtt_message_decode(struct rt_bytes bytes, struct mqtt_message *message) {
+    struct rt_reader r = rt_reader_over(bytes);
+    mqtt_message_read(&r, message);
+    return rt_reader_done(&r);
+}
+
+struct mqtt_message mqtt_message_at(struct rt_bytes bytes) {
+    struct mqtt_message message;
+    const bool is_whole = mqtt_message_decode(bytes, &message);
+    assert(is_whole);
+    return message;
+}

@@ -52,5 +52,9 @@ void mqtt_message_write_head(struct rt_writer *w,
 // Borrows from the reader's bytes. Fails the reader if lengths or flags are wrong. Name and
 // properties are not checked again.
 void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message);
+// The same for bytes that are exactly one message. Returns false if they are not.
+bool mqtt_message_decode(struct rt_bytes bytes, struct mqtt_message *message);
+// The same for bytes that this process has written or has decoded before.
+struct mqtt_message mqtt_message_at(struct rt_bytes bytes);
 
 #endif

@@ -107,10 +107,9 @@ static bool message_cache(const struct run *run, const struct rt_bytes *entries,
     if (extent.entry < run->first || mqtt_extent_last_entry(extent) > run->last) return false;
     if (payload->cached) return true;
     uint8_t *bytes = mqtt_cache_add(cache, payload);
-    struct rt_reader r = rt_reader_over(RT_BYTES(bytes, extent.size));
-    if (mqtt_extent_copy(extent, entries + (extent.entry - run->first), bytes))
-        mqtt_message_read(&r, &message);
-    if (!rt_reader_done(&r)) mqtt_cache_remove(cache, payload);
+    if (!mqtt_extent_copy(extent, entries + (extent.entry - run->first), bytes) ||
+        !mqtt_message_decode(RT_BYTES(bytes, extent.size), &message))
+        mqtt_cache_remove(cache, payload);
     return payload->cached != NULL;
 }
 

@@ -99,9 +99,7 @@ struct mqtt_payload *mqtt_payload_add(struct mqtt_shard *shard,
 bool mqtt_payload_peek(struct mqtt_shard *shard, struct mqtt_payload *payload,
                        struct mqtt_message *message) {
     if (!payload->cached) return false;
-    struct rt_reader r = rt_reader_over(RT_BYTES(payload->cached->bytes, payload->size));
-    mqtt_message_read(&r, message);
-    assert(rt_reader_done(&r));
+    *message = mqtt_message_at(RT_BYTES(payload->cached->bytes, payload->size));
     // This makes it the most recently used one.
     if (rt_list_is_linked(&payload->cached->link)) mqtt_cache_unpin(shard->shards->cache, payload);
     return true;

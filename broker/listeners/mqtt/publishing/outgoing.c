@@ -113,11 +113,7 @@ struct mqtt_outgoing *mqtt_outgoing_new(struct mqtt_publisher *publisher, size_t
 }
 
 struct mqtt_message mqtt_outgoing_message(const struct mqtt_outgoing *outgoing) {
-    struct rt_reader r = rt_reader_over(RT_BYTES(outgoing->message, outgoing->size));
-    struct mqtt_message message;
-    mqtt_message_read(&r, &message);
-    assert(rt_reader_done(&r));
-    return message;
+    return mqtt_message_at(RT_BYTES(outgoing->message, outgoing->size));
 }
 
 void mqtt_outgoing_use_topic(struct mqtt_outgoing *outgoing, struct rt_bytes topic) {

@@ -6,10 +6,9 @@
 static rt_err intent_apply(struct mqtt_publishing *self, uint64_t number, struct rt_reader *r) {
     uint16_t packet_id = rt_read_be16(r);
     const struct rt_bytes space = mqtt_text_read(r), encoded = rt_read_rest(r);
-    struct rt_reader check = rt_reader_over(encoded);
     struct mqtt_message message;
-    mqtt_message_read(&check, &message);
-    if (!rt_reader_done(&check) || !(self->shard->is_serving || broker_namespace_is_valid(space)))
+    if (!mqtt_message_decode(encoded, &message) ||
+        !(self->shard->is_serving || broker_namespace_is_valid(space)))
         return RT_ECORRUPT;
     struct mqtt_outgoing *outgoing =
         mqtt_outgoing_new(mqtt_publisher_of(self->shard, space), encoded.size);

@@ -1,5 +1,6 @@
 // The retained topics of a shard: their records, their images, and the removal of expired ones.
 #include "broker/listeners/mqtt/core/server.h"
+#include "broker/listeners/mqtt/link/wire.h"
 #include "broker/listeners/mqtt/retained/internal.h"
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
@@ -137,15 +138,7 @@ static void space_watch(struct mqtt_retained_space *space) {
 }
 
 static bool space_is_valid(struct rt_bytes name) {
-    struct broker_name parsed;
-    struct rt_buf topic = {0};
-    rt_buf_append(&topic, RT_BYTES_LITERAL("persistent://"));
-    rt_buf_append(&topic, name);
-    rt_buf_append(&topic, RT_BYTES_LITERAL("/topic"));
-    bool is_valid =
-        !broker_name_parse(rt_buf_bytes(&topic), &parsed) && proto_mqtt_level_count(name) == 2;
-    rt_buf_fini(&topic);
-    return is_valid;
+    return mqtt_link_space_is_valid(name) && proto_mqtt_level_count(name) == 2;
 }
 
 struct mqtt_retained_space *mqtt_retained_space_find(const struct mqtt_retained *retained,

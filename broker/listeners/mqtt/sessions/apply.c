@@ -60,10 +60,8 @@ static void apply_create(struct record *record) {
 }
 
 static bool will_is_valid(struct rt_bytes will) {
-    struct rt_reader r = rt_reader_over(will);
     struct mqtt_message message;
-    mqtt_message_read(&r, &message);
-    return rt_reader_done(&r) && proto_mqtt_name_is_valid(message.topic);
+    return mqtt_message_decode(will, &message) && proto_mqtt_name_is_valid(message.topic);
 }
 
 static void apply_connect(struct record *record) {

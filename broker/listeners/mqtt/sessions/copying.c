@@ -159,9 +159,7 @@ static uint32_t number_read(struct applying *self, uint32_t least, uint32_t most
 }
 
 static bool message_read(struct rt_bytes bytes, struct mqtt_message *message) {
-    struct rt_reader r = rt_reader_over(bytes);
-    mqtt_message_read(&r, message);
-    return rt_reader_done(&r) && proto_mqtt_name_is_valid(message->topic);
+    return mqtt_message_decode(bytes, message) && proto_mqtt_name_is_valid(message->topic);
 }
 
 void mqtt_copy_clear_ids(struct mqtt_sessions *sessions, struct mqtt_session *session) {

@@ -76,11 +76,7 @@ void mqtt_session_set_will(struct mqtt_session *session, struct rt_bytes message
 }
 
 struct mqtt_message mqtt_will_message(const struct mqtt_will *will) {
-    struct rt_reader r = rt_reader_over(RT_BYTES(will->message, will->size));
-    struct mqtt_message message;
-    mqtt_message_read(&r, &message);
-    assert(rt_reader_done(&r));
-    return message;
+    return mqtt_message_at(RT_BYTES(will->message, will->size));
 }
 
 // SUBSCRIPTIONS
