@@ -5,18 +5,10 @@
 #include "broker/listeners/amqp/listener.h"
 #include "broker/listeners/amqp/management/management.h"
 #include "broker/listeners/amqp/session/ports.h"
+#include "broker/service/listener_keys.h"
 #include "runtime/text/comma_list.h"
 
-#define KEY(key, field, kind, standard, text)                                       \
-    .name = (key), .type = (kind), .offset = offsetof(struct amqp_settings, field), \
-    .fallback = (standard), .help = (text)
-#define TEXT(key, field, standard, text) KEY(key, field, RT_OPTION_TEXT, standard, text)
-#define NUMBER(key, field, standard, least, most, text) \
-    KEY(key, field, RT_OPTION_INT, standard, text), .min = (least), .max = (most)
-#define BYTES(key, field, standard, least, most, text) \
-    NUMBER(key, field, standard, least, most, text), .unit_bytes = 1
-#define MILLISECONDS(key, field, standard, least, text) \
-    NUMBER(key, field, standard, least, INT32_MAX, text), .unit_ns = RT_NS_PER_MS
+#define SETTINGS struct amqp_settings
 
 static const struct rt_option keys[] = {
     // CONNECTIONS
@@ -59,10 +51,6 @@ static const struct rt_option keys[] = {
     {TEXT("amqpTenant", tenant, "public", "The tenant of AMQP vhosts that name none.")},
     {TEXT("geminga.amqpVhosts", vhosts, "",
           "Namespaces of AMQP vhosts with other names, with commas: VHOST=TENANT/NAMESPACE.")},
-
-    // LINKS
-
-    // BACKLOGS
 
     // QUEUES
     // The grace time has to end before links give up their requests.

@@ -5,16 +5,10 @@
 #include "broker/listeners/kafka/core/server.h"
 #include "broker/listeners/kafka/ports.h"
 #include "broker/listeners/kafka/settings_check.h"
+#include "broker/service/listener_keys.h"
 #include "runtime/text/comma_list.h"
 
-#define KEY(key, field, kind, standard, text)                                        \
-    .name = (key), .type = (kind), .offset = offsetof(struct kafka_settings, field), \
-    .fallback = (standard), .help = (text)
-#define TEXT(key, field, standard, text) KEY(key, field, RT_OPTION_TEXT, standard, text)
-#define NUMBER(key, field, standard, least, most, text) \
-    KEY(key, field, RT_OPTION_INT, standard, text), .min = (least), .max = (most)
-#define MILLISECONDS(key, field, standard, least, text) \
-    NUMBER(key, field, standard, least, INT32_MAX, text), .unit_ns = RT_NS_PER_MS
+#define SETTINGS struct kafka_settings
 
 static const char *const entry_formats[] = {"kafka", "mixed_kafka", "pulsar", NULL};
 
@@ -37,9 +31,8 @@ static const struct rt_option keys[] = {
     {TEXT("saslAllowedMechanisms", sasl_mechanisms, "",
           "The SASL mechanisms for Kafka clients, with commas. Empty: PLAIN, SCRAM-SHA-256, "
           "SCRAM-SHA-512 and OAUTHBEARER.")},
-    {NUMBER("geminga.kafkaMaxRequestBytes", request_bytes_max, "100M", 1024, INT32_MAX,
-            "Largest request of a Kafka client."),
-     .unit_bytes = 1},
+    {BYTES("geminga.kafkaMaxRequestBytes", request_bytes_max, "100M", 1024, INT32_MAX,
+           "Largest request of a Kafka client.")},
     {NUMBER("maxQueuedRequests", queued_requests_max, "500", 1, 10000,
             "A Kafka connection with this many unanswered requests is not read.")},
     {MILLISECONDS("connectionMaxIdleMs", idle_ms, "600000", 1,
@@ -53,10 +46,9 @@ static const struct rt_option keys[] = {
             "Partitions of a topic that a Kafka client creates without a number.")},
 
     // PRODUCERS
-    {NUMBER(
-         "geminga.kafkaMaxMessageBytes", message_bytes_max, "1048588", 1, INT32_MAX,
-         "Largest batch for a topic without max.message.bytes. geminga.maxEntrySize limits both."),
-     .unit_bytes = 1},
+    {BYTES(
+        "geminga.kafkaMaxMessageBytes", message_bytes_max, "1048588", 1, INT32_MAX,
+        "Largest batch for a topic without max.message.bytes. geminga.maxEntrySize limits both.")},
     {KEY("entryFormat", entry_format, RT_OPTION_CHOICE, "kafka",
          "How batches of Kafka's producers are stored: as they were sent, or converted for "
          "Apache's brokers (pulsar)."),
@@ -81,10 +73,9 @@ static const struct rt_option keys[] = {
             "How long an empty Kafka group keeps its offsets.")},
     {KEY("geminga.kafkaGroupSubscriptions", mirrors_groups, RT_OPTION_BOOL, "true",
          "Show the offsets of each Kafka group as the subscription kafka.GROUP.")},
-    {NUMBER(
-         "geminga.kafkaGroupBytesPerNamespace", group_bytes_max, "32M", 1024, INT64_MAX,
-         "Memory for the members and offsets of a namespace's Kafka groups, at each coordinator."),
-     .unit_bytes = 1},
+    {BYTES(
+        "geminga.kafkaGroupBytesPerNamespace", group_bytes_max, "32M", 1024, INT64_MAX,
+        "Memory for the members and offsets of a namespace's Kafka groups, at each coordinator.")},
 
     // GROUPS THAT THE BROKER ASSIGNS
     {MILLISECONDS("geminga.kafkaHeartbeatIntervalMs", assigned_heartbeat_ms, "5000", 1,

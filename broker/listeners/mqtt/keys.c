@@ -1,18 +1,10 @@
 // The listener's row, with its keys of broker.conf.
 #include "broker/listeners/mqtt/front/front.h"
 #include "broker/listeners/mqtt/listener.h"
+#include "broker/service/listener_keys.h"
 #include "runtime/text/comma_list.h"
 
-#define KEY(key, field, kind, standard, text)                                       \
-    .name = (key), .type = (kind), .offset = offsetof(struct mqtt_settings, field), \
-    .fallback = (standard), .help = (text)
-#define TEXT(key, field, standard, text) KEY(key, field, RT_OPTION_TEXT, standard, text)
-#define NUMBER(key, field, standard, least, most, text) \
-    KEY(key, field, RT_OPTION_INT, standard, text), .min = (least), .max = (most)
-#define BYTES(key, field, standard, least, most, text) \
-    NUMBER(key, field, standard, least, most, text), .unit_bytes = 1
-#define MILLISECONDS(key, field, standard, least, text) \
-    NUMBER(key, field, standard, least, INT32_MAX, text), .unit_ns = RT_NS_PER_MS
+#define SETTINGS struct mqtt_settings
 
 static const struct rt_option keys[] = {
     // CONNECTIONS

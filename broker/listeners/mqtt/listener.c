@@ -19,8 +19,6 @@ struct module {
 
 // Modules open in this order, and close one after the other in the opposite order.
 static const struct module modules[] = {
-    // RULES
-
     // LINKS
     {.open = mqtt_rules_source_open, .close = mqtt_rules_source_close},
 

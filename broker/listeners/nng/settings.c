@@ -2,11 +2,10 @@
 
 #include "broker/config/config.h"
 #include "broker/names.h"
+#include "broker/service/listener_keys.h"
 #include "runtime/text/comma_list.h"
 
-#define KEY(key, field, kind, standard, text)                                             \
-    .name = (key), .type = (kind), .offset = offsetof(struct broker_nng_settings, field), \
-    .fallback = (standard), .help = (text)
+#define SETTINGS struct broker_nng_settings
 
 static const char no_socket[] = "none", ipc_scheme[] = "ipc://";
 
