@@ -2,10 +2,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "broker/json.h"
 #include "broker/storage/backup/snapshot.h"
 #include "cli/admin/admin_session.h"
 #include "cli/backup/backup_parts.h"
-#include "cli/shared/json_member.h"
 #include "cli/shared/pause.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
@@ -50,7 +50,7 @@ static uint64_t number_of(const json_t *run, const char *name) {
 
 static void progress_print(const json_t *run) {
     struct rt_buf line = {0};
-    rt_buf_print(&line, "%s", cli_text_of(run, "phase"));
+    rt_buf_print(&line, "%s", broker_json_text_of(run, "phase"));
     if (number_of(run, "newBytes")) {
         rt_buf_print(&line, ": ");
         status_size_print((double)number_of(run, "readBytes"), &line);
@@ -65,16 +65,16 @@ static int result_print(const json_t *run, bool is_json) {
     struct rt_buf line = {0};
     char time[RT_TIME_TEXT_SIZE];
     if (json_object_get(run, "error") || !number_of(run, "id")) {
-        pulsar_complain("backup", "%s", cli_text_of(run, "error"));
+        pulsar_complain("backup", "%s", broker_json_text_of(run, "error"));
         return CLI_FAILED;
     }
-    if (cli_text_of(run, "warning")[0])
-        pulsar_complain("backup", "warning: %s", cli_text_of(run, "warning"));
+    if (broker_json_text_of(run, "warning")[0])
+        pulsar_complain("backup", "warning: %s", broker_json_text_of(run, "warning"));
     if (is_json) {
         broker_json_print(run, &line);
     } else {
         rt_buf_print(&line, "the backup of %s is in %s: %" PRIu64 " ledgers, ",
-                     rt_time_print(number_of(run, "cutMs"), time), cli_text_of(run, "to"),
+                     rt_time_print(number_of(run, "cutMs"), time), broker_json_text_of(run, "to"),
                      number_of(run, "ledgers"));
         status_size_print((double)number_of(run, "uploadedBytes"), &line);
         rt_buf_print(&line, " uploaded");

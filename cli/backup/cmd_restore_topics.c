@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/json.h"
 #include "broker/partitions.h"
 #include "cli/backup/restore_online.h"
 #include "cli/backup/topics_plan.h"
-#include "cli/shared/json_member.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 #include "runtime/terminal.h"
@@ -98,19 +98,20 @@ static bool is_wanted(const struct restoring *self, const struct broker_name *na
 
 // Objects of Pulsar and of early releases name only their cluster.
 static void object_take(struct restoring *self, json_t *object, struct rt_arena *arena) {
-    const char *key = cli_text_of(object, "key"), *index = strstr(key, "-index");
-    const char *instance = cli_text_of(object, "instance");
+    const char *key = broker_json_text_of(object, "key"), *index = strstr(key, "-index");
+    const char *instance = broker_json_text_of(object, "instance");
     struct broker_name name;
-    if (!name_parse(arena, cli_text_of(object, "managedLedgerName"), &name)) {
+    if (!name_parse(arena, broker_json_text_of(object, "managedLedgerName"), &name)) {
         line_print("", rt_arena_print(arena, "%s: NOT restored, its topic is not known: %s", key,
-                                      cli_text_of(object, "reason")));
+                                      broker_json_text_of(object, "reason")));
         self->failed++;
         return;
     }
     size_t suffix = name.local.size - broker_partitions_local(&name).size;
     const char *whole = rt_arena_text(arena, RT_BYTES(name.full.data, name.full.size - suffix));
     if (!is_wanted(self, &name, whole)) return;
-    if (!*instance) instance = rt_arena_print(arena, "cluster-%s", cli_text_of(object, "cluster"));
+    if (!*instance)
+        instance = rt_arena_print(arena, "cluster-%s", broker_json_text_of(object, "cluster"));
     json_t *topic = member_need(member_need(self->installations, instance), whole);
     json_t *log = member_need(topic, rt_arena_print(arena, "%d", name.partition));
     json_object_set(log, index ? rt_arena_text(arena, RT_BYTES(key, (size_t)(index - key))) : key,
@@ -127,7 +128,7 @@ static bool objects_list(struct restoring *self) {
         const json_t *objects = json_object_get(page, "objects");
         for (size_t i = 0; i < json_array_size(objects); i++)
             object_take(self, json_array_get(objects, i), &arena);
-        const char *next = users_encode(&arena, cli_text_of(page, "next"));
+        const char *next = users_encode(&arena, broker_json_text_of(page, "next"));
         after = *next ? rt_arena_print(&self->arena, "&after=%s", next) : NULL;
         rt_arena_fini(&arena);
         if (!page) return false;
@@ -167,7 +168,7 @@ static bool attempts_inspect(struct restoring *self, json_t *attempts, struct rt
     for (size_t at = 0; at < json_array_size(attempts) && is_complete;) {
         size_t count = 0;
         for (; count < INSPECTIONS_AT_ONCE && at + count < json_array_size(attempts); count++) {
-            const char *key = cli_text_of(json_array_get(attempts, at + count), "key");
+            const char *key = broker_json_text_of(json_array_get(attempts, at + count), "key");
             questions[count] = (struct admin_question){
                 .path = rt_arena_print(arena, "restore/objects/%s?from=%s",
                                        users_encode(arena, key), self->from)};
@@ -240,7 +241,7 @@ static bool log_restore(struct restoring *self, const char *full, json_t *plan, 
             self->from, self->config.is_dry_run ? "true" : "false");
         answer = users_send(&self->session, "PUT", path, body);
     }
-    const char *state = cli_text_of(answer, "state");
+    const char *state = broker_json_text_of(answer, "state");
     bool is_new = strcmp(state, "restored") == 0, is_present = strcmp(state, "present") == 0;
     log_print(self, full, plan, state, arena);
     self->restored += is_new;

@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/json.h"
 #include "cli/region/region.h"
-#include "cli/shared/json_member.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 #include "runtime/terminal.h"
@@ -34,13 +34,14 @@ static void ends_print(struct region_run *run, json_t *state) {
                  "The last entry of each topic before the promotion:");
     topics_print(run, json_object_get(state, "torn"),
                  "Transactions whose end has not arrived, so that messages may be missing:");
-    if (cli_text_of(state, "objection")[0])
-        SAY(run, "Not all topics have answered. %s", cli_text_of(state, "objection"));
+    if (broker_json_text_of(state, "objection")[0])
+        SAY(run, "Not all topics have answered. %s", broker_json_text_of(state, "objection"));
 }
 
 static void state_print(struct region_run *run, json_t *state) {
-    const char *active = cli_text_of(state, "active"), *here = cli_text_of(state, "cluster");
-    const char *peer = cli_text_of(state, "peer");
+    const char *active = broker_json_text_of(state, "active"),
+               *here = broker_json_text_of(state, "cluster");
+    const char *peer = broker_json_text_of(state, "peer");
     if (!active[0])
         SAY(run, "Standby mode is off for %s: every cluster accepts producers.", run->words[0]);
     else
@@ -66,13 +67,13 @@ static void state_print(struct region_run *run, json_t *state) {
             "%s was promoted while %s was active in epoch %lld. What %s had not sent goes to "
             "the topics named TOPIC-unsent.",
             active, here, number_of(state, "deposedEpoch"), here);
-    if (cli_text_of(state, "peerTrouble")[0] && active[0])
+    if (broker_json_text_of(state, "peerTrouble")[0] && active[0])
         SAY(run,
             "%s. It may accept producers until the two clusters reach each other. Then the "
             "higher epoch wins, and the other cluster's unsent messages go to TOPIC-unsent.",
-            cli_text_of(state, "peerTrouble"));
-    else if (cli_text_of(state, "peerTrouble")[0])
-        SAY(run, "%s, so it has not been told.", cli_text_of(state, "peerTrouble"));
+            broker_json_text_of(state, "peerTrouble"));
+    else if (broker_json_text_of(state, "peerTrouble")[0])
+        SAY(run, "%s, so it has not been told.", broker_json_text_of(state, "peerTrouble"));
     ends_print(run, state);
 }
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/shared/json_member.h"
+#include "broker/json.h"
 #include "runtime/arena.h"
 #include "runtime/escape.h"
 #include "runtime/mem.h"
@@ -17,8 +17,8 @@ static json_int_t number_of(const json_t *object, const char *key) {
 }
 
 static int name_compare(const void *one, const void *other) {
-    return strcmp(cli_text_of(*(json_t *const *)one, "name"),
-                  cli_text_of(*(json_t *const *)other, "name"));
+    return strcmp(broker_json_text_of(*(json_t *const *)one, "name"),
+                  broker_json_text_of(*(json_t *const *)other, "name"));
 }
 
 void region_status_sort(json_t *status) {
@@ -59,10 +59,10 @@ static void row_fill(const json_t *space, const char *cells[COLUMNS], struct rt_
     struct rt_buf clusters = {0};
     list_print(json_object_get(space, "clusters"), &clusters);
     if (!clusters.size) rt_buf_print(&clusters, json_is_object(loss) ? "(single topics)" : "-");
-    cells[0] = cli_text_of(space, "name");
+    cells[0] = broker_json_text_of(space, "name");
     cells[1] = rt_arena_print(arena, NUMBER, number_of(space, "topics"));
     cells[2] = rt_arena_text(arena, rt_buf_bytes(&clusters));
-    cells[3] = *cli_text_of(standby, "state") ? cli_text_of(standby, "state") : "-";
+    cells[3] = *broker_json_text_of(standby, "state") ? broker_json_text_of(standby, "state") : "-";
     cells[4] = loss_text(loss, "messages", "knownMessages", arena);
     cells[5] = loss_text(loss, "seconds", "knownSeconds", arena);
     rt_buf_fini(&clusters);
@@ -94,7 +94,7 @@ static void gaps_print(const char *place, const json_t *gaps, struct rt_buf *out
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         const json_t *gap = json_array_get(gaps, i), *examples = json_object_get(gap, "examples");
         json_int_t count = number_of(gap, "count");
-        rt_buf_print(out, "  %s: %s: ", place, cli_text_of(gap, "text"));
+        rt_buf_print(out, "  %s: %s: ", place, broker_json_text_of(gap, "text"));
         if (!json_is_true(json_object_get(gap, "isUnknown")))
             rt_buf_print(out, NUMBER, count);
         else if (count)
@@ -111,7 +111,7 @@ static void troubles_print(const json_t *space, struct rt_buf *out) {
     const json_t *troubles = json_object_get(space, "heldUp");
     for (size_t i = 0; i < json_array_size(troubles); i++) {
         const char *text = json_string_value(json_array_get(troubles, i));
-        rt_buf_print(out, "  %s: ", cli_text_of(space, "name"));
+        rt_buf_print(out, "  %s: ", broker_json_text_of(space, "name"));
         rt_escape_text(out, rt_bytes_of(text ? text : ""), false);
         rt_buf_print(out, "\n");
     }
@@ -127,13 +127,13 @@ void region_status_print(const json_t *status, struct rt_buf *out) {
     const json_t *spaces = json_object_get(status, "namespaces");
     const json_t *silent = json_object_get(status, "silentBrokers");
     struct rt_buf troubles = {0}, gaps = {0};
-    rt_buf_print(out, "If cluster %s were lost now:\n\n", cli_text_of(status, "cluster"));
+    rt_buf_print(out, "If cluster %s were lost now:\n\n", broker_json_text_of(status, "cluster"));
     table_print(spaces, out);
     gaps_print("the cluster", json_object_get(status, "gaps"), &gaps);
     for (size_t i = 0; i < json_array_size(spaces); i++) {
         const json_t *space = json_array_get(spaces, i);
         troubles_print(space, &troubles);
-        gaps_print(cli_text_of(space, "name"), json_object_get(space, "gaps"), &gaps);
+        gaps_print(broker_json_text_of(space, "name"), json_object_get(space, "gaps"), &gaps);
     }
     section_print("Replication is held up:", &troubles, out);
     section_print("Not protected:", &gaps, out);
@@ -142,7 +142,8 @@ void region_status_print(const json_t *status, struct rt_buf *out) {
                      number_of(status, "backupAgeSeconds"));
     else
         rt_buf_print(out, "\nThere is no backup.\n");
-    if (*cli_text_of(status, "copy")) rt_buf_print(out, "Note: %s.\n", cli_text_of(status, "copy"));
+    if (*broker_json_text_of(status, "copy"))
+        rt_buf_print(out, "Note: %s.\n", broker_json_text_of(status, "copy"));
     if (!json_array_size(silent)) return;
     rt_buf_print(out, "More may be unprotected, since these brokers have not answered: ");
     list_print(silent, out);
