@@ -5,6 +5,7 @@
 #include "broker/half_names.h"
 #include "broker/own_names.h"
 #include "broker/partitions.h"
+#include "broker/standby_names.h"
 #include "runtime/text/suffix.h"
 
 // One question to Kafka's ACLs.
@@ -87,10 +88,9 @@ static struct broker_ruling acls_ask(const struct query *query) {
 // TOPIC-SUBSCRIPTION-RETRY. Both parts may have hyphens, so each possible origin counts. After a
 // forced promotion any of these topics may get a TOPIC-unsent.
 bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source) {
-    static const char unsent[] = "-unsent";
     if (!rt_bytes_starts_with(name, source)) return false;
     struct rt_bytes rest = rt_bytes_skip(name, source.size);
-    if (rt_bytes_ends_with(rest, unsent)) rest.size -= strlen(unsent);
+    if (rt_bytes_ends_with(rest, BROKER_UNSENT_SUFFIX)) rest.size -= strlen(BROKER_UNSENT_SUFFIX);
     return !rest.size || (rest.data[0] == '-' &&
                           (rt_bytes_ends_with(rest, "-DLQ") || rt_bytes_ends_with(rest, "-RETRY")));
 }

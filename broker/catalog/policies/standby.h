@@ -13,10 +13,7 @@
 #include "broker/json.h"
 #include "broker/names.h"
 #include "broker/settings.h"
-
-#define BROKER_STANDBY_PATH "/admin/standby"  // followed by /TENANT/NAMESPACE
-// Ends the name of the topic that gets the messages which a former active cluster had not sent.
-#define BROKER_UNSENT_SUFFIX "-unsent"
+#include "broker/standby_names.h"
 
 enum { BROKER_STANDBY_NAME_MAX = 255 };
 #define BROKER_STANDBY_EPOCH_MAX UINT64_C(1000000)

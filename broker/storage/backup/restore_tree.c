@@ -3,6 +3,7 @@
 
 #include "bookie/client/archive.h"
 #include "broker/json.h"
+#include "broker/standby_names.h"
 #include "broker/storage/backup/restore.h"
 #include "broker/storage/log/record_codec.h"
 #include "broker/storage/offload/custody.h"
@@ -14,7 +15,6 @@
 enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
 
 #define OFFLOAD_FOLDERS "/admin/offload-folders"
-#define STANDBY_ROOT "/admin/standby"  // broker/catalog/policies/standby.h has its records
 #define TOPICS_ROOT "/managed-ledgers"
 #define OFFSETS_PROPERTY "geminga.offsets"  // "LEDGER:ENTRY,END_OFFSET,…"
 #define TRANSACTION_LOGS TOPICS_ROOT "/pulsar/system/persistent/__transaction_log_"
@@ -193,7 +193,7 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
         .creates = (int32_t)(((uint32_t)seen->cversion + (uint32_t)seen->children) / 2)};
     struct rt_bytes data =
         is_topic(record->path) ? topic_change(self, record->path, record->data) : record->data;
-    if (is_below(record->path, STANDBY_ROOT)) data = standby_change(self, data);
+    if (is_below(record->path, BROKER_STANDBY_PATH)) data = standby_change(self, data);
     return node_add(self, record->path, data, &stat, &record->acl);
 }
 
