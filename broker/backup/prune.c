@@ -130,10 +130,9 @@ static void fetched_note(struct rt_work *work) {
 static void newest_note(struct rt_work *work) {
     struct backup_prune *self = rt_container_of(work, struct backup_prune, work);
     const struct backup_listing *packs = &self->lists[PACKS];
-    uint64_t begun = backup_listing_last(packs) >> BACKUP_PACK_NUMBER_BITS;
-    bool has_failed = begun > backup_listing_last(&self->lists[MANIFESTS]);
-    for (size_t i = 0; has_failed && i < packs->count; i++) {
-        self->is_named[i] = packs->objects[i].number >> BACKUP_PACK_NUMBER_BITS == begun;
+    const uint64_t unfinished = backup_listing_unfinished(packs, &self->lists[MANIFESTS]);
+    for (size_t i = 0; unfinished && i < packs->count; i++) {
+        self->is_named[i] = packs->objects[i].number >> BACKUP_PACK_NUMBER_BITS == unfinished;
         self->unnamed -= self->is_named[i];
     }
     if (self->newest) names_note(self, self->newest);

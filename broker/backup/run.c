@@ -392,17 +392,10 @@ static void cut(struct backup_run *self) {
 
 // WHAT THE PLACE HAS
 
-static uint64_t last_begun(const struct backup_run *self) {
-    return backup_listing_last(&self->packs) >> BACKUP_PACK_NUMBER_BITS;
-}
-
-static bool has_leftovers(const struct backup_run *self) {
-    return last_begun(self) > backup_listing_last(&self->manifests);
-}
-
 // Runs that keep failing must not fill the place with packs.
 static void base_found(struct backup_run *self) {
-    if (has_leftovers(self)) return prune(self, self->has_base ? &self->base.manifest : NULL);
+    if (backup_listing_unfinished(&self->packs, &self->manifests))
+        return prune(self, self->has_base ? &self->base.manifest : NULL);
     cut(self);
 }
 
@@ -449,9 +442,9 @@ static void on_checkpoints(struct backup_listing *listing, rt_err err) {
 static void on_packs(struct backup_listing *listing, rt_err err) {
     struct backup_run *self = rt_container_of(listing, struct backup_run, packs);
     if (has_failed(self, err, &listing->list.why)) return;
-    self->manifest.id =
-        (has_leftovers(self) ? last_begun(self) : backup_listing_last(&self->manifests)) + 1;
-    if (!has_leftovers(self)) return base_fetch(self);
+    const uint64_t unfinished = backup_listing_unfinished(&self->packs, &self->manifests);
+    self->manifest.id = (unfinished ? unfinished : backup_listing_last(&self->manifests)) + 1;
+    if (!unfinished) return base_fetch(self);
     list(self, &self->checkpoints, BACKUP_CHECKPOINTS, on_checkpoints);
 }
 

@@ -162,6 +162,12 @@ uint64_t backup_listing_last(const struct backup_listing *listing) {
     return listing->count ? listing->objects[listing->count - 1].number : 0;
 }
 
+uint64_t backup_listing_unfinished(const struct backup_listing *packs,
+                                   const struct backup_listing *manifests) {
+    const uint64_t begun = backup_listing_last(packs) >> BACKUP_PACK_NUMBER_BITS;
+    return begun > backup_listing_last(manifests) ? begun : 0;
+}
+
 // WHOLE OBJECTS
 
 static void step_loaded(struct object_get *get, rt_err err) {

@@ -72,6 +72,9 @@ void backup_list(const struct backup_place *place, struct backup_listing *listin
 // Returns the index of the object with this number in a listing of one instance, or `count`.
 size_t backup_listing_find(const struct backup_listing *listing, uint64_t number);
 uint64_t backup_listing_last(const struct backup_listing *listing);  // the highest number, or 0
+// Returns the number of the last backup if it has left packs but no manifest, otherwise 0.
+uint64_t backup_listing_unfinished(const struct backup_listing *packs,
+                                   const struct backup_listing *manifests);
 
 // READS a whole object, in steps. RT_ETOOBIG: it has more than 4 GiB.
 struct backup_load {
