@@ -83,8 +83,9 @@ struct amqp_queue_terms amqp_policies_preview(const struct amqp_model *model,
     const bool is_of_operator = policy->policy.is_of_operator;
     const struct subject subject = queue_subject(item, is_of_operator);
     const struct amqp_policy_item *chosen[] = {item->policy, item->operator_policy};
-    if (is_namesake(chosen[is_of_operator], policy) || applies(policy, subject))
-        chosen[is_of_operator] = policy_choose(model, subject, policy);
+    if (!is_namesake(chosen[is_of_operator], policy) && !applies(policy, subject))
+        return item->queue.terms;
+    chosen[is_of_operator] = policy_choose(model, subject, policy);
     return amqp_queue_terms_of(
         item->queue.arguments,
         (struct amqp_queue_policies){definition_of(chosen[0]), definition_of(chosen[1])});
