@@ -55,24 +55,6 @@ int64_t broker_form_max_timestamp(struct broker_form_scratch *scratch,
     return is_read ? largest : summary.max_timestamp;
 }
 
-rt_err broker_form_find_time(struct broker_form_scratch *scratch,
-                             const struct proto_pulsar_entry *entry,
-                             struct broker_record_time least, struct broker_record_time *found) {
-    const struct broker_form_summary summary = broker_form_summarize(entry);
-    struct broker_records records;
-    struct proto_kafka_record record;
-    if (summary.has_max_timestamp && summary.max_timestamp < least.timestamp) return RT_ENOTFOUND;
-    rt_err err = broker_records_open(&records, scratch, entry);
-    if (err) return err;
-    while (proto_kafka_record_next(&records.reader, &record)) {
-        int64_t timestamp = proto_kafka_batch_timestamp(&records.batch, &record);
-        if (record.offset_delta < least.offset_delta || timestamp < least.timestamp) continue;
-        *found = (struct broker_record_time){record.offset_delta, timestamp};
-        return RT_OK;
-    }
-    return rt_reader_failed(&records.reader) ? RT_ECORRUPT : RT_ENOTFOUND;
-}
-
 // REMOVING RECORDS
 
 // Copies the kept records to `plain`, and gives the batch their number and largest timestamp.

@@ -25,17 +25,6 @@ rt_err broker_records_open(struct broker_records *records, struct broker_form_sc
 int64_t broker_form_max_timestamp(struct broker_form_scratch *scratch,
                                   const struct proto_pulsar_entry *entry);
 
-struct broker_record_time {
-    int32_t offset_delta;
-    int64_t timestamp;
-};
-// Finds the first record whose offset delta and timestamp are both at least those of `least`.
-// RT_ENOTFOUND: there is none. RT_ECORRUPT: as above.
-RT_CHECK
-rt_err broker_form_find_time(struct broker_form_scratch *scratch,
-                             const struct proto_pulsar_entry *entry,
-                             struct broker_record_time least, struct broker_record_time *found);
-
 // Appends a copy of a Kafka entry with only the records for which `keeps[offset delta]` is set. It
 // has the same offsets, codec and broker entry metadata. `keeps` has broker_form_summary.count
 // items. RT_ENOTFOUND: no record is left. RT_ECORRUPT: as above. Both append nothing.

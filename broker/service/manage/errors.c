@@ -2,39 +2,31 @@
 
 #include <assert.h>
 
-static const struct {
-    int status;
-    enum broker_reason reason;
-} errors[BROKER_MANAGE_ERRORS] = {[BROKER_MANAGE_OK] = {204, BROKER_REASON_OTHER},
-                                  [BROKER_MANAGE_BAD_NAME] = {412, BROKER_REASON_TOPIC_NAME},
-                                  [BROKER_MANAGE_RESERVED_NAME] = {400, BROKER_REASON_TOPIC_NAME},
-                                  [BROKER_MANAGE_MALFORMED] = {400, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_INVALID] = {412, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_BAD_PARTITIONS] = {406, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_BAD_GROWTH] = {422, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_UNSUPPORTED] = {405, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_DENIED] = {401, BROKER_REASON_NOT_AUTHORIZED},
-                                  [BROKER_MANAGE_FORBIDDEN] = {403, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_NOT_FOUND] = {404, BROKER_REASON_NO_TOPIC},
-                                  [BROKER_MANAGE_EXISTS] = {409, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_WRONG_KIND] = {409, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_LIMIT] = {412, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_IN_USE] = {412, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_REPLICATED] = {422, BROKER_REASON_NOT_ALLOWED},
-                                  [BROKER_MANAGE_ELSEWHERE] = {307, BROKER_REASON_NOT_READY},
-                                  [BROKER_MANAGE_CONFLICT] = {409, BROKER_REASON_NOT_READY},
-                                  [BROKER_MANAGE_BUSY] = {429, BROKER_REASON_TOO_MANY_REQUESTS},
-                                  [BROKER_MANAGE_UNAVAILABLE] = {503, BROKER_REASON_NOT_READY},
-                                  [BROKER_MANAGE_FAILED] = {500, BROKER_REASON_OTHER}};
-
-enum broker_reason broker_manage_reason(enum broker_manage_error error) {
-    assert(error < BROKER_MANAGE_ERRORS);
-    return errors[error].reason;
-}
+static const int statuses[BROKER_MANAGE_ERRORS] = {[BROKER_MANAGE_OK] = 204,
+                                                   [BROKER_MANAGE_BAD_NAME] = 412,
+                                                   [BROKER_MANAGE_RESERVED_NAME] = 400,
+                                                   [BROKER_MANAGE_MALFORMED] = 400,
+                                                   [BROKER_MANAGE_INVALID] = 412,
+                                                   [BROKER_MANAGE_BAD_PARTITIONS] = 406,
+                                                   [BROKER_MANAGE_BAD_GROWTH] = 422,
+                                                   [BROKER_MANAGE_UNSUPPORTED] = 405,
+                                                   [BROKER_MANAGE_DENIED] = 401,
+                                                   [BROKER_MANAGE_FORBIDDEN] = 403,
+                                                   [BROKER_MANAGE_NOT_FOUND] = 404,
+                                                   [BROKER_MANAGE_EXISTS] = 409,
+                                                   [BROKER_MANAGE_WRONG_KIND] = 409,
+                                                   [BROKER_MANAGE_LIMIT] = 412,
+                                                   [BROKER_MANAGE_IN_USE] = 412,
+                                                   [BROKER_MANAGE_REPLICATED] = 422,
+                                                   [BROKER_MANAGE_ELSEWHERE] = 307,
+                                                   [BROKER_MANAGE_CONFLICT] = 409,
+                                                   [BROKER_MANAGE_BUSY] = 429,
+                                                   [BROKER_MANAGE_UNAVAILABLE] = 503,
+                                                   [BROKER_MANAGE_FAILED] = 500};
 
 int broker_manage_status(enum broker_manage_error error) {
     assert(error < BROKER_MANAGE_ERRORS);
-    return errors[error].status;
+    return statuses[error];
 }
 
 enum broker_manage_error broker_manage_error_of_status(int status) {

@@ -34,8 +34,6 @@ enum broker_manage_error {
 };
 enum { BROKER_MANAGE_WHY_SIZE = 512 };
 
-// Returns the nearest reason of the core, for listeners that have no finer codes.
-enum broker_reason broker_manage_reason(enum broker_manage_error error);
 // Returns the status of Pulsar's admin API, which brokers also use among each other.
 int broker_manage_status(enum broker_manage_error error);
 // Returns the most general error that has this status.

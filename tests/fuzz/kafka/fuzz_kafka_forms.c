@@ -43,7 +43,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct broker_pulsar_wishes wishes = {.is_exact = true};
     struct broker_form_scratch scratch = {0};
     struct proto_pulsar_entry entry;
-    struct broker_record_time found = {0};
     struct rt_buf converted = {0};
     if (proto_pulsar_entry_decode(RT_BYTES(data, size), &entry)) return 0;
     assert(broker_form_refusal(&entry) ||
@@ -51,8 +50,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     assert(broker_version_of(&entry, RT_BYTES_LITERAL("east")).origin >> BROKER_ORIGIN_BITS == 0);
     assert(broker_original_read(entry.metadata).offset >= -1);
     packing_check(&scratch, &entry);
-    if (!broker_form_find_time(&scratch, &entry, (struct broker_record_time){1, 2}, &found))
-        assert(found.offset_delta >= 1 && found.timestamp >= 2);
     if (!broker_form_to_pulsar(&scratch, &entry, &wishes, &converted)) {
         rt_err err = proto_pulsar_entry_decode(rt_buf_bytes(&converted), &entry);
         assert(!err && !broker_form_is_kafka(&entry));

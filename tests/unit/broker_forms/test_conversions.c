@@ -117,23 +117,11 @@ Test(conversions, removing_records_keeps_offsets_and_batch_indexes) {
     }
 }
 
-Test(conversions, a_search_by_time_finds_the_first_record_in_both_forms) {
+Test(conversions, the_largest_timestamp_is_found_in_both_forms) {
     const struct proto_pulsar_entry kafka = kafka_entry_of(sample_batch(PROTO_KAFKA_GZIP));
-    const struct proto_pulsar_entry entries[] = {kafka, converted(kafka, 0)};
-    static const struct {
-        struct broker_record_time least;
-        int32_t found;
-    } cases[] = {{{0, 0}, 0}, {{0, 1000}, 0}, {{0, 1001}, 1},
-                 {{2, 0}, 2}, {{2, 1}, -1},   {{0, 3001}, -1}};
-    for (const struct proto_pulsar_entry *entry = entries; entry < entries + 2; entry++) {
-        cr_assert_eq(broker_form_max_timestamp(&scratch, entry), 3000);
-        for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
-            struct broker_record_time found = {.offset_delta = -1};
-            rt_err err = broker_form_find_time(&scratch, entry, cases[i].least, &found);
-            cr_assert_eq(err, cases[i].found < 0 ? RT_ENOTFOUND : RT_OK);
-            cr_assert_eq(found.offset_delta, cases[i].found);
-        }
-    }
+    const struct proto_pulsar_entry pulsar = converted(kafka, 0);
+    cr_assert_eq(broker_form_max_timestamp(&scratch, &kafka), 3000);
+    cr_assert_eq(broker_form_max_timestamp(&scratch, &pulsar), 3000);
 }
 
 Test(conversions, an_entry_that_cannot_be_read_is_one_record_at_its_last_offset) {

@@ -18,9 +18,7 @@ Test(broker_manage_errors, an_error_of_another_broker_keeps_its_status) {
 Test(broker_manage_errors, a_topic_that_cannot_be_loaded_is_not_reported_as_missing) {
     static const rt_err passing[] = {RT_ETIMEDOUT, RT_EUNREACHABLE, RT_ECANCELED, RT_ELOCKED};
     for (size_t i = 0; i < sizeof(passing) / sizeof(passing[0]); i++)
-        cr_expect(broker_reason_is_temporary(
-            broker_manage_reason(broker_manage_error_of_load(passing[i]))));
+        cr_expect_eq(broker_manage_error_of_load(passing[i]), BROKER_MANAGE_UNAVAILABLE);
     cr_expect_eq(broker_manage_error_of_load(RT_ECORRUPT), BROKER_MANAGE_FAILED);
-    cr_expect_eq(broker_manage_reason(broker_manage_error_of_load(RT_ENOTFOUND)),
-                 BROKER_REASON_NO_TOPIC);
+    cr_expect_eq(broker_manage_error_of_load(RT_ENOTFOUND), BROKER_MANAGE_NOT_FOUND);
 }
