@@ -7,13 +7,13 @@
 
 #include "bookie/client/archive.h"
 #include "broker/storage/backup/source.h"
+#include "runtime/backoff.h"
 #include "runtime/log.h"
 
 enum {
     FILLS = 8,
     PAGE = 1024,
     TICK_MS = 1000,
-    PAUSE_MAX_MS = 30000,
     LOG_MS = 10000,
     SPACE_LAG_MS = 30000,  // until the free space that a bookie tells shows a write
     HOLD_MS = 3600000
@@ -37,7 +37,8 @@ struct backup_refill_state {
     int64_t page[PAGE];
     struct rt_buf left, failed;  // ids of ledgers; the next one is the last
     struct refill_slot slots[FILLS];
-    uint64_t retry_ns, pause_ms, logged_ns, held_ns;
+    uint64_t retry_ns, logged_ns, held_ns;
+    unsigned retries;
     uint64_t due_ns;                // up to which the rate has been used
     uint64_t recent[2], recent_ns;  // bytes of fills that ended in this SPACE_LAG_MS and the last
     bool is_full;                   // no further fill begins before the next tick
@@ -196,9 +197,9 @@ static void failed_retry(struct backup_refill_state *self) {
     rt_buf_fini(&self->left);
     self->left = self->failed;
     self->failed = (struct rt_buf){0};
-    self->pause_ms = self->pause_ms * 2 + TICK_MS;
-    if (self->pause_ms > PAUSE_MAX_MS) self->pause_ms = PAUSE_MAX_MS;
-    self->retry_ns = now_ns(self) + self->pause_ms * RT_NS_PER_MS;
+    const struct rt_backoff backoff = {.first_ms = TICK_MS, .max_ms = 30000};
+    self->retry_ns =
+        now_ns(self) + rt_backoff_ns(backoff, ++self->retries, rt_loop_random(self->context->loop));
 }
 
 // PROGRESS
