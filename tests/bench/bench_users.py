@@ -16,7 +16,6 @@ import base64
 import hashlib
 import hmac
 import json
-import math
 import os
 import signal
 import statistics
@@ -32,7 +31,7 @@ from tests.bench import with_clients  # noqa: E402
 
 with_clients.enter("BENCH_USERS")
 
-from tests.bench.compare import allow_all_files, cpu_s, resident_bytes, wait_quiet  # noqa: E402
+from tests.bench.compare import allow_all_files, cpu_s, paired_ratio, resident_bytes, wait_quiet  # noqa: E402
 from tests.interop.support import mqtt_wire, teams  # noqa: E402
 from tests.interop.support.mqtt_processes import UNAVAILABLE, MqttProcess  # noqa: E402
 from tests.interop.support.servers import free_ports, program  # noqa: E402
@@ -127,12 +126,8 @@ def publishes_measure(one, many, options):
                 for server, cost in rounds.items():
                     costs[server].append(cost.result())
         few, lots = costs[one][1:], costs[many][1:]  # the first round warms up
-        logs = [math.log(b / a) for a, b in zip(few, lots)]
-        margin = 2 * statistics.pstdev(logs) / math.sqrt(len(logs))
-        low, ratio, high = (math.exp(statistics.mean(logs) + side * margin) for side in (-1, 0, 1))
-        verdict = "met" if high <= GOAL else "MISSED" if low > GOAL else "UNDECIDED"
-        print(f"| {protocol} | {statistics.median(few):.2f} | {statistics.median(lots):.2f} | {ratio:.3f} | "
-              f"{low:.3f} to {high:.3f} | {verdict} |", flush=True)
+        print(f"| {protocol} | {statistics.median(few):.2f} | {statistics.median(lots):.2f} | "
+              f"{paired_ratio(few, lots, GOAL)} |", flush=True)
 
 
 async def device_log_in(port, name, writers):

@@ -3,6 +3,7 @@ time of processes, measure the disk and print the table of results.
 """
 
 import json
+import math
 import os
 import resource
 import statistics
@@ -30,6 +31,15 @@ def figures(variable, *arguments, **options):
 def cpu_s(process):
     fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def paired_ratio(before, after, goal):
+    """Three cells of a table: the geometric mean of the rounds' ratios, its 95 % interval, and the verdict."""
+    logs = [math.log(b / a) for a, b in zip(before, after)]
+    margin = 2 * statistics.pstdev(logs) / math.sqrt(len(logs))
+    low, ratio, high = (math.exp(statistics.mean(logs) + side * margin) for side in (-1, 0, 1))
+    verdict = "met" if high <= goal else "MISSED" if low > goal else "UNDECIDED"
+    return f"{ratio:.3f} | {low:.3f} to {high:.3f} | {verdict}"
 
 
 def proc_number(process, file, key):
