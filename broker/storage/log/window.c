@@ -9,6 +9,8 @@ static const uint64_t queue_ns = 2 * RT_NS_PER_MS;
 static const uint64_t probe_every_ns = 5 * RT_NS_PER_S;
 // Requests to a bookie that hangs must not stop the tenant's other topics.
 static const uint64_t overdue_ns = 100 * RT_NS_PER_MS;
+// A longer delay is the bookie's, not the request's.
+static const uint64_t pause_max_ns = 50 * RT_NS_PER_MS;
 
 static uint64_t now_of(const struct managed_window *window) {
     return rt_loop_now(window->timer.loop);
@@ -29,6 +31,10 @@ static void round_end(struct managed_window *window) {
     uint64_t now_ns = now_of(window), trip_ns = now_ns - window->round_ns;
     if (trip_ns < window->base_ns) window->base_ns = trip_ns;
     uint64_t target_ns = 2 * window->base_ns + queue_ns;
+    if (window->is_paced && trip_ns > target_ns && window->round_bytes > 2 * window->limit) {
+        uint64_t delay_ns = trip_ns - target_ns;
+        window->pause_end_ns = now_ns + (delay_ns < pause_max_ns ? delay_ns : pause_max_ns);
+    }
     if (now_ns >= window->probe_ns) {
         window->probe_ns = now_ns + probe_every_ns;
         window->base_ns = UINT64_MAX / 4;
@@ -45,12 +51,14 @@ static void round_end(struct managed_window *window) {
 
 static bool has_room(struct managed_window *window) {
     return !rt_account_contends(window->account, window->timer.loop, RT_RESOURCE_STORAGE) ||
-           window->bytes < window->limit;
+           (window->bytes < window->limit && now_of(window) >= window->pause_end_ns);
 }
 
 static void timer_update(struct managed_window *window) {
     if (rt_list_is_empty(&window->waiting)) return rt_timer_cancel(&window->timer);
-    rt_timer_at(&window->timer, has_room(window) ? 0 : window->progress_ns + overdue_ns);
+    uint64_t due_ns =
+        window->bytes < window->limit ? window->pause_end_ns : window->progress_ns + overdue_ns;
+    rt_timer_at(&window->timer, has_room(window) ? 0 : due_ns);
 }
 
 static void wait_end(struct managed_window_user *user) {
@@ -148,8 +156,8 @@ void managed_window_user_end(struct managed_window_user *user) {
 }
 
 void managed_window_init(struct managed_window *window, struct rt_loop *loop,
-                         struct rt_account *account) {
-    *window = (struct managed_window){.account = account, .limit = LIMIT_MIN};
+                         struct rt_account *account, bool is_paced) {
+    *window = (struct managed_window){.account = account, .limit = LIMIT_MIN, .is_paced = is_paced};
     rt_timer_init(&window->timer, loop, users_resume, "managed.window");
     rt_list_init(&window->waiting);
 }

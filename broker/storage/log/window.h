@@ -16,7 +16,8 @@ struct managed_window {  // private
     struct rt_list waiting;
     const struct managed_window_user *turn;  // is being resumed
     size_t bytes, limit;
-    uint64_t epoch, progress_ns;
+    uint64_t epoch, progress_ns, pause_end_ns;
+    bool is_paced;
     // A round lasts until as many bytes have returned as were under way when it began.
     uint64_t round_ns, base_ns, probe_ns;
     size_t round_bytes, round_left;
@@ -32,8 +33,10 @@ struct managed_window_user {
     size_t bytes, overdue_bytes;
 };
 
+// A request that is larger than the window passes too. If `is_paced`, a pause follows it that is as
+// long as the delay that it has caused. That needs the true sizes of requests, which reads lack.
 void managed_window_init(struct managed_window *window, struct rt_loop *loop,
-                         struct rt_account *account);
+                         struct rt_account *account, bool is_paced);
 // Whether the user may start a request now. Otherwise `resume` is called in a later turn.
 bool managed_window_admits(struct managed_window_user *user);
 void managed_window_enter(struct managed_window_user *user, size_t bytes);

@@ -15,6 +15,7 @@ static struct log {
     struct managed_window_user user;
     unsigned queued, syncing;  // at the bookie
     uint64_t stored;
+    size_t entry;
     bool hangs;
 } logs[LOGS];
 
@@ -27,7 +28,7 @@ static void log_send(struct managed_window_user *user) {
     struct log *log = rt_container_of(user, struct log, user);
     while (!bookie.is_stopping && log->queued + log->syncing < PENDING &&
            !managed_window_is_overdue(user) && managed_window_admits(user)) {
-        managed_window_enter(user, ENTRY);
+        managed_window_enter(user, log->entry);
         log->queued++;
     }
 }
@@ -40,10 +41,10 @@ static void step(struct rt_task *unused) {
     if (hand.now_ns < bookie.done_ns) return;
     for (struct log *log = logs; log < logs + LOGS; log++) {
         log->stored += log->syncing;
-        for (; log->syncing; log->syncing--) managed_window_leave(&log->user, ENTRY);
+        for (; log->syncing; log->syncing--) managed_window_leave(&log->user, log->entry);
         log_send(&log->user);
         if (log->hangs) continue;
-        took_ns += (uint64_t)log->queued * ENTRY * NS_PER_BYTE;
+        took_ns += (uint64_t)log->queued * log->entry * NS_PER_BYTE;
         log->syncing = log->queued;
         log->queued = 0;
     }
@@ -66,13 +67,15 @@ static uint64_t run(uint64_t sync_ms, bool has_neighbour) {
     hand_machine_init(&hand, 1);
     heavy = rt_account_get(&hand.machine, RT_BYTES_LITERAL("heavy"));
     light = rt_account_get(&hand.machine, RT_BYTES_LITERAL("light"));
-    managed_window_init(&window, hand_loop(&hand, 0), heavy);
-    for (unsigned i = 0; i < LOGS; i++)
+    managed_window_init(&window, hand_loop(&hand, 0), heavy, true);
+    for (unsigned i = 0; i < LOGS; i++) {
         logs[i].user = (struct managed_window_user){.window = &window, .resume = log_send};
+        if (!logs[i].entry) logs[i].entry = ENTRY;
+    }
     bookie.sync_ns = sync_ms * RT_NS_PER_MS;
     bookie.has_neighbour = has_neighbour;
     pass_s(SECONDS);
-    for (unsigned i = 0; i < LOGS; i++) stored += logs[i].stored;
+    for (unsigned i = 0; i < LOGS; i++) stored += logs[i].stored * logs[i].entry;
     uint64_t longest_ns = bookie.longest_ns;
     bookie.is_stopping = true;
     logs[0].hangs = false;
@@ -82,7 +85,7 @@ static uint64_t run(uint64_t sync_ms, bool has_neighbour) {
     rt_account_drop(heavy);
     rt_account_drop(light);
     hand_machine_fini(&hand);
-    return stored * ENTRY / SECONDS / 1000000;
+    return stored / SECONDS / 1000000;
 }
 
 Test(managed_window, a_tenant_that_is_alone_sends_all_that_it_has) {
@@ -105,4 +108,11 @@ Test(managed_window, it_grows_with_a_slow_disk) {
 Test(managed_window, a_log_whose_bookie_hangs_does_not_stop_the_others) {
     logs[0].hangs = true;
     cr_expect_geq(run(1, true), 70);
+}
+
+// Without pauses the disk would work for this tenant all the time, at 91 MB/s.
+Test(managed_window, entries_above_the_window_leave_the_disk_to_the_neighbour_for_a_while) {
+    logs[0].entry = 4 << 20;
+    uint64_t rate = run(1, true);
+    cr_expect(rate >= 50 && rate <= 70, "%llu MB/s", (unsigned long long)rate);
 }
