@@ -20,6 +20,8 @@
 enum { BROKER_QUEUE_IDENTITY_MS = 600000, BROKER_QUEUE_RECALL_BYTES = 64 << 20 };
 #define BROKER_QUEUE_FLAGS_NUMBER "geminga.backlog.flags"
 enum { BROKER_QUEUE_HAS_IDENTITIES = 64 };
+// Another flag of that number: a reset has brought acknowledged entries back.
+enum { BROKER_QUEUE_WAS_REWOUND = 128 };
 
 static inline bool broker_topic_is_queue(const struct broker_topic *topic) {
     return topic->log && topic->name.is_persistent &&

@@ -278,7 +278,9 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     census->has_exact_bytes = values[FLAGS] & EXACT_BYTES;
     census->is_irregular = values[FLAGS] & IRREGULAR;
     census->has_delays = values[FLAGS] & DELAYS;
-    bool was_rewound = open_entries(self) > values[OPEN_ENTRIES];  // by a seek
+    // A broker of 0.3 does not set the flag.
+    bool was_rewound =
+        values[FLAGS] & BROKER_QUEUE_WAS_REWOUND || open_entries(self) > values[OPEN_ENTRIES];
     checkpoint->note = values[NOTE];
     checkpoint->was_exact = is_new || was_closed;
     checkpoint->rewinds = (uint32_t)values[REWINDS] + was_rewound;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/own_names.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/events.h"
 #include "broker/topic/queue_topic.h"
@@ -97,10 +98,21 @@ void broker_subscription_free(struct broker_subscription *subscription) {
 
 // SEEKS
 
+// The queue may open again only after other entries were acknowledged, so no count would show it.
+static void queue_rewind_note(struct broker_subscription *subscription, uint64_t done) {
+    const struct broker_acks *acks = broker_subscription_acks(subscription);
+    int64_t flags = 0;
+    if (!broker_acks_next_acked(acks, done + 1) && !acks->batches) return;
+    if (!managed_cursor_number(subscription->cursor, BROKER_QUEUE_FLAGS_NUMBER, &flags)) return;
+    flags |= BROKER_QUEUE_WAS_REWOUND;
+    managed_cursor_set_number(subscription->cursor, BROKER_QUEUE_FLAGS_NUMBER, &flags);
+}
+
 void broker_subscription_reset(struct broker_subscription *subscription, uint64_t done) {
     const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
     // There are some if it was deleted and created again since the caller disconnected them.
     broker_subscription_disconnect(subscription);
+    if (subscription->cursor) queue_rewind_note(subscription, done);
     if (subscription->cursor)
         managed_cursor_reset(subscription->cursor, done);
     else
