@@ -139,6 +139,18 @@ class StandbyTest(unittest.TestCase):
         for name in ("older", "newer"):
             self.assertEqual(self.client(self.west).subscribe(self.topic, name).receive(PATIENCE_MS).data(), b"waiting")
 
+    def test_name_like_a_system_topic_keeps_no_subscription_from_travelling(self):
+        self.topic = f"{self.space}/__heartbeat"
+        self.turn_on()
+        self.run_in(self.west, "promote", "--force")
+        consumer = self.subscribe(self.west, self.topic)
+        for value in (b"consumed", b"waiting"):
+            self.publish(self.west, value)
+        consumer.acknowledge(consumer.receive(PATIENCE_MS))
+        consumer.close()
+        self.run_in(self.west, "switch", "--to", "east")
+        self.assertEqual(self.subscribe(self.east, self.topic).receive(PATIENCE_MS).data(), b"waiting")
+
     def test_a_letter_that_was_sent_back_waits_in_the_other_cluster(self):
         self.turn_on()
         subscription = f"persistent/{self.topic}/subscription/s"

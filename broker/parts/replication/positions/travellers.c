@@ -1,6 +1,7 @@
 // The state of each subscription whose position travels: what it has to tell, and the commits that
 // a mirror needs.
 #include "broker/catalog/policies/standby.h"
+#include "broker/half_names.h"
 #include "broker/own_names.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/positions/state.h"
@@ -22,7 +23,7 @@ enum report_class positions_class_of(const struct broker_subscription *subscript
 bool positions_lead(const struct broker_topic *topic) {
     enum broker_standby_role role = topic->settings.standby;
     return role && role != BROKER_STANDBY_FOLLOWS && topic->state == BROKER_TOPIC_READY &&
-           !rt_bytes_starts_with(topic->name.local, RT_BYTES_LITERAL("__"));
+           !broker_name_is_companion(&topic->name);
 }
 
 int64_t positions_epoch_min(const struct broker_topic *topic) {
