@@ -9,29 +9,26 @@
 
 #define REMEDY "delete the topic in the standby with --force, and it is filled again"
 
-static const char *cursor_lack(const struct broker_subscription *cursor, const char *cluster) {
+static const char *cursor_lack(const struct broker_subscription *cursor) {
     const struct broker_topic *topic = cursor->topic;
     const struct broker_retention retention = broker_topic_retention(topic);
     struct broker_replication_view view;
     if (broker_replication_view(cursor, &view) && view.is_refilling) return NULL;
     if (retention.ms && retention.bytes && replication_lacks_older(cursor).ledger >= 0)
         return "it retains messages from before the replication; " REMEDY;
-    if (replication_lacks_backlog(topic, cluster))
+    const enum replication_lack lack = replication_lacks_backlog(topic);
+    if (lack == REPLICATION_LACKS)
         return "a subscription has a backlog that the standby lacks; consume or skip it in the "
                "active cluster, or " REMEDY;
-    return NULL;
+    return lack ? "its backlog is being searched for messages that the standby lacks" : NULL;
 }
 
 const char *broker_standby_lack(const struct broker_topic *topic) {
-    const char *lack = NULL;
     if (!topic->settings.standby || !topic->name.is_persistent) return NULL;
     if (topic->settings.standby == BROKER_STANDBY_FOLLOWS)
         return broker_dedup_has_lost(topic)
                    ? "the standby has lost messages in front of later ones; " REMEDY
                    : NULL;
-    for (const struct broker_subscription *at = topic->cursors; at && !lack; at = at->hh.next) {
-        const char *cluster = broker_replication_cluster(at);
-        if (cluster) lack = cursor_lack(at, cluster);
-    }
-    return lack;
+    const struct broker_subscription *cursor = replication_partner_cursor(topic);
+    return cursor ? cursor_lack(cursor) : NULL;
 }

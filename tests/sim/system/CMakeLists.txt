@@ -14,6 +14,7 @@ gem_sim_test(system
         amqp/bindings.c amqp/setup.c amqp/test_amqp.c
         standby/acts.c standby/devices.c standby/jobs.c standby/jobs_amqp.c standby/jobs_pulsar.c
         standby/roles.c standby/rules.c standby/test_standby.c standby/unsent.c
+        standby/test_backlogs.c
         standby/test_devices.c
         together/amqp_guest.c together/mqtt_guest.c together/search.c together/setup.c together/test_together.c
         together/test_bugs.c together/trends.c

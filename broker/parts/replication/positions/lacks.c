@@ -5,7 +5,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/parts/replication/positions/group_state.h"
+#include "broker/catalog/policies/standby.h"
+#include "broker/parts/replication/positions/state.h"
+#include "broker/parts/replication/refill.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
@@ -198,13 +200,61 @@ uint64_t replication_lacks_until(const struct broker_subscription *subscription,
     return missed > until ? missed : until;
 }
 
-bool replication_lacks_backlog(const struct broker_topic *topic, const char *cluster) {
-    uint64_t first = broker_ledger_list_first(managed_ledger_spans(topic->log)) + 1;
-    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (at->cursor && replication_position_travels(at) &&
-            broker_acks_next_open(broker_subscription_acks(at), first) <=
-                replication_lacks_until(at, rt_bytes_of(cluster), RT_BYTES(NULL, 0)))
-            return true;
+const struct broker_subscription *replication_partner_cursor(const struct broker_topic *topic) {
+    const struct broker_standby *record =
+        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    for (const struct broker_subscription *at = topic->cursors; record && at; at = at->hh.next) {
+        const char *cluster = at->cursor ? broker_replication_cluster(at) : NULL;
+        if (cluster && (strcmp(cluster, record->active) == 0 || replication_leads(at))) return at;
     }
-    return false;
+    return NULL;
+}
+
+// Only its origin says whether an entry in front of the end of a lack is among the lacked ones.
+static enum replication_lack subscription_lack(struct positions *positions,
+                                               struct broker_subscription *subscription,
+                                               struct rt_bytes partner) {
+    const struct broker_topic *topic = subscription->topic;
+    const uint64_t first = broker_ledger_list_first(managed_ledger_spans(topic->log));
+    const uint64_t until = replication_lacks_until(subscription, partner, RT_BYTES(NULL, 0));
+    const struct broker_acks *acks = broker_subscription_acks(subscription);
+    if (broker_acks_next_open(acks, first + 1) > until) return REPLICATION_HAS_ALL;
+    if (!positions) return REPLICATION_LACKS;
+    const uint64_t own =
+        replication_lacks_until(subscription, partner, rt_bytes_of(topic->topics->spaces.cluster));
+    const uint64_t copies = replication_lacks_until(subscription, partner, partner);
+    struct traveller *traveller = traveller_get(subscription);
+    uint64_t *passed = &traveller->lack.passed;
+    struct origin_run run;
+    if (*passed < first || traveller->lack.own != own || traveller->lack.copies != copies)
+        *passed = first;
+    traveller->lack.own = own;
+    traveller->lack.copies = copies;
+    for (uint64_t at; (at = broker_acks_next_open(acks, *passed + 1)) <= until;
+         *passed = run.last) {
+        if (!origins_find(&positions->origins, at, &run)) {
+            positions->seeks_lack = true;
+            origins_read(&positions->origins, at);
+            return REPLICATION_MAY_LACK;
+        }
+        if (run.kind != ORIGIN_VOID &&
+            at <= replication_lacks_until(subscription, partner, run.origin.cluster))
+            return REPLICATION_LACKS;
+    }
+    return REPLICATION_HAS_ALL;
+}
+
+enum replication_lack replication_lacks_backlog(const struct broker_topic *topic) {
+    const struct broker_subscription *cursor = replication_partner_cursor(topic);
+    struct positions *positions = positions_of(topic);
+    enum replication_lack worst = REPLICATION_HAS_ALL;
+    if (positions) positions->seeks_lack = false;
+    if (!cursor) return worst;
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!at->cursor || !replication_position_travels(at)) continue;
+        const enum replication_lack lack =
+            subscription_lack(positions, at, rt_bytes_of(broker_replication_cluster(cursor)));
+        if (lack > worst) worst = lack;
+    }
+    return worst;
 }

@@ -63,7 +63,12 @@ struct proto_ml_position replication_lacks_older(const struct broker_subscriptio
 // for this subscription; 0: none. `origin` empty: of any cluster.
 uint64_t replication_lacks_until(const struct broker_subscription *subscription,
                                  struct rt_bytes sender, struct rt_bytes origin);
-// Whether the cluster may lack a message that a travelling subscription has not acknowledged.
-bool replication_lacks_backlog(const struct broker_topic *topic, const char *cluster);
+// Returns the cursor of the other cluster of a standby namespace, or NULL.
+const struct broker_subscription *replication_partner_cursor(const struct broker_topic *topic);
+
+enum replication_lack { REPLICATION_HAS_ALL, REPLICATION_MAY_LACK, REPLICATION_LACKS };
+// Whether that cluster lacks a message that a travelling subscription has not acknowledged.
+// REPLICATION_MAY_LACK: entries are being read, and a later call knows.
+enum replication_lack replication_lacks_backlog(const struct broker_topic *topic);
 
 #endif

@@ -1,9 +1,6 @@
 // A subscription that another cluster has created or reset begins at the start of this log, which
 // may have been trimmed. Its START is the first message of each of the two clusters of a standby
 // namespace that it can get. The cursor stores it, because the log is trimmed further.
-#include <string.h>
-
-#include "broker/catalog/policies/standby.h"
 #include "broker/parts/dedup/losses.h"
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/positions/lacks.h"
@@ -30,16 +27,6 @@ void replication_start_note(struct broker_subscription *subscription) {
     if (traveller) traveller->has_told_start = false;
     if (subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
         positions->handover = HANDOVER_NONE;
-}
-
-static const struct broker_subscription *partner_cursor(const struct broker_topic *topic) {
-    const struct broker_standby *record =
-        broker_namespace_standby(&topic->topics->spaces, &topic->name);
-    for (const struct broker_subscription *at = topic->cursors; record && at; at = at->hh.next) {
-        const char *cluster = at->cursor ? broker_replication_cluster(at) : NULL;
-        if (cluster && (strcmp(cluster, record->active) == 0 || replication_leads(at))) return at;
-    }
-    return NULL;
 }
 
 // Returns the entry that has to be read first, or 0. Without a copy in the log, the start is the
@@ -97,7 +84,8 @@ uint64_t start_tell(struct traveller *traveller) {
     struct entry_origin sides[SIDES];
     int64_t id;
     if (traveller->has_told_start || !topic->settings.standby ||
-        !managed_cursor_number(subscription->cursor, ID, &id) || !(partner = partner_cursor(topic)))
+        !managed_cursor_number(subscription->cursor, ID, &id) ||
+        !(partner = replication_partner_cursor(topic)))
         return 0;
     if (!id) {
         uint64_t wanted = copy_find(traveller, partner, &sides[COPY]);

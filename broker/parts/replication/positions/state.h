@@ -38,6 +38,11 @@ struct traveller {
 
     // Receiving.
     uint64_t sifted;  // positions were applied up to here, except to what the sender lacks
+    // No open entry up to `passed` is lacked by the other cluster of a standby namespace, while
+    // the lacks of this cluster's messages and of that one's end here (lacks.h).
+    struct {
+        uint64_t passed, own, copies;
+    } lack;
     bool is_in_conflict;
     bool needs_commit, is_committing;  // of a mirror
     enum replication_commit commit;
@@ -63,6 +68,7 @@ struct positions {
     bool has_only_old_partners;
     bool is_resetting;   // a subscription, for another cluster
     bool reports_first;  // after the last read
+    bool seeks_lack;     // replication_lacks_backlog waits for a read
 
     struct report_writer report;
     uint64_t read_turns;
@@ -107,7 +113,7 @@ static inline struct traveller *traveller_find(const struct broker_subscription 
 struct traveller *traveller_get(struct broker_subscription *subscription);
 enum report_class positions_class_of(const struct broker_subscription *subscription);
 // In a standby namespace the active cluster replicates all subscriptions, with their resets and
-// deletions. Returns whether this topic is such a one.
+// deletions. Returns whether this topic is such a one. Each cluster checks half messages itself.
 bool positions_lead(const struct broker_topic *topic);
 void positions_replicate_all(struct broker_topic *topic);  // if it is
 // Returns the lowest epoch of subscriptions that counts. A forced promotion raises it above all

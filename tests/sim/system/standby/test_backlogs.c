@@ -1,0 +1,44 @@
+// Fixed plans for the backlogs of subscriptions after promotions and restores.
+#include <criterion/criterion.h>
+
+#include "tests/sim/system/standby/standby.h"
+
+enum { WITH_AMQP = 118 };  // a seed whose jobs are those of AMQP
+
+static struct step step_of(const char *act, unsigned region, unsigned number, unsigned pause_ms) {
+    return (struct step){standby_act_find(act), region, 1, number, .pause_ms = pause_ms};
+}
+
+static void plan_check(uint64_t seed, const struct step *steps, unsigned count) {
+    struct plan plan = {
+        .seed = seed, .features = STANDBY_FEATURES, .traits = STANDBY, .step_count = count};
+    memcpy(plan.steps, steps, count * sizeof(*steps));
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "seed %llu: %s: %s", (unsigned long long)seed, verdict.rule,
+                  verdict.text);
+    cr_expect(verdict.standby_reached[STANDBY_PROMOTION]);
+}
+
+// The promotion undoes an acknowledgement in east, and more entries than that are set aside there.
+Test(sim_system, backlogs_mark_a_job_that_a_promotion_brings_back) {
+    const struct step steps[] = {step_of("publish, mostly in the active region", EAST, 460, 1),
+                                 step_of("promote the standby during an outage", EAST, 621, 100),
+                                 step_of("publish, mostly in the active region", WEST, 921, 300),
+                                 step_of("publish, mostly in the active region", WEST, 921, 6000)};
+    plan_check(WITH_AMQP, steps, COUNT_OF(steps));
+}
+
+// West has lost jobs of its own, which are finished. The open ones are east's, and are refilled.
+Test(sim_system, backlogs_hold_no_switch_up_for_lost_messages_that_are_consumed) {
+    const struct step steps[] = {step_of("back up the running region", WEST, 976, 100),
+                                 step_of("switch the namespace", EAST, 181, 100),
+                                 step_of("switch the namespace", WEST, 181, 100),
+                                 step_of("publish, mostly in the active region", EAST, 183, 500),
+                                 step_of("publish, mostly in the active region", EAST, 183, 500),
+                                 step_of("publish, mostly in the active region", EAST, 183, 500),
+                                 step_of("back up the standby, and restore it", EAST, 577, 100),
+                                 step_of("promote the region", WEST, 168, 1200),
+                                 step_of("publish, mostly in the active region", WEST, 847, 3500),
+                                 step_of("promote the standby during an outage", EAST, 862, 0)};
+    plan_check(WITH_AMQP, steps, COUNT_OF(steps));
+}
