@@ -34,6 +34,10 @@ static void ends_print(struct region_run *run, json_t *state) {
                  "The last entry of each topic before the promotion:");
     topics_print(run, json_object_get(state, "torn"),
                  "Transactions whose end has not arrived, so that messages may be missing:");
+    if (json_object_size(json_object_get(state, "ends")))
+        SAY(run,
+            "A transaction can also have arrived in only some of its topics, which is not "
+            "listed. Its rest goes to TOPIC-unsent when the former cluster returns.");
     if (broker_json_text_of(state, "objection")[0])
         SAY(run, "Not all topics have answered. %s", broker_json_text_of(state, "objection"));
 }

@@ -17,6 +17,7 @@
 #define GEMINGA_BROKER_PARTS_DEDUP_DEDUP_H
 
 #include "broker/parts/dedup/dedup_table.h"
+#include "broker/parts/dedup/torn.h"
 #include "broker/parts/parts.h"
 #include "broker/storage/log/cursor.h"
 
@@ -50,7 +51,8 @@ struct broker_dedup {
     enum broker_dedup_state state;
     rt_err err;  // of the operation under way
     struct broker_dedup_table sequences;
-    uint64_t known;  // `sequences` includes the entries up to this ordinal
+    struct torn_txns torn;
+    uint64_t known;  // these two include the entries up to this ordinal
     struct managed_cursor *cursor;
     struct broker_dedup_work *work;  // in all states but OFF and ON
     uint64_t saved, saved_ms;        // ordinal and time of the last snapshot

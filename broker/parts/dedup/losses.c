@@ -3,9 +3,13 @@
 #include "broker/parts/dedup/dedup.h"
 
 // Returns NULL if the topic has no deduplication.
+static struct broker_dedup *dedup_of(const struct broker_topic *topic) {
+    struct broker_part *part = broker_part_of(topic, &broker_part_dedup);
+    return part ? rt_container_of(part, struct broker_dedup, part) : NULL;
+}
+
 static const struct broker_dedup_table *table_of(const struct broker_topic *topic) {
-    const struct broker_part *part = broker_part_of(topic, &broker_part_dedup);
-    return part ? &rt_container_of(part, struct broker_dedup, part)->sequences : NULL;
+    return dedup_of(topic) ? &dedup_of(topic)->sequences : NULL;
 }
 
 bool broker_dedup_has_lost(const struct broker_topic *topic) {
@@ -24,4 +28,12 @@ struct broker_dedup_last broker_dedup_last_of(const struct broker_topic *topic,
         return (struct broker_dedup_last){.position = {-1, -1}};
     return (struct broker_dedup_last){{sender->stored_ledger, sender->stored},
                                       sender->source->stored.ledger_ms};
+}
+
+void broker_dedup_torn_print(const struct broker_topic *topic, struct rt_buf *text) {
+    if (dedup_of(topic)) torn_txns_print(&dedup_of(topic)->torn, text);
+}
+
+void broker_dedup_torn_forget(struct broker_topic *topic) {
+    if (dedup_of(topic)) torn_txns_clear(&dedup_of(topic)->torn);
 }

@@ -18,4 +18,8 @@ struct broker_dedup_last {
 struct broker_dedup_last broker_dedup_last_of(const struct broker_topic *topic,
                                               struct rt_bytes replicator);
 
+// Appends " MOST/LEAST" for each transaction of which a standby has only a part (torn.h).
+void broker_dedup_torn_print(const struct broker_topic *topic, struct rt_buf *text);
+void broker_dedup_torn_forget(struct broker_topic *topic);
+
 #endif

@@ -7,15 +7,13 @@
 #include "broker/half_names.h"
 #include "broker/machine_names.h"
 #include "broker/own_names.h"
-#include "broker/parts/clock.h"
-#include "broker/parts/offsets/end_marker.h"
+#include "broker/parts/dedup/losses.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/settling.h"
-#include "broker/parts/standby/torn.h"
 #include "broker/parts/standby/unsent.h"
 #include "broker/parts/standby/unsent_record.h"
 #include "broker/storage/log/managed_stats.h"
@@ -48,7 +46,6 @@ struct standby {
     bool is_noting;           // a promotion
     struct managed_op op;
     struct rt_buf note;
-    struct torn_txns torn;
 };
 
 static struct standby *standby_of_part(const struct broker_part *part) {
@@ -147,18 +144,10 @@ static void standby_arrives(struct broker_topic *topic, const struct broker_prod
     if (holder) broker_subscription_replicate(holder);
 }
 
-static void transaction_follow(struct standby *self, const struct broker_publish *publish) {
-    const struct broker_original original = broker_clock_original(publish);
-    struct broker_txn_id id = {.most = original.txn_most, .least = original.txn_least};
-    if (original.has_txn) torn_txns_begin(&self->torn, id);
-    if (broker_end_marker_txn(publish->facts, &id)) torn_txns_end(&self->torn, id);
-}
-
 static enum broker_turn standby_publish(struct broker_part *part, struct broker_publish *publish,
                                         struct rt_bytes entry) {
     struct standby *self = standby_of_part(part);
     (void)entry;
-    if (self->role == BROKER_STANDBY_FOLLOWS) transaction_follow(self, publish);
     if (publish->facts->is_marker) return BROKER_TURN_GOES_ON;
     if (!publish->producer->is_replicator) self->knows_own_last = self->was_settled = false;
     if (!publish->producer->is_replicator ||
@@ -191,7 +180,7 @@ static void promotion_note(struct standby *self, uint64_t epoch) {
                              rt_buf_bytes(&self->note)))
         return;
     rt_buf_print(&self->note, "%" PRId64 ":%" PRId64, last.ledger, last.entry);
-    torn_txns_print(&self->torn, &self->note);
+    broker_dedup_torn_print(topic, &self->note);
     self->is_noting = true;
     broker_topic_hold(topic);
     managed_ledger_set_property(topic->log, &self->op, RT_BYTES_LITERAL(PROMOTED_PROPERTY),
@@ -265,7 +254,8 @@ static void standby_configure(struct broker_topic *topic) {
     if (role == BROKER_STANDBY_ACTIVE && has_log(topic) && record &&
         record->forced_epoch == record->epoch)
         promotion_note(self, record->epoch);
-    if (role == BROKER_STANDBY_OFF || role == BROKER_STANDBY_ACTIVE) torn_txns_clear(&self->torn);
+    if (role == BROKER_STANDBY_OFF || role == BROKER_STANDBY_ACTIVE)
+        broker_dedup_torn_forget(topic);
     if (self->unsent) unsent_run(self->unsent);
     broker_topic_admit(topic);
 }
@@ -412,7 +402,6 @@ static void standby_end(struct broker_part *part) {
     if (self->unsent) unsent_free(self->unsent);
     unsent_record_fini(&self->source);
     rt_buf_fini(&self->source_text);
-    torn_txns_clear(&self->torn);
     rt_buf_fini(&self->note);
     rt_buf_fini(&self->refusal);
     rt_free(self->active);
