@@ -211,7 +211,10 @@ static void verdict_make(struct round *self, json_t *record, bool exists) {
     if (self->store_err || !self->key || custody->storage->closed)
         return round_end(self, self->store_err);
     if (overrules && rt_log_allows(&custody->storage->log, "offload"))
-        rt_log_warn("offload", "a copy of this cluster has started, and is told that it is one");
+        rt_log_warn("offload", "a copy of this cluster has started, and is told that it is one%s",
+                    self->found.proof == self->found.number
+                        ? "; it may have deleted objects that this cluster needs"
+                        : "");
     self->is_proven = was_proven || has_watched(self);
     if (overrules || self->is_proven != was_proven || is_due(self, record))
         return claim_renew(self, record, exists, RT_OK);

@@ -137,7 +137,7 @@ const char *offload_custody_explain(const json_t *record, const char *home) {
     return is_copy_since(record, "restored")
                ? "this cluster is a copy: it was restored from a backup"
                : "this cluster is a copy: another one has used its object storage after their "
-                 "common past";
+                 "common past, and may have deleted objects that this one needs";
 }
 
 // CHANGES

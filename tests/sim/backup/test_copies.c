@@ -2,6 +2,7 @@
 // gets leave to delete while the original runs.
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "broker/storage/offload/custody.h"
 #include "tests/lib/seeds.h"
@@ -163,4 +164,33 @@ Test(copies, a_snapshot_that_starts_together_with_its_original_deletes_nothing,
         cr_assert_eq(original.deletions != 0, state_of(&original) == OFFLOAD_CUSTODY_HELD);
         stage_end();
     }
+}
+
+static void copy_watch(void) {
+    rt_sim_crash(original.node, RT_SIM_KILL);
+    rt_sim_start(copy.node);
+    stage_pass_ms(2 * WATCH_MS);
+}
+
+Test(copies, a_snapshot_behind_the_last_claim_of_a_stopped_original_deletes_nothing) {
+    snapshot_take(1);
+    stage_pass_ms(PERIOD_MS);
+    copy_watch();
+    cr_assert(!copy.deletions && state_of(&copy) == OFFLOAD_CUSTODY_COPY, "%s", copy.record);
+    stage_end();
+}
+
+// Nothing tells this snapshot from the original after a restart.
+Test(copies, an_original_learns_at_its_start_that_a_snapshot_of_its_last_state_may_have_deleted) {
+    snapshot_take(1);
+    copy_watch();
+    cr_assert_gt(copy.deletions, 0);
+    rt_sim_crash(copy.node, RT_SIM_KILL);
+    rt_sim_start(original.node);
+    stage_pass_ms(1000);
+    const char *reason = offload_custody_reason(original.process->storage.offload);
+    cr_assert(strstr(reason, "may have deleted objects"), "%s", reason);
+    stage_pass_ms(2 * WATCH_MS);
+    cr_assert(!original.deletions, "%s", original.record);
+    stage_end();
 }
