@@ -7,6 +7,7 @@
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/parts/replication/restore_hold.h"
 #include "broker/service/manage/notes.h"
 #include "broker/topic/limits.h"
 #include "broker/topic/properties.h"
@@ -288,6 +289,7 @@ static void each_set_replicated(struct topic_call *self) {
     if (!subscription) return;
     if (!subscription->cursor)
         return topic_refuse(self, 405, "A non-durable subscription cannot be replicated");
+    if (json_is_true(self->call.body)) replication_hold_release(subscription, UINT64_MAX);
     if (replication_is_group(subscription)) {
         replication_group_replicate(subscription, json_is_true(self->call.body));
         return topic_cursor_store(self, subscription, topic_next);

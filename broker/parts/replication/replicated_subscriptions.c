@@ -6,6 +6,7 @@
 
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/parts/replication/restore_hold.h"
 #include "broker/parts/replication/snapshot_search.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/marker_entry.h"
@@ -33,7 +34,7 @@ struct sent {
     uint64_t acked_ms;  // its last acknowledgement, at the last tick
     uint64_t consumed;  // its position when it last had a consumer
     uint64_t searched;  // the log was searched for snapshots up to here
-    bool is_announced;
+    bool is_announced, has_reported_hold;
     char name[];
 };
 
@@ -287,6 +288,7 @@ struct creation {
 };
 
 static void position_take(struct broker_subscription *subscription, uint64_t ordinal) {
+    replication_hold_release(subscription, ordinal);
     if (!subscription->is_fenced && !subscription->is_mirror &&
         broker_subscription_acks(subscription)->done < ordinal)
         (void)broker_subscription_pass(subscription, ordinal);
@@ -445,6 +447,19 @@ static void former_snapshot_search(struct replicated_subscriptions *self, struct
     sent->searched = last;
 }
 
+static bool hold_check(struct sent *sent, const struct broker_subscription *subscription) {
+    const bool is_held = replication_is_held(subscription);
+    if (is_held && !sent->has_reported_hold)
+        rt_log_warn(
+            "broker",
+            "the position of a subscription stays here, since this cluster was restored and "
+            "another one cannot tell what it lacks; consume it there, or run 'topics "
+            "set-replicated-subscription-status --enable' topic=%s subscription=%s",
+            subscription->topic->full, subscription->name);
+    sent->has_reported_hold = is_held;
+    return is_held;
+}
+
 // Tells the other clusters how far the subscription has consumed the topic.
 static void update_send(struct replicated_subscriptions *self,
                         const struct broker_subscription *subscription) {
@@ -453,7 +468,7 @@ static void update_send(struct replicated_subscriptions *self,
     consumed_note(sent, subscription);
     if (sent->consumed > done) sent->consumed = done;  // it was reset
     const struct snapshot *snapshot = snapshot_of(self, sent->consumed);
-    if (snapshot && sent->local < snapshot->local) {
+    if (snapshot && sent->local < snapshot->local && !hold_check(sent, subscription)) {
         struct replication_marker marker = {
             .type = REPLICATION_UPDATE, .id = rt_bytes_of(subscription->name), .is_reported = true};
         positions_copy(&marker, snapshot);

@@ -9,6 +9,7 @@
 #include "broker/parts/replication/reloading.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replicator_private.h"
+#include "broker/parts/replication/restore_hold.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/sessions_topic.h"
@@ -184,6 +185,8 @@ bool broker_replication_view(const struct broker_subscription *cursor,
 static void on_marker(struct broker_replicator *replicator, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts) {
     const struct replication *self = replication_of(replicator->topic);
+    if (!broker_replicator_has_additions(replicator) && replication_hold_begin(replicator->cursor))
+        replicated_subscriptions_void_snapshot(self->subscriptions);
     replicated_subscriptions_marker(self->subscriptions, replicator->cluster, entry, facts);
 }
 

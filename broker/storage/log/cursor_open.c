@@ -224,6 +224,8 @@ static void on_created(struct meta_record_op *op, rt_err err) {
     }
     cursor->version = op->version;
     cursor->made_zxid = op->made_zxid;
+    cursor->made_ms =
+        (int64_t)(rt_machine_wall_ns(rt_loop_machine(cursor->context->loop)) / RT_NS_PER_MS);
     opened(cursor, err);
 }
 

@@ -57,6 +57,10 @@ uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id)
 }
 
 // The time of a record is by the clock of a metadata server.
+int64_t managed_cursor_made_ms(const struct managed_cursor *cursor) {
+    return cursor->made_ms;
+}
+
 int64_t managed_ledger_first_after(const struct managed_cursor *cursor) {
     const struct proto_ml_info *info = managed_ledger_info(cursor->ledger);
     for (size_t i = 0; cursor->made_ms > 0 && i < info->ledger_count; i++) {

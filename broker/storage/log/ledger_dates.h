@@ -16,8 +16,8 @@ void managed_ledger_date_new_ledgers(struct managed_ledger *ledger);
 uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id);
 uint64_t managed_ledger_date(const struct proto_ml_ledger *item);  // the same for its record; pure
 
-// Returns the first ledger that was certainly created after the record of a cursor that was loaded,
-// or -1.
+int64_t managed_cursor_made_ms(const struct managed_cursor *cursor);  // its record, likewise
+// Returns the first ledger that was certainly created after the record of the cursor, or -1.
 int64_t managed_ledger_first_after(const struct managed_cursor *cursor);
 
 // INTERNAL: gives the last ledger of the draft, which is new, its date.

@@ -8,6 +8,7 @@
 #include "broker/parts/replication/positions/arrival.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/parts/replication/restore_hold.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "runtime/log.h"
 
@@ -420,6 +421,7 @@ static bool section_apply(struct intake *self) {
     traveller_look(self->traveller);
     self->acks = broker_subscription_acks(self->subscription);
     withheld_release(self);
+    replication_hold_release(self->subscription, self->section.position);
     bool is_done = position_apply(self) && items_apply(self);
     arrival_applied(arrival, self->subscription, is_done);
     return is_done;

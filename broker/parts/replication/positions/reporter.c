@@ -3,6 +3,7 @@
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/parts/replication/restore_hold.h"
 #include "broker/topic/marker_entry.h"
 #include "broker/topic/mirror.h"
 
@@ -230,7 +231,8 @@ static bool news_tell(struct telling *self) {
         return true;
     }
     (void)broker_acks_add_upto(&traveller->told, log_first(subscription));
-    if (!withheld_pass(traveller) && !snapshot_tell(self)) return false;
+    if (!withheld_pass(traveller) && !replication_is_held(subscription) && !snapshot_tell(self))
+        return false;
     if (!acks_tell(self) || !retries_tell(self) || !partials_tell(self)) return false;
     // After a reset to the start of the log there is no other item.
     bool has_resets =
