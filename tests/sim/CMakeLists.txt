@@ -186,11 +186,15 @@ endif()
 # Clusters that replicate a topic to each other.
 gem_sim_test(replication
     SOURCES
-        test_replication.c regions/clients.c regions/flood.c regions/operator.c regions/servers.c ledger/founder.c ledger/nodes.c
-        ledger/stack.c
+        test_replication.c test_replication_apart.c regions/clients.c regions/flood.c regions/founding.c regions/operator.c
+        regions/servers.c ledger/founder.c ledger/nodes.c ledger/stack.c
     DEPENDS gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
-        gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
+        gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime gem::jansson
     TIMEOUT 900)
+if(TARGET sim_replication)
+    target_link_options(sim_replication PRIVATE
+        -Wl,--wrap=client_producer_replication_level -Wl,--wrap=replication_marker_decode)
+endif()
 
 # Clusters that exchange the configs and deletions of topics.
 gem_sim_test(definitions

@@ -5,20 +5,23 @@
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/parts/replication/positions/removals.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/events.h"
 #include "broker/topic/marker_entry.h"
 #include "broker/topic/queue_topic.h"
+#include "runtime/log.h"
 
 enum { SENDER_PATIENCE_MS = 15000, ANSWER_PATIENCE_MS = 10000, QUESTION_PAUSE_MAX_MS = 300000 };
 enum { LOST_MS = 10000, LOST_UNUSED_MS = 300000, CLOSE_AGAIN_MS = 100 };
-enum { QUESTION = 0, YES = 1, PAYLOAD_SIZE = 9 };
+enum { QUESTION = 0, YES = 1, LATE = 2, PAYLOAD_SIZE = 9 };
 
 struct copies {
     struct broker_part part;
     struct broker_producer producer;  // of markers; the topic does not know it
     json_t *senders;                  // the queue's id in each cluster whose replicator has come
+    json_t *late;  // for each cluster whose removal was late: when it was told so, in ms
     struct feed_starts starts;
     struct rt_timer closing;  // of producers whose clusters have left the list
     uint64_t doubted_ns;      // when a sender was first missed; 0: never
@@ -149,7 +152,8 @@ void queue_copies_note_removal(struct broker_topic *topic, uint64_t ordinal) {
     if (!copies_of(topic) || !queue_of(topic)) return;
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         const struct broker_replicator *replicator = broker_replicator_of(at);
-        if (replicator && replicator->queue < REPLICATED_QUEUE_REFUSED) return;
+        if (replicator && replicator->queue < REPLICATED_QUEUE_REFUSED)
+            return replication_removal_note(queue_of(topic), ordinal);
     }
     replication_position_withhold(queue_of(topic), ordinal);
 }
@@ -160,7 +164,7 @@ static void copies_happened(struct broker_part *part, const struct broker_event 
         queue_copies_note_removal(part->topic, event->last);
 }
 
-// ASKING WHETHER THE QUEUE IS UNUSED
+// MARKERS
 
 struct writing {
     struct broker_publish publish;
@@ -211,19 +215,45 @@ static void marker_write(struct broker_topic *topic, uint8_t kind, uint64_t ques
 static enum broker_turn copies_publish(struct broker_part *part, struct broker_publish *publish,
                                        struct rt_bytes entry) {
     struct copies *self = rt_container_of(part, struct copies, part);
-    struct broker_entry_facts facts;
-    if (!self->is_unused || !publish->producer->is_replicator ||
-        broker_entry_facts(entry, &facts) || !facts.is_marker || facts.marker != QUEUE_MARKER)
+    const struct broker_entry_facts *facts = publish->facts;
+    (void)entry;
+    if (!publish->producer->is_replicator || !facts->is_marker || facts->marker != QUEUE_MARKER)
         return BROKER_TURN_GOES_ON;
-    const struct rt_bytes origin = replication_entry_origin(facts.parts.metadata);
-    struct rt_reader r = rt_reader_over(facts.parts.payload);
+    const struct rt_bytes origin = replication_entry_origin(facts->parts.metadata);
+    struct rt_reader r = rt_reader_over(facts->parts.payload);
     const uint8_t kind = rt_read_u8(&r);
     const uint64_t question = rt_read_be64(&r);
     if (rt_reader_failed(&r) || !origin.size) return BROKER_TURN_GOES_ON;
+    if (kind == LATE && queue_of(part->topic)) replication_removal_withhold(queue_of(part->topic));
+    if (!self->is_unused) return BROKER_TURN_GOES_ON;
     if (kind == QUESTION) marker_write(part->topic, YES, question, origin);
     if (kind == YES && question == self->question) names_add(self->agreed, origin);
     return BROKER_TURN_GOES_ON;
 }
+
+// Until the sender withholds a late removal, the time of a later one could cover it.
+bool queue_copies_admit_report(struct broker_subscription *subscription, struct rt_bytes cluster,
+                               int64_t removed_ms) {
+    struct broker_topic *topic = subscription->topic;
+    struct copies *self = copies_of(topic);
+    const char *name = (const char *)cluster.data;
+    if (!self || subscription != queue_of(topic)) return true;
+    if (!removed_ms || topic->settings.standby) json_object_deln(self->late, name, cluster.size);
+    const json_t *told = json_object_getn(self->late, name, cluster.size);
+    if (!told && replication_removal_admit(subscription, removed_ms)) return true;
+    const json_int_t now_ms = (json_int_t)(rt_loop_now(topic->loop) / RT_NS_PER_MS);
+    if (told && now_ms - json_integer_value(told) < ANSWER_PATIENCE_MS) return false;
+    if (!told)
+        rt_log_warn("broker",
+                    "ignored a purge that another cluster has made before a restore here, or a "
+                    "change of the list of clusters topic=%s cluster=%.*s",
+                    topic->full, (int)cluster.size, name);
+    json_object_setn_new_nocheck(self->late, name, cluster.size, json_integer(now_ms));
+    marker_write(topic, LATE, 0, cluster);
+    return false;
+}
+
+// ASKING WHETHER THE QUEUE IS UNUSED
 
 void queue_copies_set_unused(struct broker_topic *topic, bool is_unused) {
     struct copies *self = copies_of(topic);
@@ -274,6 +304,7 @@ static struct copies *copies_add(struct broker_topic *topic) {
     static const struct broker_producer_events events = {.throttled = on_throttled};
     struct copies *self = RT_NEW(struct copies);
     self->senders = json_object();
+    self->late = json_object();
     self->agreed = json_object();
     self->producer = (struct broker_producer){.events = &events,
                                               .name = RT_BYTES_LITERAL(BROKER_MARKER_PRODUCER),
@@ -308,6 +339,7 @@ static void copies_end(struct broker_part *part) {
     struct copies *self = rt_container_of(part, struct copies, part);
     feed_starts_fini(&self->starts);
     json_decref(self->senders);
+    json_decref(self->late);
     json_decref(self->agreed);
     rt_free(self->producer.in);
     rt_free(self);

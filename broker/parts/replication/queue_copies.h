@@ -5,11 +5,13 @@
 // without a queue, or to that of a deleted queue with the same name.
 //
 // A cluster takes a queue only from the clusters to which it sends it. So both know when they are
-// apart, and what an operator removes from the queue then stays in the other copies.
+// apart, and what an operator removes from the queue then stays in the other copies. A
+// cluster that was cut off does not know it, and learns later (positions/removals.h).
 //
 // A queue deletes itself only after all its copies have said that they are unused, too. A marker of
 // the type QUEUE_MARKER asks or answers that. Its payload is a byte (0: the question, 1: yes) and
-// the number of the question (8 bytes, big-endian).
+// the number of the question (8 bytes, big-endian). With the byte 2 and the number 0 it says that a
+// removal was late.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_QUEUE_COPIES_H
@@ -36,6 +38,9 @@ rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes clu
 
 // An operator removes messages of the queue up to this ordinal.
 void queue_copies_note_removal(struct broker_topic *topic, uint64_t ordinal);
+// Whether a report of the cluster about this subscription counts. `removed_ms`: the time in it.
+bool queue_copies_admit_report(struct broker_subscription *subscription, struct rt_bytes cluster,
+                               int64_t removed_ms);
 
 // Sets what the other clusters are told when they ask.
 void queue_copies_set_unused(struct broker_topic *topic, bool is_unused);

@@ -4,6 +4,7 @@
 #include "broker/mirror_names.h"
 #include "broker/parts/offsets/walk.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/parts/replication/positions/removals.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/mirror.h"
@@ -137,14 +138,10 @@ static void offset_ask(struct cut *self) {
 
 // WHETHER DELETIONS TRAVEL. Reports do not name compacted records.
 
-// A restore may be meant to undo the deletion, and a cluster that was off the list may have cleaned
-// up. The time of the deletion is by the other cluster's clock.
 static bool is_late(const struct cut *self) {
-    const struct broker_topic *topic = self->topic;
     const struct broker_subscription *mirror = mirror_of(self);
-    const int64_t deleted_ms = mirror ? replication_group_load(mirror).heard_ms : 0;
-    return deleted_ms < broker_namespace_sharing(&topic->topics->spaces, &topic->name).changed_ms ||
-           deleted_ms < offload_custody_adopted_ms(topic->topics->storage->offload);
+    return replication_deletion_is_late(self->topic,
+                                        mirror ? replication_group_load(mirror).heard_ms : 0);
 }
 
 static void on_options(struct meta_record_op *op, rt_err err) {

@@ -18,6 +18,7 @@
 #include "tests/sim/ledger/world.h"
 
 enum { REGIONS_MAX = 3, MESSAGES_MAX = 400, SENDS = 64, FLOOD_MESSAGES = 10000 };
+enum { REGION_FLAGS_MAX = 2 };
 
 struct region;
 struct regions;
@@ -119,6 +120,7 @@ struct regions {
     // The consumer shares its subscription, and until the end acknowledges no message whose number
     // is a multiple of this one. 0: it acknowledges all.
     unsigned held_step;
+    const char *flags[REGION_FLAGS_MAX];  // more options for the brokers' next start
 };
 
 // servers.c

@@ -1,6 +1,7 @@
 // The broker of a cluster. When it fails or stops, it is started again, as by a supervisor.
 #include <stdio.h>
 
+#include "broker/node/listener_table.h"
 #include "tests/sim/regions/regions.h"
 
 static struct region *region_of(struct region_broker *self) {
@@ -54,7 +55,7 @@ static rt_err config_load(struct region *region, struct broker_config *config) {
     char cluster[32], servers[64];
     snprintf(cluster, sizeof(cluster), "--clusterName=%s", region->name);
     snprintf(servers, sizeof(servers), "--metadataStoreUrl=%s", world_servers(&region->base));
-    const char *const flags[] = {
+    const char *flags[] = {
         cluster, servers, "--metadataStoreSessionTimeoutMillis=6000",
         "--keepAliveIntervalSeconds=2", "--managedLedgerDefaultEnsembleSize=1",
         "--managedLedgerDefaultWriteQuorum=1", "--managedLedgerDefaultAckQuorum=1",
@@ -64,11 +65,13 @@ static rt_err config_load(struct region *region, struct broker_config *config) {
         "--defaultRetentionTimeInMinutes=-1", "--defaultRetentionSizeInMB=-1",
         "--brokerDeleteInactiveTopicsEnabled=false", "--brokerDeduplicationEnabled=true",
         "--brokerReplicationInactiveThresholdSeconds=1", "--brokerDeduplicationEntriesInterval=20",
-        "--activeConsumerFailoverDelayTimeMillis=0"};
+        "--activeConsumerFailoverDelayTimeMillis=0", region->regions->flags[0],
+        region->regions->flags[1]};
+    int count = (int)(sizeof(flags) / sizeof(flags[0]));
+    while (!flags[count - 1]) count--;
     struct rt_config_report report = {0};
-    const struct rt_config_source source = {.argc = (int)(sizeof(flags) / sizeof(flags[0])),
-                                            .argv = (const char **)flags};
-    rt_err err = rt_config_load(&broker_options, config, &source, &report, NULL, NULL);
+    const struct rt_config_source source = {.argc = count, .argv = flags};
+    rt_err err = broker_node_config_load(config, &source, &report);
     rt_config_report_fini(&report);
     return err;
 }

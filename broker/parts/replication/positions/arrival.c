@@ -4,6 +4,8 @@
 #include "broker/auth/grants.h"
 #include "broker/own_names.h"
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/removals.h"
+#include "broker/parts/replication/queue_copies.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/mirror.h"
@@ -84,6 +86,9 @@ static void group_delete(const struct arrival *self, struct broker_subscription 
     bool is_known = !moved_ms || moved_ms == self->heard_ms;
     if ((!is_known && moved_ms + SKEW_MAX_MS > self->deleted_ms) || subscription->consumer_count)
         return;
+    if (!subscription->topic->settings.standby &&
+        replication_deletion_is_late(subscription->topic, (int64_t)self->deleted_ms))
+        return;
     if (!subscription->is_mirror && positions_lead(subscription->topic)) return;
     if (!subscription->is_mirror) return broker_topic_unsubscribe(subscription, NULL);
     group->epoch = 0;
@@ -123,7 +128,9 @@ static void class_follow(const struct arrival *self, struct broker_subscription 
 bool arrival_admit(const struct arrival *self, struct broker_subscription *subscription) {
     const struct report_item *head = &self->head;
     if (is_deposed(self, subscription->topic) || !subscription->cursor || subscription->is_system ||
-        broker_label_is_own(rt_bytes_of(subscription->name)))
+        broker_label_is_own(rt_bytes_of(subscription->name)) ||
+        !queue_copies_admit_report(subscription, self->cluster,
+                                   (int64_t)head->subscription.moved_ms))
         return false;
     class_follow(self, subscription);
     if (positions_class_of(subscription) != head->subscription.class) {

@@ -199,14 +199,14 @@ class Queues(RegionsCase):
 
 
 class Groups(Regions):
-    def commit(self, site, topic, partition, offset):
+    def commit(self, site, topic, partition, offset, group="g"):
         result(site.admin.alter_consumer_group_offsets(
-            [ConsumerGroupTopicPartitions("g", [TopicPartition(topic, partition, offset)])]))
+            [ConsumerGroupTopicPartitions(group, [TopicPartition(topic, partition, offset)])]))
         wait_until("it has a mirror", lambda: site.stats(f"{topic}-partition-{partition}").get(
-            "subscriptions", {}).get("kafka.g", {}).get("kafkaOffset") == offset)
+            "subscriptions", {}).get(f"kafka.{group}", {}).get("kafkaOffset") == offset)
 
-    def offset(self, site, topic):
-        found = result(site.admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions("g")]))
+    def offset(self, site, topic, group="g"):
+        found = result(site.admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)]))
         return next((item.offset for item in found.topic_partitions if item.topic == topic), None)
 
     def pass_a_group(self, site, other, topic):
@@ -235,6 +235,24 @@ class Groups(Regions):
         self.assertEqual((self.offset(east, "new"), self.offset(west, "new")), (here[7], there[2]))
         east.topic("POST", "new-partition-0", "/subscription/kafka.g/replicatedSubscriptionStatus", True)
         wait_until("they are joined", lambda: self.offset(west, "new") == there[7])
+
+    def test_a_group_stays_that_another_region_has_deleted_while_it_was_off_the_list(self):
+        east, west = self.east, self.west
+        east.create("kept")
+        east.write("kept", range(10))
+        there = west.offsets("kept", 10)
+        self.commit(east, "kept", 0, east.offsets("kept", 10)[6], "d")
+        wait_until("it has arrived", lambda: self.offset(west, "kept", "d") == there[6])
+        replicate([west])
+        west.kill()
+        result(east.admin.delete_consumer_groups(["d"]))
+        wait_until("its mirror is gone", lambda: "kafka.d" not in east.stats("kept-partition-0")["subscriptions"])
+        east.kill()
+        west.start()
+        west.ask("POST", "namespaces/public/default/replication", ["east", "west"])
+        east.start()
+        self.pass_a_group(east, west, "kept")
+        self.assertEqual(self.offset(west, "kept", "d"), there[6])
 
     def share(self, site, topic, count):
         taken = set()

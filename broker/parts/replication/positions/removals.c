@@ -1,0 +1,50 @@
+#include "broker/parts/replication/positions/removals.h"
+
+#include "broker/parts/replication/positions/state.h"
+#include "broker/storage/offload/custody.h"
+
+#define REMOVED "geminga.removed"  // a position: the last entry that an operator has removed
+
+bool replication_deletion_is_late(const struct broker_topic *topic, int64_t deleted_ms) {
+    return deleted_ms < broker_namespace_sharing(&topic->topics->spaces, &topic->name).changed_ms ||
+           deleted_ms < offload_custody_adopted_ms(topic->topics->storage->offload);
+}
+
+// A removal that no report has named yet must not travel under the time of a later one. The time
+// changes in any case, since other clusters believe a time that they have heard before.
+void replication_removal_note(struct broker_subscription *queue, uint64_t ordinal) {
+    const struct proto_ml_position former = replication_cursor_position(queue->cursor, REMOVED);
+    const struct proto_ml_position last =
+        broker_position_of(managed_ledger_spans(queue->topic->log), ordinal);
+    const bool is_told = broker_position_compare(former, replication_cursor_position(
+                                                             queue->cursor, POSITIONS_TOLD)) <= 0;
+    const int64_t now_ms = (int64_t)broker_stats_now_ms(queue->topic->topics);
+    struct replication_group group = replication_group_load(queue);
+    const bool is_further = broker_position_compare(former, last) < 0;
+    if (!is_told && !is_further) return;  // a step of a purge
+    group.moved_ms = is_told && now_ms != group.moved_ms ? now_ms : group.moved_ms - 1;
+    replication_group_store(queue, &group);
+    if (is_further) replication_cursor_position_set(queue->cursor, REMOVED, last);
+}
+
+bool replication_removal_admit(struct broker_subscription *queue, int64_t removed_ms) {
+    struct replication_group group = replication_group_load(queue);
+    if (!removed_ms || removed_ms == group.heard_ms) return true;
+    if (!queue->topic->settings.standby && replication_deletion_is_late(queue->topic, removed_ms))
+        return false;
+    group.heard_ms = removed_ms;
+    replication_group_store(queue, &group);
+    return true;
+}
+
+void replication_removal_withhold(struct broker_subscription *queue) {
+    const struct proto_ml_position last = replication_cursor_position(queue->cursor, REMOVED);
+    struct replication_group group = replication_group_load(queue);
+    if (last.ledger >= 0)
+        replication_position_withhold(
+            queue, broker_ordinal_upto(managed_ledger_spans(queue->topic->log), last));
+    replication_cursor_position_set(queue->cursor, REMOVED, (struct proto_ml_position){-1, -1});
+    group.moved_ms = 0;
+    replication_group_store(queue, &group);
+    if (traveller_find(queue)) traveller_repeat(traveller_find(queue));
+}
