@@ -4,13 +4,13 @@
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/report.h"
 
-static const uint8_t golden[] = {1,                                                 // version
-                                 1,    1,  's', 1,  9,   1,  33,                    // subscription
-                                 0x82, 1,  'w', 1,  0,   1,                         // position
-                                 0x83, 1,  'e', 14, 100, 6,  2,                     // acknowledged
-                                 4,    10, 8,   0,  0,   0,  0,  0,  0,  0,  6, 3,  // partial
-                                 5,    12, 2,   1,  77,                             // retry
-                                 6,    7,  55,  44, 8,   42, 9,  43, 10, 16, 45};
+static const uint8_t golden[] = {1,                                                  // version
+                                 1,    1,  's', 1,  9,   1,  33,                     // subscription
+                                 0x82, 1,  'w', 1,  0,   1,                          // position
+                                 0x83, 1,  'e', 14, 100, 6,  2,                      // acknowledged
+                                 4,    10, 8,   0,  0,   0,  0,  0,  0,  0,  6,  3,  // partial
+                                 5,    12, 2,   1,  77,                              // retry
+                                 6,    7,  55,  44, 8,   42, 9,  43, 10, 16, 45, 11, 1, 'g', 2, 9};
 
 static const uint8_t words[] = {0, 0, 0, 0, 0, 0, 0, 6};
 
@@ -27,7 +27,9 @@ static size_t items_make(struct report_item *items) {
         {REPORT_DELETED, .deletion = {55, 44}},
         {REPORT_REQUEST, .id = 42},
         {REPORT_CONFIRMATION, .id = 43},
-        {REPORT_START, {east, {7, 8}, 100}, .id = 45}};
+        {REPORT_START, {east, {7, 8}, 100}, .id = 45},
+        {REPORT_ABSENT, .bytes = RT_BYTES_LITERAL("g"),
+         .subscription = {REPORT_OF_SHARE_GROUP, 9}}};
     memcpy(items, all, sizeof(all));
     return sizeof(all) / sizeof(all[0]);
 }

@@ -32,6 +32,11 @@ bool arrival_may_create(const struct arrival *self, const struct broker_topic *t
             HASH_COUNT(topic->subscriptions) < BROKER_MIRRORS_MAX);
 }
 
+void arrival_note_deletion(const struct arrival *self, struct broker_topic *topic) {
+    if (topic->settings.standby == BROKER_STANDBY_FOLLOWS && !is_deposed(self, topic))
+        tombstone_note(topic, &self->head);
+}
+
 const char *arrival_mark(const struct arrival *self) {
     uint64_t class = self->head.subscription.class;
     if (class == REPORT_OF_PULSAR) return NULL;
@@ -41,6 +46,7 @@ const char *arrival_mark(const struct arrival *self) {
 void arrival_created(const struct arrival *self, struct broker_subscription *subscription) {
     if (!subscription->cursor || positions_class_of(subscription) != self->head.subscription.class)
         return;
+    (void)tombstone_take(subscription);
     // Another cluster must not delete messages that it never had.
     if (!broker_mirror_is_of_log_start(subscription)) replication_lacks_note_birth(subscription);
     if (!replication_is_group(subscription)) {

@@ -151,7 +151,8 @@ static void item_take(struct intake *self, const struct report_item *item) {
 }
 
 static bool is_of_section(enum report_kind kind) {
-    return kind != REPORT_SUBSCRIPTION && kind != REPORT_REQUEST && kind != REPORT_CONFIRMATION;
+    return kind != REPORT_SUBSCRIPTION && kind != REPORT_REQUEST && kind != REPORT_CONFIRMATION &&
+           kind != REPORT_ABSENT;
 }
 
 static void section_read(struct intake *self, const struct report_item *head) {
@@ -163,6 +164,7 @@ static void section_read(struct intake *self, const struct report_item *head) {
         item_take(self, &item);
     if (section->items.size)
         qsort(section->items.data, section->items.size / sizeof(item), sizeof(item), item_compare);
+    if (section->arrival.deleted_ms) arrival_note_deletion(&section->arrival, topic_of(self));
     self->has_section = true;
 }
 
@@ -452,6 +454,7 @@ static void item_next(struct intake *self) {
     }
     if (err) return report_end(self);
     if (item.kind == REPORT_SUBSCRIPTION) section_read(self, &item);
+    if (item.kind == REPORT_ABSENT) tombstone_apply(topic_of(self), &item);
     if (item.kind == REPORT_REQUEST) handover_confirm(positions, item.id);
     if (item.kind == REPORT_CONFIRMATION && positions->handover == HANDOVER_WAITS &&
         item.id == positions->request)

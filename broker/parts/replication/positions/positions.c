@@ -68,7 +68,9 @@ static void deletion_tell(struct broker_subscription *subscription) {
     struct positions *self = ready_of(subscription);
     if (!self) return;
     traveller_look(traveller_get(subscription));
-    reporter_begin(self, subscription);
+    const struct report_item head = reporter_head(subscription);
+    if (positions_lead(subscription->topic)) tombstone_note(subscription->topic, &head);
+    report_add(&self->report, &head);
     struct report_item item = {.kind = REPORT_DELETED};
     item.deletion.time_ms = broker_stats_now_ms(subscription->topic->topics);
     item.deletion.heard_ms = (uint64_t)replication_group_load(subscription).heard_ms;

@@ -13,7 +13,8 @@ static const struct {
                              [REPORT_DELETED] = {.numbers = 2},
                              [REPORT_REQUEST] = {.numbers = 1},
                              [REPORT_CONFIRMATION] = {.numbers = 1},
-                             [REPORT_START] = {.has_origin = true, .numbers = 1}};
+                             [REPORT_START] = {.has_origin = true, .numbers = 1},
+                             [REPORT_ABSENT] = {.has_bytes = true, .numbers = 2}};
 
 int entry_origin_compare_ledgers(const struct entry_origin *a, const struct entry_origin *b) {
     int order = rt_bytes_compare(a->cluster, b->cluster);

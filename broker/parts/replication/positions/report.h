@@ -26,7 +26,8 @@ enum report_kind {
     REPORT_DELETED,           // the group was deleted
     REPORT_REQUEST,           // the receiver is to confirm that it has stored all up to here
     REPORT_CONFIRMATION,
-    REPORT_START,  // it never had the earlier messages of that cluster
+    REPORT_START,   // it never had the earlier messages of that cluster
+    REPORT_ABSENT,  // the active cluster has deleted this subscription at some time
     REPORT_KIND_END
 };
 
@@ -36,7 +37,7 @@ enum report_class { REPORT_OF_PULSAR, REPORT_OF_MIRROR, REPORT_OF_SHARE_GROUP };
 struct report_item {
     enum report_kind kind;
     struct entry_origin origin;  // POSITION, ACKED, PARTIAL, RETRY, START
-    // SUBSCRIPTION: its name. PARTIAL: be64 words with a bit for each message that is left.
+    // SUBSCRIPTION, ABSENT: its name. PARTIAL: be64 words with a bit for each message that is left.
     struct rt_bytes bytes;
     union {
         uint64_t numbers[4];

@@ -48,7 +48,7 @@ void reporter_send(struct positions *self) {
     report_writer_fini(&self->report);
 }
 
-static void head_add(struct report_writer *report, const struct broker_subscription *subscription) {
+struct report_item reporter_head(const struct broker_subscription *subscription) {
     struct report_item item = {.kind = REPORT_SUBSCRIPTION,
                                .bytes = rt_bytes_of(subscription->name)};
     item.subscription.class = positions_class_of(subscription);
@@ -56,6 +56,11 @@ static void head_add(struct report_writer *report, const struct broker_subscript
     item.subscription.epoch = (uint64_t)group.epoch;
     item.subscription.moved_ms = (uint64_t)group.moved_ms;
     item.subscription.is_common = (group.flags & REPLICATION_GROUP_IS_COMMON) != 0;
+    return item;
+}
+
+static void head_add(struct report_writer *report, const struct broker_subscription *subscription) {
+    const struct report_item item = reporter_head(subscription);
     report_add(report, &item);
 }
 
@@ -67,6 +72,7 @@ void replication_positions_introduce(struct broker_topic *topic, struct rt_buf *
     struct report_writer report = {0};
     if (!positions_of(topic)) return;
     positions_replicate_all(topic);
+    tombstones_tell(topic, &report);
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (replication_position_travels(at) && !broker_subscription_only_shows(at))
             head_add(&report, at);

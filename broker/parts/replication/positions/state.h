@@ -27,6 +27,7 @@ struct traveller {
     uint64_t told_ns, read_turn;
     uint64_t start_passed;  // the search for its start has found no copy up to here
     bool has_told_start;
+    bool has_led;       // it was looked at in the active cluster
     bool is_active;     // it is consumed in this cluster
     bool has_news;      // it may have something to tell
     bool is_noted;      // by broker_subscription_note_consumed, since it was last looked at
@@ -137,6 +138,7 @@ void traveller_moved(struct traveller *self);       // its cursor was reset
 // Adds news to the report, and sends it if nothing is left. Returns false if entries have to be
 // read first; it is called again then.
 bool reporter_run(struct positions *self);
+struct report_item reporter_head(const struct broker_subscription *subscription);
 void reporter_begin(struct positions *self, const struct broker_subscription *subscription);
 void reporter_send(struct positions *self);
 
@@ -144,6 +146,14 @@ void reporter_send(struct positions *self);
 // Adds the start of the subscription to the report as a section of its own, if that is due. Returns
 // the entry that has to be read first, or 0.
 uint64_t start_tell(struct traveller *traveller);
+
+// tombstones.c. `item` is the head of a section, or REPORT_ABSENT.
+void tombstone_note(struct broker_topic *topic, const struct report_item *item);
+// A new subscription has the name of a tombstone, if there is one. Returns the epoch that it has
+// to exceed, or -1.
+int64_t tombstone_take(const struct broker_subscription *subscription);
+void tombstones_tell(struct broker_topic *topic, struct report_writer *report);
+void tombstone_apply(struct broker_topic *topic, const struct report_item *item);
 
 // intake.c
 // Takes a report that came from this cluster and is stored.

@@ -160,13 +160,18 @@ void traveller_start_over(struct traveller *self) {
     replication_cursor_flush(cursor);
 }
 
+// A restored standby may still have a deleted subscription of this name, whose position is void.
 static void epoch_raise(struct traveller *self) {
     struct broker_subscription *subscription = self->subscription;
     if (!positions_lead(subscription->topic)) return;
     struct replication_group group = replication_group_load(subscription);
     bool was_active = self->is_active;
-    if (group.epoch >= positions_epoch_min(subscription->topic)) return;
-    group.epoch = positions_epoch_min(subscription->topic);
+    int64_t epoch = self->has_led ? 0 : tombstone_take(subscription) + 1;
+    self->has_led = true;
+    if (epoch < positions_epoch_min(subscription->topic))
+        epoch = positions_epoch_min(subscription->topic);
+    if (group.epoch >= epoch) return;
+    group.epoch = epoch;
     replication_group_store(subscription, &group);
     traveller_moved(self);
     if (was_active) traveller_note_news(self);

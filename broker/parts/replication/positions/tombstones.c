@@ -1,0 +1,130 @@
+// Both clusters of a standby namespace remember the last subscriptions of a topic that the active
+// one has deleted. Each producer of its replicator names them, since the standby may have been
+// restored, or a refill may have passed the report of the deletion. The standby acts only on a
+// tombstone that it lacks, so a subscription that it makes itself later stays.
+//
+// A tombstone is the number geminga.deleted.CLASS.NAME of the replicator's cursor, and its value is
+// the epoch that the subscription had.
+#include "broker/own_names.h"
+#include "broker/parts/replication/positions/state.h"
+#include "broker/parts/replication/replication.h"
+#include "broker/storage/log/cursor_numbers.h"
+
+#define PREFIX "geminga.deleted."
+
+enum { TOMBSTONES_MAX = 64 };
+
+// A mirror keeps no messages, and its group expires.
+static bool has_tombstones(const struct report_item *item) {
+    const uint64_t class = item->subscription.class;
+    return (class == REPORT_OF_PULSAR || class == REPORT_OF_SHARE_GROUP) &&
+           item->subscription.epoch < INT64_MAX - 1 && broker_subscription_is_valid(item->bytes);
+}
+
+static const char *name_print(const struct report_item *item, struct rt_buf *name) {
+    rt_buf_print(name, PREFIX "%u.%.*s%c", (unsigned)item->subscription.class,
+                 (int)item->bytes.size, (const char *)item->bytes.data, 0);
+    return (const char *)name->data;
+}
+
+// Returns false if the number is no tombstone.
+static bool number_read(const struct proto_ml_number *number, struct report_item *item) {
+    const size_t size = sizeof(PREFIX) - 1;
+    if (!rt_bytes_starts_with(number->name, RT_BYTES_LITERAL(PREFIX)) ||
+        number->name.size < size + 2)
+        return false;
+    *item = (struct report_item){REPORT_ABSENT, .bytes = rt_bytes_skip(number->name, size + 2)};
+    item->subscription.class = (uint64_t)(number->name.data[size] - '0');
+    item->subscription.epoch = (uint64_t)number->value;
+    return true;
+}
+
+// The list of a topic may name a third cluster, whose cursor does as well. NULL: there is none.
+static struct managed_cursor *cursor_of(const struct broker_topic *topic) {
+    const struct broker_subscription *first = NULL;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        if (at->cursor && broker_replication_cluster(at) &&
+            (!first || strcmp(at->name, first->name) < 0))
+            first = at;
+    }
+    return first ? first->cursor : NULL;
+}
+
+// Numbers are kept in the order in which they were set.
+static void oldest_drop(struct managed_cursor *cursor) {
+    struct report_item item, oldest = {0};
+    struct rt_buf name = {0};
+    size_t count, found = 0;
+    const struct proto_ml_number *numbers = managed_cursor_position_properties(cursor, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (number_read(&numbers[i], &item) && !found++) oldest = item;
+    }
+    if (found > TOMBSTONES_MAX) managed_cursor_set_number(cursor, name_print(&oldest, &name), NULL);
+    rt_buf_fini(&name);
+}
+
+// Returns the epoch of the tombstone; -1: there is none.
+static int64_t epoch_of(const struct managed_cursor *cursor, const struct report_item *item) {
+    struct rt_buf name = {0};
+    int64_t epoch = -1;
+    (void)managed_cursor_number(cursor, name_print(item, &name), &epoch);
+    rt_buf_fini(&name);
+    return epoch;
+}
+
+void tombstone_note(struct broker_topic *topic, const struct report_item *item) {
+    struct managed_cursor *cursor = cursor_of(topic);
+    const int64_t epoch = (int64_t)item->subscription.epoch;
+    struct rt_buf name = {0};
+    if (!cursor || !has_tombstones(item)) return;
+    managed_cursor_set_number(cursor, name_print(item, &name), &epoch);
+    rt_buf_fini(&name);
+    oldest_drop(cursor);
+    // A standby stores it later, so that the deletion is stored first.
+    if (positions_lead(topic)) replication_cursor_flush(cursor);
+}
+
+int64_t tombstone_take(const struct broker_subscription *subscription) {
+    struct managed_cursor *cursor = cursor_of(subscription->topic);
+    struct report_item item = {.bytes = rt_bytes_of(subscription->name)};
+    struct rt_buf name = {0};
+    item.subscription.class = positions_class_of(subscription);
+    const int64_t epoch = cursor ? epoch_of(cursor, &item) : -1;
+    if (epoch >= 0) managed_cursor_set_number(cursor, name_print(&item, &name), NULL);
+    rt_buf_fini(&name);
+    return epoch;
+}
+
+// Returns the subscription that has the name and the class of the item, or NULL.
+static struct broker_subscription *subscription_of(struct broker_topic *topic,
+                                                   const struct report_item *item) {
+    struct broker_subscription *found = broker_topic_subscription(topic, item->bytes);
+    return found && found->cursor && positions_class_of(found) == item->subscription.class ? found
+                                                                                           : NULL;
+}
+
+void tombstones_tell(struct broker_topic *topic, struct report_writer *report) {
+    const struct managed_cursor *cursor = cursor_of(topic);
+    struct report_item item;
+    size_t count = 0;
+    const struct proto_ml_number *numbers =
+        cursor ? managed_cursor_position_properties(cursor, &count) : NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (number_read(&numbers[i], &item) && !subscription_of(topic, &item))
+            report_add(report, &item);
+    }
+}
+
+void tombstone_apply(struct broker_topic *topic, const struct report_item *item) {
+    const struct managed_cursor *cursor = cursor_of(topic);
+    if (topic->settings.standby != BROKER_STANDBY_FOLLOWS || !cursor || !has_tombstones(item) ||
+        epoch_of(cursor, item) >= 0)
+        return;
+    struct broker_subscription *subscription = subscription_of(topic, item);
+    if (subscription && subscription->is_fenced) return;
+    tombstone_note(topic, item);
+    if (subscription && !subscription->consumer_count && !subscription->is_system &&
+        !broker_label_is_own(item->bytes) && replication_position_travels(subscription) &&
+        !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE))
+        broker_topic_unsubscribe(subscription, NULL);
+}
