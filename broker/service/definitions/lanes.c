@@ -204,12 +204,22 @@ static void event_settle(struct lane *self) {
     record_store(self, stored);
 }
 
-// What has arrived waits until it is known which cluster is active. It also waits in a restored
-// cluster until that is adopted: the restore may be meant to undo a deletion.
+// A restored cluster waits until it is adopted: the restore may be meant to undo a deletion. As a
+// standby it may be promoted before, so it applies all that has arrived and deletes no messages.
+static bool awaits_adoption(const struct lane *self) {
+    if (offload_custody_state(self->face.service->topics->storage->offload) == OFFLOAD_CUSTODY_HELD)
+        return false;
+    const struct broker_definition *record =
+        definitions_find(&self->space->table, self->kind->name, self->key);
+    return self->space->regions.region.role != BROKER_STANDBY_FOLLOWS || !record ||
+           !record->here.is_pending ||
+           (self->kind->has_messages && !(self->kind->read && record->value));
+}
+
+// What has arrived waits until it is known which cluster is active.
 static void read_start(struct lane *self) {
     const struct broker_region *region = &self->space->regions.region;
-    if (!region->is_known || region->role == BROKER_STANDBY_ASKS ||
-        offload_custody_state(self->face.service->topics->storage->offload) != OFFLOAD_CUSTODY_HELD)
+    if (!region->is_known || region->role == BROKER_STANDBY_ASKS || awaits_adoption(self))
         return key_end(self, true, NULL);
     self->phase = READING;
     self->face.key = self->key;
