@@ -14,16 +14,19 @@
 #include "runtime/list.h"
 
 // Constant, name in JSON and in metrics, and the text for people.
-#define BROKER_GAP_KINDS(X)                                                                 \
-    X(BROKER_GAP_TOPIC, "topics", "topics without replication")                             \
-    X(BROKER_GAP_SUBSCRIPTION, "subscriptions", "subscriptions that are not replicated")    \
-    X(BROKER_GAP_MEMORY_QUEUE, "memoryQueues", "queues in memory")                          \
-    X(BROKER_GAP_MQTT_SESSION, "mqttSessions", "MQTT sessions")                             \
-    X(BROKER_GAP_HALF_MESSAGE, "halfMessages", "open half messages")                        \
-    X(BROKER_GAP_USER, "users", "users that are not replicated")                            \
-    X(BROKER_GAP_DEFINITION, "definitions", "definitions that have not arrived")            \
-    X(BROKER_GAP_CONFLICT, "conflicts", "names that mean something else in another region") \
-    X(BROKER_GAP_PARTNER, "partners", "clusters that take messages only")
+#define BROKER_GAP_KINDS(X)                                                                     \
+    X(BROKER_GAP_TOPIC, "topics", "topics without replication")                                 \
+    X(BROKER_GAP_SUBSCRIPTION, "subscriptions", "subscriptions that are not replicated")        \
+    X(BROKER_GAP_MEMORY_QUEUE, "memoryQueues", "queues in memory")                              \
+    X(BROKER_GAP_MQTT_SESSION, "mqttSessions", "MQTT sessions")                                 \
+    X(BROKER_GAP_HALF_MESSAGE, "halfMessages", "open half messages")                            \
+    X(BROKER_GAP_USER, "users", "users that are not replicated")                                \
+    X(BROKER_GAP_DEFINITION, "definitions", "definitions that have not arrived")                \
+    X(BROKER_GAP_CONFLICT, "conflicts", "names that mean something else in another region")     \
+    X(BROKER_GAP_PARTNER, "partners", "clusters that take messages only")                       \
+    X(BROKER_GAP_COPY, "copies",                                                                \
+      "standbys that lack deletions and older retained messages until 'geminga restore adopt'") \
+    X(BROKER_GAP_LOST, "lostMessages", "topics with messages that the active cluster has lost")
 
 enum broker_gap_kind {
 #define X(constant, name, text) constant,

@@ -61,6 +61,12 @@ static void state_print(struct region_run *run, json_t *state) {
             "%s was restored, and refuses producers. Send 'geminga region promote %s' to %s, which "
             "may have later messages; or to %s, to go on without them.",
             here, run->words[0], peer, here);
+    if (json_is_true(json_object_get(state, "isCopy")) && active[0])
+        SAY(run,
+            "%s is a copy until 'geminga restore adopt'. If it was restored as the standby, it has "
+            "not deleted the topics, records and AMQP objects that were deleted since its backup, "
+            "and lacks MQTT's retained messages that their topics no longer had.",
+            here);
     if (json_object_get(state, "pauseMs"))
         SAY(run, "Producers were stopped for %lld ms.", number_of(state, "pauseMs"));
     if (number_of(state, "abortedTransactions"))

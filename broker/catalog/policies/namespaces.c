@@ -167,7 +167,8 @@ static bool standby_keep(struct broker_namespace *namespace, const struct broker
     const struct broker_standby none = {0},
                                 *known = namespace->standby ? namespace->standby : &none;
     if (!broker_standby_is_later(read, known) && !broker_standby_is_later(known, read) &&
-        read->is_draining == known->is_draining)
+        read->is_draining == known->is_draining && read->is_restored == known->is_restored &&
+        read->copy_beat == known->copy_beat)
         return false;
     rt_free(namespace->standby);
     namespace->standby = read->epoch ? RT_NEW(struct broker_standby) : NULL;

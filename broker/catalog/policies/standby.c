@@ -10,6 +10,11 @@ static bool epoch_take(const json_t *value, uint64_t *epoch) {
     return json_is_integer(value) && *epoch <= BROKER_STANDBY_EPOCH_MAX;
 }
 
+static bool beat_take(const json_t *value, uint64_t *beat) {
+    *beat = (uint64_t)json_integer_value(value);
+    return *beat <= BROKER_STANDBY_BEAT_MAX;
+}
+
 rt_err broker_standby_from_json(const json_t *record, struct broker_standby *standby) {
     const json_t *active = json_object_get(record, "active");
     struct broker_standby read = {
@@ -21,6 +26,9 @@ rt_err broker_standby_from_json(const json_t *record, struct broker_standby *sta
         !epoch_take(json_object_get(record, "epoch"), &read.epoch) ||
         !epoch_take(json_object_get(record, "forcedEpoch"), &read.forced_epoch) ||
         !epoch_take(json_object_get(record, "deposedEpoch"), &read.deposed_epoch) ||
+        !beat_take(json_object_get(record, "beat"), &read.beat) ||
+        !beat_take(json_object_get(record, "resumedBeat"), &read.resumed_beat) ||
+        !beat_take(json_object_get(record, "copyBeat"), &read.copy_beat) ||
         read.forced_epoch > read.epoch || (json_string_length(active) && !read.epoch))
         return RT_ECORRUPT;
     memcpy(read.active, json_string_value(active), json_string_length(active));
@@ -39,12 +47,13 @@ rt_err broker_standby_decode(struct rt_bytes data, struct broker_standby *standb
 }
 
 json_t *broker_standby_to_json(const struct broker_standby *standby) {
-    return json_pack("{s:o, s:I, s:I, s:I, s:b, s:b, s:b}", "active",
+    return json_pack("{s:o, s:I, s:I, s:I, s:b, s:b, s:b, s:I, s:I, s:I}", "active",
                      broker_json_text(rt_bytes_of(standby->active)), "epoch",
                      (json_int_t)standby->epoch, "forcedEpoch", (json_int_t)standby->forced_epoch,
                      "deposedEpoch", (json_int_t)standby->deposed_epoch, "isDraining",
                      standby->is_draining, "isPeerAway", standby->is_peer_away, "isRestored",
-                     standby->is_restored);
+                     standby->is_restored, "beat", (json_int_t)standby->beat, "resumedBeat",
+                     (json_int_t)standby->resumed_beat, "copyBeat", (json_int_t)standby->copy_beat);
 }
 
 bool broker_standby_is_later(const struct broker_standby *a, const struct broker_standby *b) {
@@ -53,6 +62,35 @@ bool broker_standby_is_later(const struct broker_standby *a, const struct broker
     if (!a->active[0] || !b->active[0]) return a->active[0] && !b->active[0];
     int order = strcmp(a->active, b->active);
     return order ? order < 0 : a->forced_epoch > b->forced_epoch;
+}
+
+bool broker_standby_is_ahead(const struct broker_standby *a, const struct broker_standby *b) {
+    return broker_standby_is_later(a, b) || (!broker_standby_is_later(b, a) && a->beat > b->beat);
+}
+
+static struct broker_standby epoch_enter(const struct broker_standby *own,
+                                         const struct broker_standby *later, const char *local) {
+    struct broker_standby next = {.epoch = later->epoch, .forced_epoch = later->forced_epoch};
+    bool is_deposed =
+        strcmp(own->active, local) == 0 && later->active[0] && strcmp(later->active, local) != 0;
+    // A restored cluster also meets the later epochs of planned switches.
+    is_deposed &= later->forced_epoch > own->epoch || later->epoch == own->epoch;
+    next.deposed_epoch = is_deposed ? own->epoch : 0;
+    memcpy(next.active, later->active, sizeof(next.active));
+    return next;
+}
+
+struct broker_standby broker_standby_follow(const struct broker_standby *own,
+                                            const struct broker_standby *ahead, const char *local) {
+    struct broker_standby next =
+        broker_standby_is_later(ahead, own) ? epoch_enter(own, ahead, local) : *own;
+    const bool is_active = strcmp(next.active, local) == 0;
+    if (!is_active && (own->is_restored || ahead->beat > next.beat + 1))
+        next.resumed_beat = ahead->beat;
+    next.is_restored = is_active && (own->is_restored || ahead->beat);
+    next.is_draining = next.is_peer_away = false;
+    next.beat = is_active && !ahead->beat ? 1 : ahead->beat;
+    return next;
 }
 
 enum broker_standby_role broker_standby_role_of(const struct broker_standby *standby,

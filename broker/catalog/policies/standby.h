@@ -3,10 +3,13 @@
 // docs/failover.md. Pure.
 //
 //   {"active": "east", "epoch": 3, "forcedEpoch": 2, "deposedEpoch": 0, "isDraining": false,
-//    "isPeerAway": false, "isRestored": false}
+//    "isPeerAway": false, "isRestored": false, "beat": 52, "resumedBeat": 0, "copyBeat": 0}
 //
-// The first three members travel between the clusters, and the later record wins
-// (broker_standby_is_later). The others say what this cluster is doing.
+// The first three members and the beat travel between the clusters, and the later record wins
+// (broker_standby_is_ahead). The others say what this cluster is doing.
+//
+// Only the active cluster raises the BEAT, every few seconds, and it stores each before the standby
+// hears of it. So if the standby knows a higher one, the active cluster has lost its latest state.
 #ifndef GEMINGA_BROKER_CATALOG_POLICIES_STANDBY_H
 #define GEMINGA_BROKER_CATALOG_POLICIES_STANDBY_H
 
@@ -17,6 +20,7 @@
 
 enum { BROKER_STANDBY_NAME_MAX = 255 };
 #define BROKER_STANDBY_EPOCH_MAX UINT64_C(1000000)
+#define BROKER_STANDBY_BEAT_MAX (UINT64_C(1) << 52)
 
 struct broker_standby {
     char active[BROKER_STANDBY_NAME_MAX + 1];  // "": standby mode is off
@@ -27,9 +31,15 @@ struct broker_standby {
     uint64_t deposed_epoch;
     bool is_draining;   // this cluster hands the namespace over; also while the mode is off
     bool is_peer_away;  // a broker that starts accepts producers without the other one's answer
-    // Set by a restore. If this cluster is the active one, its standby may have later messages, so
-    // it accepts no producers until one of the two is promoted.
+    // Set by a restore, or by a higher beat. If this cluster is the active one, its standby may
+    // have later messages, so it accepts no producers until one of the two is promoted.
     bool is_restored;
+    uint64_t beat;  // in this epoch; 0: the active cluster has not taken the record yet
+    // Of a standby: the first beat that it got after it had missed some, or was restored; 0: none.
+    uint64_t resumed_beat;
+    // Of the active cluster. 0: its standby is no copy (broker/storage/offload/custody.h).
+    // Otherwise the number changes whenever that copy resumes.
+    uint64_t copy_beat;
 };
 
 // Empty `data` is a namespace without a record. RT_ECORRUPT: it is no such record.
@@ -42,6 +52,11 @@ json_t *broker_standby_to_json(const struct broker_standby *standby);
 // Whether `a` replaces `b`: it has the higher epoch, or with the same epoch the cluster whose name
 // sorts first.
 bool broker_standby_is_later(const struct broker_standby *a, const struct broker_standby *b);
+// The same, or neither is later and `a` has the higher beat.
+bool broker_standby_is_ahead(const struct broker_standby *a, const struct broker_standby *b);
+// Returns the record of the cluster `local` after it has heard of one that is ahead.
+struct broker_standby broker_standby_follow(const struct broker_standby *own,
+                                            const struct broker_standby *ahead, const char *local);
 
 // `is_doubted`: this broker has not yet asked the other cluster for its epoch.
 enum broker_standby_role broker_standby_role_of(const struct broker_standby *standby,

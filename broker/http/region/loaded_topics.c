@@ -5,6 +5,7 @@
 #include "broker/http/region/topics.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/group_state.h"
+#include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/standby/standby.h"
 #include "broker/storage/log/cursor_numbers.h"
@@ -253,6 +254,15 @@ static void subscriptions_look(struct region_visit *self, const struct broker_to
     }
 }
 
+static void losses_look(struct region_visit *self, const struct broker_subscription *cursor) {
+    const struct broker_topic *topic = cursor->topic;
+    if (topic->settings.standby != BROKER_STANDBY_FOLLOWS || !replication_lacks_own(cursor)) return;
+    region_tally_gap(self->tally, &(struct broker_gap){.kind = BROKER_GAP_LOST,
+                                                       .space = broker_name_namespace(&topic->name),
+                                                       .subject = topic->name.full,
+                                                       .count = 1});
+}
+
 static void topic_look(struct region_visit *self, const struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || !region_counts_topic(&topic->name)) return;
     const struct rt_bytes space = broker_name_namespace(&topic->name);
@@ -261,6 +271,7 @@ static void topic_look(struct region_visit *self, const struct broker_topic *top
     region_tally_loaded(self->tally, space, topic->name.full);
     if (cursor) {
         subscriptions_look(self, topic);
+        losses_look(self, cursor);
         backlog_count(self, cursor);
     } else if (!managed_ledger_is_shadow(topic->log)) {
         region_tally_gap(self->tally, &(struct broker_gap){.kind = BROKER_GAP_TOPIC,

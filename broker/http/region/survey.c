@@ -175,6 +175,25 @@ static void topics_list(struct region_survey *self) {
 
 // NAMESPACES
 
+static const char *state_of(const struct broker_standby *standby, bool is_active) {
+    if (!is_active) return "standby";
+    return standby->is_draining ? "switching" : standby->is_restored ? "restored" : "active";
+}
+
+static void copy_note(struct region_survey *self, const struct broker_standby *standby,
+                      bool is_active) {
+    const char *peer =
+        json_string_value(json_array_get(json_object_get(self->description, "clusters"), 0));
+    const bool is_copy =
+        is_active ? standby->copy_beat != 0 : json_is_string(json_object_get(self->status, "copy"));
+    region_tally_gap(self->tally,
+                     &(struct broker_gap){
+                         .kind = BROKER_GAP_COPY,
+                         .space = rt_bytes_of(self->space),
+                         .subject = rt_bytes_of(is_active ? peer : self->request->site->cluster),
+                         .count = is_copy});
+}
+
 static void on_standby(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     struct broker_standby standby;
@@ -184,8 +203,8 @@ static void on_standby(struct meta_record_op *op, rt_err err) {
     json_t *out = json_pack("{s:s}", "state", "unknown");
     if (!is_damaged) {
         bool is_active = strcmp(standby.active, self->request->site->cluster) == 0;
-        const char *state = !is_active ? "standby" : standby.is_draining ? "switching" : "active";
-        field_text(out, "state", rt_bytes_of(state));
+        copy_note(self, &standby, is_active);
+        field_text(out, "state", rt_bytes_of(state_of(&standby, is_active)));
         field_text(out, "active", rt_bytes_of(standby.active));
         field_int(out, "epoch", standby.epoch);
     }

@@ -62,7 +62,13 @@ void standby_load(struct standby_job *job, standby_step *next) {
 
 static void change_log(const struct standby_job *job) {
     const struct broker_standby *wanted = &job->wanted;
-    if (wanted->deposed_epoch != job->record.deposed_epoch && wanted->deposed_epoch)
+    if (wanted->is_restored && !job->record.is_restored)
+        rt_log_warn("broker",
+                    "the standby knows a later state of this cluster, which was put back to a "
+                    "snapshot or installed anew; producers are refused until 'geminga region "
+                    "promote' is sent to the standby namespace=%s",
+                    job->space);
+    else if (wanted->deposed_epoch != job->record.deposed_epoch && wanted->deposed_epoch)
         rt_log_warn("broker",
                     "another cluster was promoted while this one was active; unsent messages go to "
                     "topics with the suffix " BROKER_UNSENT_SUFFIX
@@ -117,7 +123,7 @@ void standby_store(struct standby_job *job, const struct broker_standby *wanted,
     job->wanted = *wanted;
     job->stored = next;
     job->is_stored = false;
-    if (wanted->epoch > BROKER_STANDBY_EPOCH_MAX)
+    if (wanted->epoch > BROKER_STANDBY_EPOCH_MAX || wanted->beat > BROKER_STANDBY_BEAT_MAX)
         return job->failed(job, 412, "The namespace has used up its epochs");
     if (!job->is_inherited || !wanted->active[0]) return record_write(&job->steps, RT_OK);
     if (broker_steps_path(&job->steps, "/admin/policies/%s", job->space))
@@ -126,14 +132,8 @@ void standby_store(struct standby_job *job, const struct broker_standby *wanted,
 
 void standby_adopt(struct standby_job *job, const struct broker_standby *later,
                    standby_step *next) {
-    struct broker_standby wanted = *later;
-    bool is_deposed = standby_is_active_here(job) && later->active[0] &&
-                      strcmp(later->active, job->site->cluster) != 0;
-    // A restored cluster also meets the later epochs of planned switches.
-    is_deposed &= later->forced_epoch > job->record.epoch || later->epoch == job->record.epoch;
-    wanted.is_draining = wanted.is_peer_away = false;
-    wanted.is_restored = job->record.is_restored && strcmp(later->active, job->site->cluster) == 0;
-    wanted.deposed_epoch = is_deposed ? job->record.epoch : 0;
+    const struct broker_standby wanted =
+        broker_standby_follow(&job->record, later, job->site->cluster);
     standby_store(job, &wanted, next);
 }
 
@@ -254,11 +254,16 @@ static void records_compare(struct standby_job *job) {
     struct broker_standby theirs;
     struct rt_buf body = {0};
     if (!their_record(job, &theirs)) return job->exchanged(job);
-    if (broker_standby_is_later(&theirs, &job->record))
+    if (broker_standby_is_ahead(&theirs, &job->record))
         return standby_adopt(job, &theirs, records_compare);
     // A restored standby learns that it has not become the active cluster since its backup.
     bool confirms = theirs.is_restored && standby_is_active_here(job);
-    if (!confirms && !broker_standby_is_later(&job->record, &theirs)) return job->exchanged(job);
+    // The beats of a rehearsal would stop the original. The standby fetches those of its
+    // serviceUrl.
+    bool beats = standby_is_active_here(job) && job->record.beat > theirs.beat && !job->has_told &&
+                 !offload_custody_is_denied(job->site->topics->storage->offload);
+    if (!confirms && !beats && !broker_standby_is_later(&job->record, &theirs))
+        return job->exchanged(job);
     if (job->has_told) {
         snprintf(job->trouble, sizeof(job->trouble), "Cluster %.100s has not taken the record",
                  job->peer);

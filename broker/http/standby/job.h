@@ -59,7 +59,7 @@ void standby_load(struct standby_job *job, standby_step *next);
 // Writes the record unless it has changed since it was loaded, and then loads it again.
 void standby_store(struct standby_job *job, const struct broker_standby *wanted,
                    standby_step *next);
-// The same for a later record of the other cluster.
+// The same for a record of the other cluster that is ahead.
 void standby_adopt(struct standby_job *job, const struct broker_standby *later, standby_step *next);
 // Sends a request to the other cluster. `suffix` follows the path of the namespace's record.
 void standby_ask(struct standby_job *job, const char *method, const char *suffix, const char *body,

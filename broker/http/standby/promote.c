@@ -6,6 +6,8 @@
 #include "broker/http/standby/job.h"
 
 enum { ENDS_TRIES = 10, ALONE_TRIES = 20, PAUSE_MS = 50 };
+// An active cluster that goes on without its standby gets ahead of all beats that it may have lost.
+#define BEAT_LEAP (UINT64_C(1) << 30)
 
 struct promote_call {
     struct standby_call base;
@@ -91,9 +93,11 @@ static void promote(struct standby_job *job) {
                                   "%s. It may still serve producers. --force promotes this "
                                   "cluster all the same",
                                   job->trouble);
-        wanted =
-            (struct broker_standby){.epoch = wanted.epoch + 1, .forced_epoch = wanted.epoch + 1};
+        wanted = (struct broker_standby){
+            .epoch = wanted.epoch + 1, .forced_epoch = wanted.epoch + 1, .beat = 1};
         snprintf(wanted.active, sizeof(wanted.active), "%s", job->site->cluster);
+    } else if (job->trouble[0]) {
+        wanted.beat += BEAT_LEAP;
     }
     wanted.is_draining = wanted.is_restored = false;
     wanted.is_peer_away = job->trouble[0] != '\0';

@@ -76,10 +76,11 @@ static void record_take(struct standby_job *job) {
         return standby_refuse(job, 412, "The namespace does not replicate with the sender");
     if (broker_standby_from_json(body, &theirs) || !standby_names_pair(job, theirs.active))
         return standby_refuse(job, 400, "The body is no standby record of these two clusters");
-    if (broker_standby_is_later(&theirs, &job->record))
+    if (broker_standby_is_ahead(&theirs, &job->record))
         return standby_adopt(job, &theirs, record_take);
     struct broker_standby wanted = job->record;
     wanted.is_restored = false;
+    wanted.resumed_beat = wanted.beat;
     if (!job->record.is_restored || standby_is_active_here(job)) return state_reply(job);
     standby_store(job, &wanted, record_take);
 }

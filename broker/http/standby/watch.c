@@ -4,9 +4,10 @@
 #include <stdio.h>
 
 #include "broker/http/standby/job.h"
+#include "broker/http/standby/loading.h"
 #include "runtime/log.h"
 
-enum { INTERVAL_MS = 5000, DOUBT_INTERVAL_MS = 1000, AWAY_AFTER_ROUNDS = 3 };
+enum { INTERVAL_MS = 5000, DOUBT_INTERVAL_MS = 1000, AWAY_AFTER_ROUNDS = 3, RETRY_ROUNDS = 12 };
 
 struct standby_watch {
     struct standby_job job;  // its steps also list the records
@@ -21,6 +22,12 @@ struct standby_watch {
     json_t *space;             // the current one
     json_t *silent;            // clusters that have not answered in this round
     json_t *failures;          // by namespace: rounds in a row without an answer
+    json_int_t round;          // from 1 on
+    bool has_beaten;           // in the current namespace
+
+    struct standby_loading loading;
+    json_t *owed;     // by namespace: the round in which its topics are to be loaded; 0: none
+    json_t *resumed;  // by namespace: the standby's last `resumedBeat`
 
     // By namespace: the highest epoch in which this broker does not act as the active cluster.
     json_t *doubts;
@@ -40,11 +47,13 @@ static struct standby_watch *watch_of(struct standby_job *job) {
 }
 
 static void watch_free(struct standby_watch *self) {
-    json_t *const values[] = {self->tenants,  self->spaces, self->space,      self->silent,
-                              self->failures, self->doubts, self->unconfirmed};
+    json_t *const values[] = {self->tenants,     self->spaces,   self->space,
+                              self->silent,      self->failures, self->doubts,
+                              self->unconfirmed, self->owed,     self->resumed};
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) json_decref(values[i]);
     meta_records_unwatch(broker_service_records(self->job.site->service), &self->created);
     rt_defer(self->job.site->topics->loop, self->closed);
+    standby_loading_fini(&self->loading);
     standby_job_fini(&self->job);
     rt_arena_fini(&self->arena);
     rt_buf_fini(&self->told);
@@ -108,23 +117,84 @@ static void doubt_end(struct standby_watch *self) {
     doubt_set(self, record->epoch - (record->epoch && standby_is_active_here(&self->job)), false);
 }
 
+static bool leads(const struct standby_job *job) {
+    return broker_peers_lead(broker_owners_peers(job->site->owners));
+}
+
+// TOPICS THAT THE STANDBY MAY LACK
+
+static void on_topics_loaded(struct standby_loading *loading, const char *failure) {
+    struct standby_watch *self = rt_container_of(loading, struct standby_watch, loading);
+    if (failure && !self->is_closing)
+        rt_log_warn("broker", "the standby may lack topics that no client uses namespace=%s why=%s",
+                    self->job.space, failure);
+    json_object_set_new(self->owed, self->job.space,
+                        json_integer(failure ? self->round + RETRY_ROUNDS : 0));
+    standby_pause(&self->job, 0, space_next);
+}
+
+// After a silence, or after the standby has missed beats. Doubts about other namespaces go first.
+static void topics_check(struct standby_job *job) {
+    struct standby_watch *self = watch_of(job);
+    const json_int_t resumed = json_integer_value(json_object_get(job->answer, "resumedBeat"));
+    if (!standby_is_active_here(job) || job->record.is_restored || !leads(job))
+        return space_next(job);
+    if (job->trouble[0] ||
+        (resumed && resumed != json_integer_value(json_object_get(self->resumed, job->space))))
+        json_object_set_new(self->owed, job->space, json_integer(self->round));
+    json_object_set_new(self->resumed, job->space, json_integer(resumed));
+    const json_int_t due = json_integer_value(json_object_get(self->owed, job->space));
+    if (job->trouble[0] || !due || due > self->round || !self->has_listed) return space_next(job);
+    standby_loading_start(&self->loading, job, on_topics_loaded);
+}
+
+// THE ANSWER OF THE OTHER CLUSTER
+
+static void on_exchanged(struct standby_job *job);
+
+static void on_beaten(struct standby_job *job) {
+    watch_of(job)->has_beaten = job->is_stored;
+    standby_exchange(job, on_exchanged);
+}
+
+// A broker that starts raises the beat before it accepts producers, so that a snapshot of the
+// stopped cluster is behind from the first message on.
+static bool is_beat_due(struct standby_watch *self) {
+    const struct standby_job *job = &self->job;
+    return !job->trouble[0] && standby_is_active_here(job) && !job->record.is_restored &&
+           !job->record.is_draining && !self->has_beaten && (is_doubted(self) || leads(job));
+}
+
+static uint64_t copy_beat_of(const struct standby_job *job) {
+    if (job->trouble[0]) return job->record.copy_beat;
+    if (!standby_is_active_here(job) || !json_is_true(json_object_get(job->answer, "isCopy")))
+        return 0;
+    const json_int_t resumed = json_integer_value(json_object_get(job->answer, "resumedBeat"));
+    return resumed ? (uint64_t)resumed : 1;
+}
+
+// A restored cluster stays doubted, since a loop may not have read that from the record yet.
 static void on_exchanged(struct standby_job *job) {
     struct standby_watch *self = watch_of(job);
     struct broker_standby wanted = job->record;
+    if (is_beat_due(self)) {
+        wanted.beat++;
+        return standby_store(job, &wanted, on_beaten);
+    }
     json_int_t failures = json_integer_value(json_object_get(self->failures, job->space));
     failures = job->trouble[0] ? failures + 1 : 0;
     json_object_set_new(self->failures, job->space, json_integer(failures));
     if (failures && !job->status) json_object_set_new(self->silent, job->peer, json_true());
     bool is_restored = wanted.is_restored && standby_is_active_here(job);
-    if (is_restored && is_doubted(self))
+    if (is_restored && !self->has_listed)
         rt_log_warn("broker",
                     "producers are refused, since this cluster was restored and its standby may "
                     "have later messages; send 'geminga region promote' to the standby "
                     "namespace=%s",
                     job->space);
-    if (is_restored || !failures || wanted.is_peer_away || !standby_is_active_here(job))
+    if (!is_restored && (!failures || wanted.is_peer_away || !standby_is_active_here(job)))
         doubt_end(self);
-    if (failures == 1 && is_doubted(self))
+    if (failures == 1 && is_doubted(self) && !is_restored)
         rt_log_warn("broker",
                     "producers are refused until the other cluster says whether it was promoted; "
                     "'geminga region promote' goes on without it namespace=%s why=%s",
@@ -132,8 +202,11 @@ static void on_exchanged(struct standby_job *job) {
     if (!failures) wanted.is_peer_away = false;
     if (failures >= AWAY_AFTER_ROUNDS && standby_is_active_here(job) && !is_doubted(self))
         wanted.is_peer_away = true;
-    if (wanted.is_peer_away == job->record.is_peer_away) return space_next(job);
-    standby_store(job, &wanted, space_next);
+    wanted.copy_beat = copy_beat_of(job);
+    if (wanted.is_peer_away == job->record.is_peer_away &&
+        wanted.copy_beat == job->record.copy_beat)
+        return topics_check(job);
+    standby_store(job, &wanted, topics_check);
 }
 
 static void on_loaded(struct standby_job *job) {
@@ -147,6 +220,7 @@ static void on_loaded(struct standby_job *job) {
     else if ((uint64_t)doubted < job->record.epoch)
         doubt_end(self);
     if (is_over) doubt_end(self);
+    self->has_beaten = false;
     if (is_over || !job->peer[0]) return space_next(job);
     if (!json_object_get(self->silent, job->peer)) return standby_exchange(job, on_exchanged);
     job->status = 0;
@@ -217,6 +291,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
 static void round_begin(struct standby_job *job) {
     struct standby_watch *self = watch_of(job);
     job->space = NULL;
+    self->round++;
     json_object_clear(self->silent);
     json_array_clear(self->spaces);
     rt_arena_clear(&self->arena);
@@ -243,6 +318,8 @@ struct standby_watch *standby_watch_open(const struct broker_admin_site *site) {
     self->spaces = json_array();
     self->silent = json_object();
     self->failures = json_object();
+    self->owed = json_object();
+    self->resumed = json_object();
     self->doubts = json_object();
     self->unconfirmed = json_object();
     self->is_changed = true;
@@ -256,5 +333,6 @@ void standby_watch_close(struct standby_watch *watch, struct rt_task *closed) {
     watch->closed = closed;
     if (watch->is_waiting) return watch_free(watch);
     if (watch->is_reading) meta_record_cancel(&watch->root);
+    standby_loading_cancel(&watch->loading);
     standby_job_cancel(&watch->job);
 }

@@ -6,6 +6,9 @@
 // producers until the other cluster has answered. It needs no answer if the record says that the
 // other cluster is away: an operator has said so, or a broker that was active when it fell silent.
 //
+// In the active cluster the leader of the brokers raises the record's beat in each round, and has
+// the topics loaded when the standby may have missed some (loading.h).
+//
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_HTTP_STANDBY_WATCH_H
 #define GEMINGA_BROKER_HTTP_STANDBY_WATCH_H

@@ -6,7 +6,7 @@
 
 static const char record_text[] =
     "{\"active\":\"east\",\"epoch\":3,\"forcedEpoch\":2,\"deposedEpoch\":1,\"isDraining\":true,"
-    "\"isPeerAway\":false,\"isRestored\":true}";
+    "\"isPeerAway\":false,\"isRestored\":true,\"beat\":52,\"resumedBeat\":40,\"copyBeat\":7}";
 static const char tails_text[] =
     "{\"cluster\":\"west\",\"copied\":[7,12],\"tails\":[[7,10,7,19],[9,0,11,4]]}";
 
@@ -40,6 +40,23 @@ Test(standby_records, cut_and_impossible_records_are_damaged) {
         unsent_record_decode(
             RT_BYTES_LITERAL("{\"cluster\":\"w\",\"copied\":[0,0],\"tails\":[[2,0,1,0]]}"), &tails),
         RT_ECORRUPT);
+}
+
+Test(standby_records, a_higher_beat_shows_which_cluster_has_lost_its_state) {
+    const struct broker_standby own = {"east", .epoch = 2, .deposed_epoch = 1, .beat = 5},
+                                next = {"east", .epoch = 2, .beat = 6},
+                                far = {"east", .epoch = 2, .beat = 9},
+                                handed = {"west", .epoch = 3},
+                                used = {"west", .epoch = 3, .beat = 1};
+    cr_assert(broker_standby_is_ahead(&next, &own) && !broker_standby_is_ahead(&own, &own));
+    cr_assert(broker_standby_is_ahead(&handed, &far) && !broker_standby_is_ahead(&far, &handed));
+    cr_assert(broker_standby_follow(&own, &next, "east").is_restored);
+    struct broker_standby west = broker_standby_follow(&own, &next, "west");
+    cr_assert(west.beat == 6 && west.deposed_epoch == 1 && !west.resumed_beat && !west.is_restored);
+    cr_assert_eq(broker_standby_follow(&own, &far, "west").resumed_beat, 9);
+    west = broker_standby_follow(&own, &handed, "west");
+    cr_assert(west.beat == 1 && !west.is_restored);
+    cr_assert(broker_standby_follow(&own, &used, "west").is_restored);
 }
 
 Test(standby_records, any_two_records_have_one_winner) {

@@ -24,6 +24,7 @@ struct mqtt_role {
     struct mqtt_feed_wait passing;  // of the messages from the time of its former duty
     struct rt_flush step;
     struct rt_timer grace;
+    uint64_t copy_beat;    // of the region, at the last step of the leader
     bool is_handing_over;  // the grace time is over
     struct rt_list link;
 };
@@ -289,6 +290,11 @@ static void lead(struct mqtt_role *self, const struct broker_region *region) {
         standing->final_series = 0;
         standing_store(self);
     }
+    // A restored standby cannot ask for a new series before its adoption.
+    if (self->leader && region->copy_beat && region->copy_beat != self->copy_beat &&
+        region->role == BROKER_STANDBY_ACTIVE)
+        leading_stop(self);
+    self->copy_beat = region->copy_beat;
     leader_start(self);
     if (region->role == BROKER_STANDBY_DRAINS) handover_advance(self);
 }

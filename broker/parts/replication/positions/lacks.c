@@ -180,6 +180,11 @@ struct proto_ml_position replication_lacks_older(const struct broker_subscriptio
                      : (struct proto_ml_position){-1, -1};
 }
 
+bool replication_lacks_own(const struct broker_subscription *cursor) {
+    return ordinal_of(cursor, LOST) >
+           broker_ledger_list_first(managed_ledger_spans(cursor->topic->log));
+}
+
 uint64_t replication_lacks_until(const struct broker_subscription *subscription,
                                  struct rt_bytes sender, struct rt_bytes origin) {
     const struct broker_topic *topic = subscription->topic;

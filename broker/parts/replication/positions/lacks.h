@@ -59,6 +59,8 @@ void replication_lacks_note_missed(struct broker_subscription *subscription, uin
 // Returns the last entry from before the replication to the cursor's cluster. Ledger -1: the log
 // has none.
 struct proto_ml_position replication_lacks_older(const struct broker_subscription *cursor);
+// Whether the log has messages of the cursor's cluster which that cluster has lost.
+bool replication_lacks_own(const struct broker_subscription *cursor);
 // Returns the last ordinal at which the cluster `sender` may lack a message of the cluster `origin`
 // for this subscription; 0: none. `origin` empty: of any cluster.
 uint64_t replication_lacks_until(const struct broker_subscription *subscription,

@@ -1,0 +1,324 @@
+// Restored clusters of a standby namespace. Each test is a script that runs in the model's regions,
+// and ends the run without its rules.
+#include <criterion/criterion.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tests/sim/mqtt/device.h"
+#include "tests/sim/system/clients.h"
+#include "tests/sim/system/standby/standby.h"
+
+#define STATUS_PATH "/admin/v2/region/status"
+#define SUBSCRIPTION_PATH TOPIC_PATH "/subscription/%s"
+#define CHECK(condition) \
+    ((condition) ? (void)0 : rule_broken("the script", "%s; %.400s", #condition, rest_text()))
+
+enum { RECOVERY_S = 30, WITH_DEVICES = 3, WITHOUT_DEVICES = 1 };
+
+static void (*script)(void);
+
+static void script_run(const struct step *step) {
+    (void)step;
+    script();
+    _exit(0);
+}
+
+static void script_check(void (*chosen)(void), uint64_t seed, uint64_t features) {
+    static const struct act act = {.name = "run a script", .run = script_run};
+    const struct plan plan = {.seed = seed,
+                              .features = WITH(REPLICATION) | WITH(RETENTION) | features,
+                              .traits = STANDBY | PRODUCTION,
+                              .steps = {{&act}},
+                              .step_count = 1};
+    script = chosen;
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "seed %llu: %s: %s", (unsigned long long)seed, verdict.rule,
+                  verdict.text);
+}
+
+// OPERATORS
+
+static void halt(unsigned region, enum disk_job job) {
+    clients_stop(region, 0);
+    oracle_fault(region, SECONDS(3), now_ns() + SECONDS(RECOVERY_S));
+    run.has_lost_server = true;
+    region_disks(region, job);
+}
+
+static void start(unsigned region) {
+    region_start(region);
+    time_pass(SECONDS(RECOVERY_S));
+}
+
+static void adopt(unsigned region) {
+    CHECK(rest(region, "POST", NULL, "/admin/v2/restore/adopt?force=true") / 100 == 2);
+    time_pass(SECONDS(10));
+}
+
+static void snapshot_take(unsigned region) {
+    halt(region, DISKS_BACK_UP);
+    start(region);
+}
+
+static void snapshot_start(unsigned region) {
+    halt(region, DISKS_RESTORE);
+    start(region);
+    adopt(region);
+}
+
+static void backup_start(unsigned region) {
+    halt(region, DISKS_ERASE);
+    store_disown();
+    backup_restore(region, 1);
+    start(region);
+}
+
+static void switch_to(unsigned region) {
+    CHECK(rest(region, "POST", NULL, STANDBY_PATH "/switch?to=%s", region_names[region]) == 200);
+}
+
+static bool shows(unsigned region, const char *path, const char *text) {
+    CHECK(rest(region, "GET", NULL, "%s", path) == 200);
+    return strstr(rest_text(), text) != NULL;
+}
+
+static bool takes_message(unsigned region) {
+    producer_publish(region, 0, 1, false);
+    standby_note_messages();
+    time_pass(SECONDS(3));
+    producer_stop(region, 0);
+    return messages[message_count - 1].state == CONFIRMED;
+}
+
+// THE ACTIVE CLUSTER
+
+static void active_put_back(void) {
+    snapshot_take(EAST);
+    CHECK(takes_message(EAST));
+    snapshot_start(EAST);
+    CHECK(!takes_message(EAST));
+    CHECK(shows(EAST, STATUS_PATH, "\"state\":\"restored\""));
+    CHECK(shows(WEST, STATUS_PATH, "\"kind\":\"lostMessages\""));
+}
+
+static void standby_promoted_for_snapshot(void) {
+    active_put_back();
+    CHECK(roles_request(WEST, "promote") == 200);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(EAST);
+    CHECK(!shows(WEST, STATUS_PATH, "lostMessages") && !shows(EAST, STATUS_PATH, "restored"));
+}
+
+Test(sim_system, restores_an_active_cluster_from_a_snapshot_waits_for_a_promotion) {
+    script_check(standby_promoted_for_snapshot, WITHOUT_DEVICES, 0);
+    script_check(standby_promoted_for_snapshot, WITHOUT_DEVICES, WITH(TWO_BROKERS));
+}
+
+static void snapshot_promoted(void) {
+    active_put_back();
+    CHECK(roles_request(EAST, "promote") == 200);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(takes_message(EAST));
+}
+
+// The copy cannot reach the standby, whose beat is higher.
+static void backup_promoted_before_adoption(void) {
+    CHECK(backup_take(EAST));
+    time_pass(SECONDS(RECOVERY_S));
+    backup_start(EAST);
+    CHECK(!takes_message(EAST));
+    CHECK(roles_request(EAST, "promote") == 200);
+    time_pass(SECONDS(2));
+    CHECK(takes_message(EAST));
+    adopt(EAST);
+    CHECK(takes_message(EAST));
+}
+
+Test(sim_system, restores_an_active_cluster_goes_on_when_it_is_promoted_itself) {
+    script_check(snapshot_promoted, WITHOUT_DEVICES, WITH(TWO_BROKERS));
+    script_check(backup_promoted_before_adoption, WITHOUT_DEVICES, 0);
+}
+
+static void snapshot_from_before_the_switch(void) {
+    snapshot_take(WEST);
+    switch_to(WEST);
+    snapshot_start(WEST);
+    CHECK(shows(WEST, STANDBY_PATH, "\"isRestored\":true"));
+}
+
+Test(sim_system, restores_a_snapshot_of_a_former_standby_does_not_become_active) {
+    script_check(snapshot_from_before_the_switch, WITHOUT_DEVICES, 0);
+}
+
+// THE STANDBY BEFORE ITS ADOPTION
+
+static struct rt_loop *device_loop;
+
+static void device_boot(struct rt_sim_program *program, struct rt_machine *machine) {
+    (void)program;
+    device_loop = rt_machine_loop(machine, 0);
+}
+
+static void on_violated(struct device *device, const char *rule, const char *detail) {
+    rule_broken(rule, "%s: %s", device->client, detail);
+}
+
+static void device_visit(struct device *device, unsigned region) {
+    device->hosts[0] = rt_sim_node_name(region_broker(region, 0));
+    device_connect(device);
+    time_pass(SECONDS(15));
+    CHECK(device->is_connected);
+}
+
+static void standby_promoted_before_adoption(void) {
+    static struct rt_sim_program program = {.boot = device_boot};
+    static const struct device_events events = {.violated = on_violated};
+    static struct device late = {.client = "late",
+                                 .events = &events,
+                                 .version = PROTO_MQTT_V5,
+                                 .reconnects = true,
+                                 .session_expiry_s = PROTO_MQTT_NEVER_EXPIRES};
+    const char *properties = "/admin/v2/persistent/" SPACE "/orders/properties";
+    rt_sim_start(rt_sim_node_add(run.sim, "late", 1, &program));
+    CHECK(backup_take(WEST));
+    late.loop = device_loop;
+    device_visit(&late, EAST);
+    device_leave(&late, DEVICE_DISCONNECTS);
+    CHECK(rest(EAST, "PUT", "{\"kafka.retention.ms\":\"987654\"}", "%s", properties) / 100 == 2);
+    time_pass(SECONDS(3));
+    backup_start(WEST);
+    const bool is_named = shows(EAST, STATUS_PATH, "\"kind\":\"copies\"") &&
+                          shows(WEST, STATUS_PATH, "\"kind\":\"copies\"");
+    const bool has_definition = shows(WEST, properties, "987654");
+    halt(EAST, DISKS_ERASE);
+    devices_note_promotion();
+    CHECK(roles_request(WEST, "promote") == 200 && rest_json("isCopy", NULL));
+    device_visit(&late, WEST);
+    CHECK(late.session_present);
+    CHECK(has_definition);
+    CHECK(is_named);
+}
+
+Test(sim_system, restores_a_standby_gets_sessions_and_definitions_before_its_adoption) {
+    script_check(standby_promoted_before_adoption, WITH_DEVICES, 0);
+    script_check(standby_promoted_before_adoption, 2 * WITH_DEVICES, WITH(TWO_BROKERS));
+}
+
+// WHAT HAS CHANGED SINCE THE BACKUP OF THE STANDBY
+
+static bool has_partitions(unsigned region, const char *topic, json_int_t count) {
+    return rest(region, "GET", NULL, TOPIC_PATH "/partitions", topic) == 200 &&
+           json_integer_value(rest_json("partitions", NULL)) == count;
+}
+
+// The partitions of "idle" are gone, as after the deletion of inactive topics.
+static void unused_topics_create(void) {
+    CHECK(rest(EAST, "PUT", "3", TOPIC_PATH "/partitions", "unused") / 100 == 2);
+    CHECK(rest(EAST, "PUT", "1", TOPIC_PATH "/partitions", "idle") / 100 == 2);
+    CHECK(rest(EAST, "DELETE", NULL, TOPIC_PATH "?force=true", "idle-partition-0") / 100 == 2);
+}
+
+static void topics_since_the_snapshot(void) {
+    snapshot_take(WEST);
+    unused_topics_create();
+    snapshot_start(WEST);
+    CHECK(has_partitions(WEST, "unused", 3) && has_partitions(WEST, "idle", 1));
+}
+
+static void topics_during_an_outage(void) {
+    regions_separate(true);
+    unused_topics_create();
+    time_pass(SECONDS(10));
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(has_partitions(WEST, "unused", 3) && has_partitions(WEST, "idle", 1));
+}
+
+Test(sim_system, restores_a_standby_gets_the_topics_that_no_client_has_used) {
+    script_check(topics_since_the_snapshot, WITHOUT_DEVICES, WITH(TWO_BROKERS));
+    script_check(topics_during_an_outage, WITHOUT_DEVICES, 0);
+}
+
+static void subscribe(unsigned region, const char *name, const char *query) {
+    CHECK(rest(region, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", SUBSCRIPTION_PATH "%s", "orders",
+               name, query) /
+              100 ==
+          2);
+}
+
+static void unsubscribe(unsigned region, const char *name) {
+    CHECK(rest(region, "DELETE", NULL, SUBSCRIPTION_PATH, "orders", name) / 100 == 2);
+    time_pass(SECONDS(3));
+}
+
+static bool has_subscription(unsigned region, const char *name) {
+    return shows(region, "/admin/v2/persistent/" SPACE "/orders/subscriptions", name);
+}
+
+// An unload makes the replicator name the subscriptions.
+static void reconnect(unsigned region) {
+    CHECK(rest(region, "PUT", NULL, TOPIC_PATH "/unload", "orders") / 100 == 2);
+    time_pass(SECONDS(15));
+}
+
+static void subscriptions_prepare(void) {
+    subscribe(EAST, "gone-plain", "");
+    subscribe(EAST, "gone-replicated", "?replicated=true");
+    subscribe(EAST, "stays", "");
+    subscribe(WEST, "of-the-standby", "?replicated=true");
+    reconnect(EAST);
+    CHECK(has_subscription(WEST, "gone-plain") && has_subscription(WEST, "gone-replicated"));
+}
+
+static void subscriptions_deleted(void) {
+    subscriptions_prepare();
+    snapshot_take(WEST);
+    unsubscribe(EAST, "gone-plain");
+    unsubscribe(EAST, "gone-replicated");
+    CHECK(!has_subscription(WEST, "gone"));
+    snapshot_start(WEST);
+    CHECK(!has_subscription(WEST, "gone"));
+    CHECK(has_subscription(WEST, "stays") && has_subscription(WEST, "of-the-standby"));
+    subscribe(WEST, "gone-replicated", "?replicated=true");
+    reconnect(EAST);
+    CHECK(has_subscription(WEST, "gone-replicated"));
+}
+
+static void subscriptions_deleted_before_a_switch(void) {
+    subscriptions_prepare();
+    snapshot_take(EAST);
+    unsubscribe(EAST, "gone-plain");
+    unsubscribe(EAST, "gone-replicated");
+    switch_to(WEST);
+    snapshot_start(EAST);
+    CHECK(!has_subscription(EAST, "gone") && !has_subscription(WEST, "gone"));
+    CHECK(has_subscription(EAST, "stays"));
+}
+
+Test(sim_system, restores_a_deleted_subscription_does_not_return_with_the_standby) {
+    script_check(subscriptions_deleted, WITHOUT_DEVICES, 0);
+    script_check(subscriptions_deleted_before_a_switch, WITHOUT_DEVICES, 0);
+}
+
+static json_int_t backlog_of(unsigned region, const char *name) {
+    CHECK(rest(region, "GET", NULL, SUBSCRIPTION_PATH "/analyzeBacklog", "orders", name) == 200);
+    return json_integer_value(rest_json("filterAcceptedMessages", NULL));
+}
+
+static void subscription_created_again(void) {
+    subscriptions_prepare();
+    CHECK(takes_message(EAST));
+    CHECK(rest(WEST, "POST", NULL, SUBSCRIPTION_PATH "/skip_all", "orders", "gone-plain") / 100 ==
+          2);
+    CHECK(!backlog_of(WEST, "gone-plain"));
+    time_pass(SECONDS(3));
+    snapshot_take(WEST);
+    unsubscribe(EAST, "gone-plain");
+    subscribe(EAST, "gone-plain", "");
+    snapshot_start(WEST);
+    CHECK(backlog_of(EAST, "gone-plain") && backlog_of(WEST, "gone-plain"));
+}
+
+Test(sim_system, restores_a_subscription_does_not_get_the_position_of_its_predecessor) {
+    script_check(subscription_created_again, WITHOUT_DEVICES, 0);
+}
