@@ -50,10 +50,13 @@ class Server(AllListeners):
 
 
 def perf(*commands):
-    runs = [subprocess.Popen([program(), "perf", *words.split(), "-m", str(MESSAGES)], stdin=subprocess.DEVNULL,
-                             stdout=subprocess.DEVNULL) for words in commands]
-    if any([run.wait(ROUND_S) for run in runs]):
-        raise RuntimeError(f"a load has failed: {commands}")
+    runs = [subprocess.Popen([program(), "perf", *words.split(), "-m", str(MESSAGES), "-time", str(ROUND_S)],
+                             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+            for words in commands]
+    began = time.monotonic()
+    errors = [run.communicate()[1] for run in runs]
+    if any(run.returncode for run in runs) or time.monotonic() - began >= ROUND_S:
+        raise RuntimeError(f"a load has failed: {commands}: {errors}")
 
 
 def pulsar_round(url):
@@ -82,7 +85,7 @@ def kafka_round(address):
     consumer.assign([confluent_kafka.TopicPartition("kafka", 0, offsets[0])])
     deadline = time.monotonic() + ROUND_S
     while left and time.monotonic() < deadline:
-        left -= len(consumer.consume(min(left, 1000), 1))
+        left -= sum(not record.error() for record in consumer.consume(min(left, 1000), 1))
     consumer.close()
     if left:
         raise RuntimeError(f"{left} records did not arrive")

@@ -29,8 +29,8 @@ def figures(variable, *arguments, **options):
 
 
 def cpu_s(process):
-    fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    """Reads the process's CPU clock, whose id is that of clock_getcpuclockid. /proc counts only in steps of 10 ms."""
+    return time.clock_gettime(~process.pid << 3 | 2)
 
 
 def paired_ratio(before, after, goal):
