@@ -179,7 +179,7 @@ static rt_err append_send(struct ledger *writer, struct managed_add *add) {
 static bool has_turn(struct managed_ledger *ledger) {
     if (ledger->job == MANAGED_JOB_ROLLOVER || ledger->mirror || ledger->appends_ended) return true;
     return !managed_window_is_overdue(&ledger->appending) &&
-           managed_window_admits(&ledger->appending);
+           managed_window_admits(&ledger->appending, window_bytes(add_of(ledger->queue.next)));
 }
 
 // RT_EBUSY: the bookies have no room. RT_EAGAIN: the tenant has to wait for its turn.

@@ -261,7 +261,7 @@ static void read_send(struct managed_read *read) {
 
 static void queued_reads_send(struct managed_window_user *user) {
     struct managed_ledger *ledger = rt_container_of(user, struct managed_ledger, reading);
-    while (!rt_list_is_empty(&ledger->queued_reads) && managed_window_admits(user))
+    while (!rt_list_is_empty(&ledger->queued_reads) && managed_window_admits(user, 0))
         read_send(read_of(rt_list_pop_front(&ledger->queued_reads)));
 }
 

@@ -32,8 +32,8 @@ static struct managed_tenant *tenant_new(struct rt_loop *loop, struct rt_account
     struct managed_tenant *tenant = RT_NEW(struct managed_tenant);
     tenant->account = account;
     tenant->share.budget = rt_flight_budget(loop, account);
-    managed_window_init(&tenant->appends, loop, account, true);
-    managed_window_init(&tenant->reads, loop, account, false);
+    managed_window_init(&tenant->appends, loop, account);
+    managed_window_init(&tenant->reads, loop, account);
     rt_list_init(&tenant->caching);
     rt_timer_init(&tenant->cache_check, loop, caches_check, "managed.caches");
     return tenant;

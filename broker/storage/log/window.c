@@ -31,9 +31,10 @@ static void round_end(struct managed_window *window) {
     uint64_t now_ns = now_of(window), trip_ns = now_ns - window->round_ns;
     if (trip_ns < window->base_ns) window->base_ns = trip_ns;
     uint64_t target_ns = 2 * window->base_ns + queue_ns;
-    if (window->is_paced && trip_ns > target_ns && window->round_bytes > 2 * window->limit) {
-        uint64_t delay_ns = trip_ns - target_ns;
-        window->pause_end_ns = now_ns + (delay_ns < pause_max_ns ? delay_ns : pause_max_ns);
+    if (trip_ns > target_ns && window->round_bytes > window->limit &&
+        now_ns >= window->pause_end_ns) {
+        uint64_t excess_ns = trip_ns - target_ns;
+        window->pause_end_ns = now_ns + (excess_ns < pause_max_ns ? excess_ns : pause_max_ns);
     }
     if (now_ns >= window->probe_ns) {
         window->probe_ns = now_ns + probe_every_ns;
@@ -51,14 +52,36 @@ static void round_end(struct managed_window *window) {
 
 static bool has_room(struct managed_window *window) {
     return !rt_account_contends(window->account, window->timer.loop, RT_RESOURCE_STORAGE) ||
-           (window->bytes < window->limit && now_of(window) >= window->pause_end_ns);
+           window->bytes < window->limit;
+}
+
+static bool must_pause(const struct managed_window_user *user) {
+    const struct managed_window *window = user->window;
+    return user->next_bytes > window->limit && now_of(window) < window->pause_end_ns &&
+           rt_account_contends(window->account, window->timer.loop, RT_RESOURCE_STORAGE);
 }
 
 static void timer_update(struct managed_window *window) {
-    if (rt_list_is_empty(&window->waiting)) return rt_timer_cancel(&window->timer);
-    uint64_t due_ns =
-        window->bytes < window->limit ? window->pause_end_ns : window->progress_ns + overdue_ns;
-    rt_timer_at(&window->timer, has_room(window) ? 0 : due_ns);
+    uint64_t due_ns = UINT64_MAX;
+    if (!rt_list_is_empty(&window->waiting))
+        due_ns = has_room(window) ? 0 : window->progress_ns + overdue_ns;
+    if (!rt_list_is_empty(&window->paused) && window->pause_end_ns < due_ns)
+        due_ns = window->pause_end_ns;
+    if (due_ns == UINT64_MAX) return rt_timer_cancel(&window->timer);
+    rt_timer_at(&window->timer, due_ns);
+}
+
+static struct managed_window_user *first_of(const struct rt_list *users) {
+    return rt_container_of(users->next, struct managed_window_user, link);
+}
+
+// Paused users have waited longest, so they go first. One of them ignores the next pause, or a
+// series of pauses could starve them.
+static void pause_end(struct managed_window *window) {
+    if (rt_list_is_empty(&window->paused)) return;
+    first_of(&window->paused)->next_bytes = 0;
+    rt_list_splice(&window->paused, &window->waiting);
+    rt_list_splice(&window->waiting, &window->paused);
 }
 
 static void wait_end(struct managed_window_user *user) {
@@ -77,9 +100,13 @@ static void users_resume(struct rt_timer *timer) {
     struct managed_window *window = rt_container_of(timer, struct managed_window, timer);
     if (!has_room(window) && now_of(window) - window->progress_ns >= overdue_ns)
         overdue_forget(window);
+    if (now_of(window) >= window->pause_end_ns) pause_end(window);
     while (!rt_list_is_empty(&window->waiting) && has_room(window)) {
-        struct managed_window_user *user =
-            rt_container_of(window->waiting.next, struct managed_window_user, link);
+        struct managed_window_user *user = first_of(&window->waiting);
+        if (must_pause(user)) {
+            rt_list_push_back(&window->paused, rt_list_pop_front(&window->waiting));
+            continue;
+        }
         wait_end(user);
         window->turn = user;
         user->resume(user);
@@ -94,16 +121,18 @@ static bool waits_by_chance(const struct managed_window *window) {
                                               WAITS_PER_MILLION);
 }
 
-bool managed_window_admits(struct managed_window_user *user) {
+bool managed_window_admits(struct managed_window_user *user, size_t bytes) {
     struct managed_window *window = user->window;
     if (!window) return true;
     if (user->is_waiting) return false;
-    bool is_next = window->turn == user || rt_list_is_empty(&window->waiting);
+    user->next_bytes = bytes;
+    bool is_next =
+        window->turn == user || (rt_list_is_empty(&window->waiting) && !must_pause(user));
     if (is_next && has_room(window) && !waits_by_chance(window)) return true;
     user->is_waiting = true;
     rt_list_push_back(&window->waiting, &user->link);
     rt_account_count_waiting(window->account, window->timer.loop, RT_WAITS_STORAGE, 1);
-    if (!rt_timer_is_armed(&window->timer)) timer_update(window);
+    if (window->waiting.next == &user->link) timer_update(window);
     return false;
 }
 
@@ -156,8 +185,9 @@ void managed_window_user_end(struct managed_window_user *user) {
 }
 
 void managed_window_init(struct managed_window *window, struct rt_loop *loop,
-                         struct rt_account *account, bool is_paced) {
-    *window = (struct managed_window){.account = account, .limit = LIMIT_MIN, .is_paced = is_paced};
+                         struct rt_account *account) {
+    *window = (struct managed_window){.account = account, .limit = LIMIT_MIN};
     rt_timer_init(&window->timer, loop, users_resume, "managed.window");
     rt_list_init(&window->waiting);
+    rt_list_init(&window->paused);
 }

@@ -5,6 +5,9 @@
 // waits here instead, where its logs take turns. The window follows the round trip as that of TCP
 // Vegas does: it grows until the tenant's own requests begin to wait. A tenant that is alone has no
 // limit.
+//
+// A request that is larger than the window cannot be divided. So after a round that took too long,
+// such requests pause for as long as the excess, and smaller ones pass them.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_WINDOW_H
 #define GEMINGA_BROKER_STORAGE_LOG_WINDOW_H
 
@@ -13,11 +16,10 @@
 struct managed_window {  // private
     struct rt_account *account;
     struct rt_timer timer;  // armed while users wait
-    struct rt_list waiting;
+    struct rt_list waiting, paused;
     const struct managed_window_user *turn;  // is being resumed
     size_t bytes, limit;
     uint64_t epoch, progress_ns, pause_end_ns;
-    bool is_paced;
     // A round lasts until as many bytes have returned as were under way when it began.
     uint64_t round_ns, base_ns, probe_ns;
     size_t round_bytes, round_left;
@@ -30,15 +32,14 @@ struct managed_window_user {
     struct rt_list link;  // private from here
     bool is_waiting;
     uint64_t epoch;
-    size_t bytes, overdue_bytes;
+    size_t bytes, overdue_bytes, next_bytes;
 };
 
-// A request that is larger than the window passes too. If `is_paced`, a pause follows it that is as
-// long as the delay that it has caused. That needs the true sizes of requests, which reads lack.
 void managed_window_init(struct managed_window *window, struct rt_loop *loop,
-                         struct rt_account *account, bool is_paced);
+                         struct rt_account *account);
 // Whether the user may start a request now. Otherwise `resume` is called in a later turn.
-bool managed_window_admits(struct managed_window_user *user);
+// `bytes` is 0 if the size of the request is not known.
+bool managed_window_admits(struct managed_window_user *user, size_t bytes);
 void managed_window_enter(struct managed_window_user *user, size_t bytes);
 void managed_window_leave(struct managed_window_user *user, size_t bytes);
 // Whether requests of the user have been under way for so long that the window has passed them.

@@ -27,7 +27,7 @@ static struct {
 static void log_send(struct managed_window_user *user) {
     struct log *log = rt_container_of(user, struct log, user);
     while (!bookie.is_stopping && log->queued + log->syncing < PENDING &&
-           !managed_window_is_overdue(user) && managed_window_admits(user)) {
+           !managed_window_is_overdue(user) && managed_window_admits(user, log->entry)) {
         managed_window_enter(user, log->entry);
         log->queued++;
     }
@@ -67,7 +67,7 @@ static uint64_t run(uint64_t sync_ms, bool has_neighbour) {
     hand_machine_init(&hand, 1);
     heavy = rt_account_get(&hand.machine, RT_BYTES_LITERAL("heavy"));
     light = rt_account_get(&hand.machine, RT_BYTES_LITERAL("light"));
-    managed_window_init(&window, hand_loop(&hand, 0), heavy, true);
+    managed_window_init(&window, hand_loop(&hand, 0), heavy);
     for (unsigned i = 0; i < LOGS; i++) {
         logs[i].user = (struct managed_window_user){.window = &window, .resume = log_send};
         if (!logs[i].entry) logs[i].entry = ENTRY;
@@ -110,9 +110,13 @@ Test(managed_window, a_log_whose_bookie_hangs_does_not_stop_the_others) {
     cr_expect_geq(run(1, true), 70);
 }
 
-// Without pauses the disk would work for this tenant all the time, at 91 MB/s.
-Test(managed_window, entries_above_the_window_leave_the_disk_to_the_neighbour_for_a_while) {
-    logs[0].entry = 4 << 20;
-    uint64_t rate = run(1, true);
-    cr_expect(rate >= 50 && rate <= 70, "%llu MB/s", (unsigned long long)rate);
+// Without pauses each round has one large entry and at most a window of small ones.
+Test(managed_window, small_entries_pass_large_ones_that_pause) {
+    logs[0].entry = logs[1].entry = 4 << 20;
+    cr_expect_geq(run(1, true), 75);
+    const uint64_t large = (logs[0].stored + logs[1].stored) * logs[0].entry;
+    const uint64_t small = (logs[2].stored + logs[3].stored) * ENTRY;
+    cr_expect(small > large / 3 && large > small / 3, "%llu and %llu bytes",
+              (unsigned long long)large, (unsigned long long)small);
+    cr_expect(logs[0].stored > logs[1].stored / 2 && logs[0].stored < logs[1].stored * 2);
 }
