@@ -69,6 +69,9 @@ static void state_print(struct region_run *run, json_t *state) {
             here);
     if (json_object_get(state, "pauseMs"))
         SAY(run, "Producers were stopped for %lld ms.", number_of(state, "pauseMs"));
+    if (broker_json_text_of(state, "unprotected")[0])
+        SAY(run, "A promotion of the standby could skip messages now. %s",
+            broker_json_text_of(state, "unprotected"));
     if (number_of(state, "abortedTransactions"))
         SAY(run, "Open transactions that were aborted: %lld.",
             number_of(state, "abortedTransactions"));

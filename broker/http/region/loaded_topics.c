@@ -180,12 +180,14 @@ static void backlog_count(struct region_visit *self, const struct broker_subscri
     struct broker_topic *topic = cursor->topic;
     const struct rt_bytes space = broker_name_namespace(&topic->name);
     const char *trouble, *lack = broker_standby_lack(topic);
+    const char *surplus = broker_standby_surplus(topic);
     uint64_t uncopied = broker_standby_first_uncopied(topic, &trouble);
     struct range backlog = {first_open(cursor),
                             broker_ledger_list_last(managed_ledger_spans(topic->log))};
     if (uncopied && uncopied < backlog.next) backlog.next = uncopied;
     if (lack || *trouble)
         region_tally_trouble(self->tally, space, topic->full, lack ? lack : trouble);
+    if (surplus) region_tally_trouble(self->tally, space, topic->full, surplus);
     int64_t compacted;
     struct probe plan = {.visit = self,
                          .topic = topic,
@@ -194,7 +196,7 @@ static void backlog_count(struct region_visit *self, const struct broker_subscri
                          .uncopied = uncopied};
     bool has_entries = plan.range.next <= plan.range.last || range_advance(&plan);
     plan.loss.is_unknown =
-        (lack && topic->settings.standby != BROKER_STANDBY_FOLLOWS) ||
+        (lack && topic->settings.standby != BROKER_STANDBY_FOLLOWS) || surplus ||
         managed_cursor_number(cursor->cursor, REPLICATION_COMPACTED_LEDGER, &compacted) ||
         (has_entries && self->is_late);
     if (!has_entries || self->is_late) return region_tally_loss(self->tally, space, plan.loss);

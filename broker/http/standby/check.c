@@ -24,13 +24,15 @@ static const struct check {
     enum broker_standby_check of_topic;
     bool wants_no_halves;  // open half messages do not survive turning the mode on or off
     bool wants_no_lack;
-    bool lists_ends;  // in place of a check
+    bool lists_ends, tells_subscriptions;  // in place of a check
 } checks[] = {{"open", .of_topic = BROKER_STANDBY_OPEN},
               {"near", .of_topic = BROKER_STANDBY_NEAR, .wants_no_lack = true},
               {"sent", .of_topic = BROKER_STANDBY_SENT, .wants_no_lack = true},
               {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true},
               {"settled", .of_topic = BROKER_STANDBY_SETTLED, .wants_no_lack = true},
-              {"ends", .lists_ends = true}};
+              {"ends", .lists_ends = true},
+              {"told", .tells_subscriptions = true},
+              {"whole", .of_topic = BROKER_STANDBY_OPEN, .wants_no_lack = true}};
 
 struct check_call {
     struct topic_call topic;  // its `result` has the findings
@@ -90,6 +92,10 @@ static void each_check(struct topic_call *call) {
     self->visited++;
     if (self->check->lists_ends) {
         end_note(self, topic);
+        return topic_next(call);
+    }
+    if (self->check->tells_subscriptions) {
+        objection_note(self, topic->full, broker_standby_tell_subscriptions(topic));
         return topic_next(call);
     }
     if (self->check->wants_no_lack) objection_note(self, topic->full, broker_standby_lack(topic));
@@ -224,7 +230,7 @@ static void get_check(struct admin_call *call) {
         if (strcmp(word, checks[i].word) == 0) self->check = &checks[i];
     }
     if (!self->check)
-        return admin_refuse(call, 400, "Give check=open|near|sent|alone|settled|ends");
+        return admin_refuse(call, 400, "Give check=open|near|sent|alone|settled|ends|told|whole");
     if (!admin_name_is_valid(admin_param(call, "tenant")) ||
         !admin_name_is_valid(admin_param(call, "namespace")))
         return admin_refuse(call, 412, "A standby namespace is named TENANT/NAMESPACE");

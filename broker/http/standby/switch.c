@@ -6,7 +6,8 @@
 //   4. It stores that the other cluster is active, in the next epoch, and tells it so.
 //
 // Turning the mode on is the same, except that the other cluster's producers go on all the time, so
-// that only the messages of this one are waited for.
+// that only the messages of this one are waited for. Subscriptions travel only once the mode is on,
+// so the call then waits for them.
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -22,7 +23,8 @@ enum {
     COMMIT_GRACE_MS = 500,  // for transactions whose messages are all stored
     // A topic that was found drained may get a committed half message before its companion is, or
     // a device's message before its shard is.
-    CLEAN_ROUNDS = 2
+    CLEAN_ROUNDS = 2,
+    LACK_TRIES = 10  // the first answers may only say that a backlog is being searched
 };
 
 struct switch_call {
@@ -36,6 +38,8 @@ struct switch_call {
     unsigned clean_rounds;
     bool has_asked_peer;  // with the present barrier
     size_t transaction_at, aborted;
+    uint64_t pause_ms;
+    unsigned arrival_at, lack_tries;
 };
 
 static struct switch_call *switch_of(struct standby_job *job) {
@@ -57,14 +61,60 @@ static void barrier_renew(struct switch_call *self) {
 
 static void round_begin(struct standby_job *job);
 
+static uint64_t poll_ms(const struct standby_job *job, uint64_t since_ns) {
+    uint64_t pause_ms = POLL_MS + ms_since(job, since_ns) / 20;
+    return pause_ms < POLL_MAX_MS ? pause_ms : POLL_MAX_MS;
+}
+
+static bool is_late(struct standby_job *job) {
+    return ms_since(job, switch_of(job)->began_ns) >= switch_of(job)->timeout_s * 1000;
+}
+
 // THE END
 
 static void outcome_reply(struct standby_job *job) {
     const struct switch_call *self = switch_of(job);
     json_t *state = standby_state(job);
-    if (self->drained_ns) field_int(state, "pauseMs", ms_since(job, self->drained_ns));
+    if (self->drained_ns) field_int(state, "pauseMs", self->pause_ms);
     field_int(state, "abortedTransactions", self->aborted);
+    if (self->enables && self->base.objection)
+        field_text(state, "unprotected", rt_bytes_of(self->base.objection));
     standby_reply(job, state);
+}
+
+// The standby stores the subscriptions, and says with which messages its copies of them begin. Only
+// then does the active cluster know what a promotion would skip.
+static const struct {
+    const char *check;
+    bool is_of_active;
+} arrivals[] = {{"told", true}, {"told", false}, {"whole", true}};
+
+static void arrival_ask(struct standby_job *job);
+
+static void on_arrival(struct standby_job *job) {
+    struct switch_call *self = switch_of(job);
+    bool is_last = self->arrival_at + 1 == sizeof(arrivals) / sizeof(arrivals[0]);
+    if (!self->base.objection && !is_last) {
+        self->arrival_at++;
+        return arrival_ask(job);
+    }
+    if (!self->base.objection || is_late(job) || (is_last && ++self->lack_tries == LACK_TRIES))
+        return outcome_reply(job);
+    standby_pause(job, poll_ms(job, self->began_ns), arrival_ask);
+}
+
+static void arrival_ask(struct standby_job *job) {
+    unsigned at = switch_of(job)->arrival_at;
+    if (arrivals[at].is_of_active == standby_is_active_here(job))
+        return standby_check(job, arrivals[at].check, on_arrival);
+    standby_check_peer(job, arrivals[at].check, on_arrival);
+}
+
+static void on_open(struct standby_job *job) {
+    struct switch_call *self = switch_of(job);
+    self->pause_ms = ms_since(job, self->drained_ns);
+    if (self->enables) return arrival_ask(job);
+    outcome_reply(job);
 }
 
 static void on_told(struct standby_job *job) {
@@ -76,8 +126,8 @@ static void on_told(struct standby_job *job) {
                               "%s is the active cluster here, but may not know it. %s. The brokers "
                               "keep trying; repeat the command to see the outcome",
                               self->to, job->trouble);
-    if (standby_is_active_here(job)) return outcome_reply(job);
-    standby_await_open(job, outcome_reply);
+    if (standby_is_active_here(job)) return on_open(job);
+    standby_await_open(job, on_open);
 }
 
 static void on_handed_over(struct standby_job *job) {
@@ -103,12 +153,10 @@ static void round_load(struct standby_job *job) {
 
 static void round_fail(struct standby_job *job) {
     struct switch_call *self = switch_of(job);
-    uint64_t passed_ms = ms_since(job, self->began_ns);
-    uint64_t pause_ms =
-        POLL_MS + ms_since(job, self->drained_ns ? self->drained_ns : self->began_ns) / 20;
     self->clean_rounds = 0;
-    if (passed_ms >= self->timeout_s * 1000) return give_up(job);
-    standby_pause(job, pause_ms < POLL_MAX_MS ? pause_ms : POLL_MAX_MS, round_load);
+    if (is_late(job)) return give_up(job);
+    standby_pause(job, poll_ms(job, self->drained_ns ? self->drained_ns : self->began_ns),
+                  round_load);
 }
 
 static void transaction_next(struct standby_job *job);

@@ -1,6 +1,8 @@
 // Messages that the active cluster has and the standby does not, although no replicator has them in
 // its backlog. The standby has later ones, so a refill would change their order. Each side knows of
 // another kind.
+#include "broker/catalog/policies/standby.h"
+#include "broker/own_names.h"
 #include "broker/parts/dedup/losses.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replication.h"
@@ -31,4 +33,20 @@ const char *broker_standby_lack(const struct broker_topic *topic) {
                    : NULL;
     const struct broker_subscription *cursor = replication_partner_cursor(topic);
     return cursor ? cursor_lack(cursor) : NULL;
+}
+
+const char *broker_standby_surplus(const struct broker_topic *topic) {
+    if (topic->settings.standby != BROKER_STANDBY_FOLLOWS ||
+        replication_lacks_backlog(topic) != REPLICATION_LACKS)
+        return NULL;
+    return "a subscription has a backlog that the active cluster lacks; consume it here, or switch "
+           "to this cluster";
+}
+
+const char *broker_standby_tell_subscriptions(struct broker_topic *topic) {
+    const enum broker_standby_role role = topic->settings.standby;
+    if (broker_standby_exempts(&topic->name) || broker_topic_is_internal(&topic->name)) return NULL;
+    if (role != BROKER_STANDBY_ACTIVE && role != BROKER_STANDBY_FOLLOWS)
+        return "its broker has not yet read the standby record";
+    return replication_positions_tell(topic);
 }

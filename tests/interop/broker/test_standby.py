@@ -40,8 +40,9 @@ class StandbyTest(unittest.TestCase):
 
     def turn_on(self):
         replicate(self.regions, self.space)
-        self.assertIn("is active in east, and on standby in west",
-                      self.run_in(self.east, "standby", "--active", "east"))
+        said = self.run_in(self.east, "standby", "--active", "east")
+        self.assertIn("is active in east, and on standby in west", said)
+        return said
 
     def client(self, region, **options):
         client = pulsar.Client(region.url, logger=QUIET, **options)
@@ -138,6 +139,12 @@ class StandbyTest(unittest.TestCase):
         self.run_in(self.east, "switch", "--to", "west")
         for name in ("older", "newer"):
             self.assertEqual(self.client(self.west).subscribe(self.topic, name).receive(PATIENCE_MS).data(), b"waiting")
+
+    def test_subscriptions_have_arrived_when_the_mode_is_reported_on(self):
+        replicate(self.regions, self.space)
+        self.east.ask("PUT", f"persistent/{self.topic}/subscription/s")
+        self.assertNotIn("could skip", self.turn_on())
+        self.assertEqual(self.west.ask("GET", f"persistent/{self.topic}/subscriptions"), ["s"])
 
     def test_name_like_a_system_topic_keeps_no_subscription_from_travelling(self):
         self.topic = f"{self.space}/__heartbeat"
@@ -397,9 +404,10 @@ class StandbyTest(unittest.TestCase):
         self.east.ask("PUT", f"persistent/{self.topic}/subscription/s")
         self.publish(self.west, b"old")
         self.trim_in_west()
-        self.turn_on()
-        wait_until("the lack is known", lambda: self.status(self.east)["loss"]["messages"] is None)
+        self.assertRegex(self.turn_on(), "could skip messages now.*/t: a subscription has a backlog that the standby")
+        self.assertIsNone(self.status(self.east)["loss"]["messages"])
         self.run_in(self.west, "promote", "--force")
+        wait_until("it is named", lambda: "a backlog that the active cluster lacks" in str(self.status(self.east)))
         consumer = self.client(self.west).subscribe(self.topic, "s")
 
         def acknowledged():

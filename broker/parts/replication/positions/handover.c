@@ -1,5 +1,6 @@
-// Before a planned switch each cluster tells the whole state of its subscriptions, and waits until
-// the other one has confirmed that it is stored there.
+// Before a planned switch, and when standby mode begins, each cluster tells the whole state of its
+// subscriptions, and waits until the other one has confirmed that it is stored there.
+#include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/state.h"
 
 enum {
@@ -64,8 +65,10 @@ static void handover_send(struct positions *self) {
     reporter_send(self);
 }
 
-const char *handover_poll(struct positions *self) {
+const char *handover_poll(struct positions *self, bool is_of_switch) {
     uint64_t now_ns = rt_loop_now(self->part.topic->loop);
+    if (self->is_of_switch != is_of_switch) self->handover = HANDOVER_NONE;
+    self->is_of_switch = is_of_switch;
     bool is_late =
         self->handover == HANDOVER_WAITS && now_ns - self->requested_ns > REPEAT_MS * RT_NS_PER_MS;
     bool is_first =
@@ -83,6 +86,11 @@ const char *handover_poll(struct positions *self) {
     if (self->handover == HANDOVER_CHECKS) self->handover = HANDOVER_SENDS;
     if (self->handover == HANDOVER_SENDS) handover_send(self);
     return self->handover == HANDOVER_CONFIRMED ? NULL : "positions are on their way";
+}
+
+const char *replication_positions_tell(struct broker_topic *topic) {
+    struct positions *self = positions_of(topic);
+    return self ? handover_poll(self, false) : NULL;
 }
 
 // THE SIDE THAT CONFIRMS

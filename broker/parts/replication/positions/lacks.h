@@ -56,6 +56,10 @@ void replication_start_note(struct broker_subscription *subscription);
 // The subscription's copy in the other cluster never had this entry.
 void replication_lacks_note_missed(struct broker_subscription *subscription, uint64_t ordinal);
 
+// Tells the state of all subscriptions, with their starts. Returns why the other cluster has not
+// stored it yet, and is called again then; NULL: it has.
+const char *replication_positions_tell(struct broker_topic *topic);
+
 // Returns the last entry from before the replication to the cursor's cluster. Ledger -1: the log
 // has none.
 struct proto_ml_position replication_lacks_older(const struct broker_subscription *cursor);

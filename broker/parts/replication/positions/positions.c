@@ -412,7 +412,7 @@ static void positions_configure(struct broker_topic *topic) {
 }
 
 static const char *positions_drains(struct broker_part *part) {
-    return handover_poll(rt_container_of(part, struct positions, part));
+    return handover_poll(rt_container_of(part, struct positions, part), true);
 }
 
 // Deleted records stay until a report has named them, and consumed ones while a cluster takes

@@ -82,6 +82,7 @@ struct positions {
 
     enum handover_step handover;
     enum broker_standby_role role;  // of the topic during that handover
+    bool is_of_switch;              // else standby mode was just turned on
     uint64_t request, began_ns, polled_ns, requested_ns;
 };
 
@@ -163,7 +164,8 @@ void intake_close(struct positions *positions);
 void intake_free(struct positions *positions);
 
 // handover.c
-const char *handover_poll(struct positions *self);  // as `drains` in broker/topic/part.h
+// As `drains` in broker/topic/part.h.
+const char *handover_poll(struct positions *self, bool is_of_switch);
 void handover_confirm(struct positions *self, uint64_t id);
 void handover_confirm_if_stored(struct positions *self);
 
