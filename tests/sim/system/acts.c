@@ -37,6 +37,10 @@ bool backup_exists(unsigned region) {
     return has_backup[region];
 }
 
+bool backup_is_in_bucket(unsigned region) {
+    return is_in_bucket[region];
+}
+
 void backup_forget(unsigned region) {
     has_backup[region] = false;
 }
@@ -369,22 +373,10 @@ void back_up_running(const struct step *step) {
     oracle_back_up(step->region);
     machines_back_up(step->region);
     last_values_back_up(step->region);
+    copies_note_backup(step->region);
     has_backup[step->region] = backup_take(step->region);
     is_in_bucket[step->region] = true;
     oracle_backup_ends(step->region);
-}
-
-static void restore_from_bucket(const struct step *step) {
-    region_halt(step->region, DISKS_ERASE);
-    run.has_lost_server = true;
-    oracle_restore(step->region);
-    machines_restore(step->region);
-    last_values_restore(step->region);
-    store_disown();
-    backup_restore(step->region, step->number);
-    oracle_fault(step->region, 0, now_ns() + SECONDS(RECOVERY_S));
-    region_start(step->region);
-    rest_insist(step->region, "POST", NULL, "/admin/v2/restore/adopt?force=true");
 }
 
 static void back_up(const struct step *step) {
@@ -395,26 +387,40 @@ static void back_up(const struct step *step) {
     oracle_back_up(step->region);
     machines_back_up(step->region);
     last_values_back_up(step->region);
+    copies_note_backup(step->region);
     store_back_up(step->region);
     has_backup[step->region] = true;
     region_start(step->region);
 }
 
-void restore(const struct step *step) {
-    if (!has_backup[step->region] || !region_may_lose_data(step->region)) return back_up(step);
-    if (is_in_bucket[step->region]) return restore_from_bucket(step);
-    region_halt(step->region, DISKS_RESTORE);
-    oracle_restore(step->region);
-    machines_restore(step->region);
-    last_values_restore(step->region);
-    store_restore(step->region);
-    region_start(step->region);
-    rest_insist(step->region, "POST", NULL, "/admin/v2/restore/adopt?force=true");
+void restore_disks(unsigned region, unsigned number) {
+    region_halt(region, is_in_bucket[region] ? DISKS_ERASE : DISKS_RESTORE);
+    run.has_lost_server = true;
+    oracle_restore(region);
+    machines_restore(region);
+    last_values_restore(region);
+    if (!is_in_bucket[region]) return store_restore(region);
+    store_disown();
+    backup_restore(region, number);
 }
 
-static void reinstall(const struct step *step) {
-    unsigned region = step->region;
-    if (!region_may_lose_data(region) || (uses(TOGETHER) && region == EAST)) return;
+void restore_start(unsigned region) {
+    oracle_fault(region, 0, now_ns() + SECONDS(RECOVERY_S));
+    region_start(region);
+}
+
+void restore_adopt(unsigned region) {
+    rest_insist(region, "POST", NULL, "/admin/v2/restore/adopt?force=true");
+}
+
+void restore(const struct step *step) {
+    if (!has_backup[step->region] || !region_may_lose_data(step->region)) return back_up(step);
+    restore_disks(step->region, step->number);
+    restore_start(step->region);
+    restore_adopt(step->region);
+}
+
+void region_reinstall(unsigned region) {
     region_halt(region, DISKS_ERASE);
     for (unsigned t = 0; t < TOPICS; t++) oracle_log_replaced(region, t, true);
     oracle_limit(region, (struct limits){.ttl_s = 0});
@@ -428,6 +434,11 @@ static void reinstall(const struct step *step) {
     for (unsigned t = 0; t < TOPICS; t++) topic_prepare(region, t);
     if (uses(MQTT)) mqtt_data_topic_create(region);
     regions_separate(false);
+}
+
+static void reinstall(const struct step *step) {
+    if (region_may_lose_data(step->region) && !(uses(TOGETHER) && step->region == EAST))
+        region_reinstall(step->region);
 }
 
 const struct act act_rows[] = {

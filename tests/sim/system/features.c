@@ -130,9 +130,9 @@ static void replication_prepare_space(unsigned region) {
     rest_insist(region, "POST", clusters_text(), SPACE_PATH "/replication");
 }
 
-// At first the consumer creates the subscription, in one region.
+// At first the consumer creates the subscription, in one region. A standby is sent it.
 static void roaming_prepare_topic(unsigned region, unsigned topic) {
-    if (!is_founded[topic][region]) return;
+    if (!is_founded[topic][region] || (has_trait(STANDBY) && region != standby_active())) return;
     rest_insist(region, "PUT", earliest, TOPIC_PATH "/subscription/%s?replicated=true",
                 topic_names[topic], audience_rows[ROAMING].name);
 }

@@ -309,10 +309,15 @@ void halves_unload(unsigned region, unsigned topic) {
          topic_names[topic]);
 }
 
+void halves_doubt_verdicts(void) {
+    for (unsigned i = 0; i < message_count; i++) halves[i].is_decided = false;
+}
+
 static bool is_unsettled(const struct message *message) {
     if (!message->is_half || halves[message - messages].is_decided) return false;
     if (has_trait(STANDBY))
-        return message->state == CONFIRMED && message->txn->state == TXN_COMMITTED;
+        return message->state == CONFIRMED && message->txn->state == TXN_COMMITTED &&
+               !standby_may_have_lost(message);
     for (unsigned r = 0; r < run.regions; r++) {
         if (oracle_must_have(message, r)) return true;
     }

@@ -16,8 +16,7 @@ static struct value {
     bool deletes, is_sent, is_answered;
     uint64_t queued_ns, confirmed_ns;  // confirmed_ns UINT64_MAX: it may have been stored
     bool may_lack[REGIONS];            // after a restore or a new installation
-    bool has_travelled;                // by a switch
-    bool may_be_unsent;                // after a promotion: both regions have it, or none
+    bool may_be_unsent;                // or lost, with a standby: both regions have it, or none
 } values[STEPS_MAX];
 static unsigned value_count;
 static uint64_t backups_ns[REGIONS];
@@ -63,8 +62,10 @@ void last_values_back_up(unsigned region) {
     backups_ns[region] = now_ns();
 }
 
-// The model does not know which values had been replicated, and no region sends them again.
+// The model does not know which values had been replicated, and no region sends them again,
+// except to a standby.
 void last_values_restore(unsigned region) {
+    if (has_trait(STANDBY)) return;
     for (struct value *value = values; value < values + value_count; value++) {
         if (value->region == region && value->confirmed_ns < backups_ns[region]) continue;
         for (unsigned r = 0; r < run.regions; r++)
@@ -77,14 +78,18 @@ void last_values_erase(unsigned region) {
     last_values_restore(region);
 }
 
-void last_values_note_switch(unsigned from) {
+static struct origin origin_of(const struct value *value) {
+    return (struct origin){value->region, value->queued_ns, value->confirmed_ns};
+}
+
+void last_values_note_loss(void) {
     for (struct value *value = values; value < values + value_count; value++)
-        value->has_travelled |= value->region == from && value->confirmed_ns != UINT64_MAX;
+        value->may_be_unsent |= !copies_exist(origin_of(value));
 }
 
 void last_values_note_promotion(unsigned to) {
     for (struct value *value = values; value < values + value_count; value++)
-        value->may_be_unsent |= value->region != to && !value->has_travelled;
+        value->may_be_unsent |= !copies_exist_in(to, origin_of(value));
 }
 
 // WRITING
@@ -137,6 +142,10 @@ static void writer_end(struct writer *self) {
     for (struct value *value = values; value < values + value_count; value++) {
         if (&writers[value->region] == self) value->is_sent = value->is_answered = true;
     }
+}
+
+void last_values_stop(unsigned region) {
+    writer_end(&writers[region]);
 }
 
 void last_value_write(const struct step *step) {

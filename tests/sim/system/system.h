@@ -108,9 +108,15 @@ extern const struct act act_rows[], fault_rows[], replica_fault_rows[];
 extern const unsigned act_row_count, fault_row_count, replica_fault_row_count;
 void limits_lift(unsigned region);  // time to live and quotas
 bool backup_exists(unsigned region);
+bool backup_is_in_bucket(unsigned region);
 void backup_forget(unsigned region);
 void back_up_running(const struct step *step);
 void restore(const struct step *step);  // or makes a backup, if there is none
+// The three parts of a restore. The first one stops the region.
+void restore_disks(unsigned region, unsigned number);
+void restore_start(unsigned region);
+void restore_adopt(unsigned region);
+void region_reinstall(unsigned region);
 // Clients of the region may be disconnected, but the broker has the time to store what it knows.
 void clients_disturb(unsigned region);
 const struct act *fault_draw_local(struct rt_random *random, uint64_t features);

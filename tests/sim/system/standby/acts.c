@@ -101,22 +101,23 @@ static void switch_interrupt(const struct step *step) {
 
 // PROMOTING
 
-static void promote_in(unsigned region) {
+bool standby_promote(unsigned region) {
     uint64_t began_ns = now_ns();
     standby_note_promotion(region);
-    devices_note_promotion();
+    devices_note_promotion(region);
     last_values_note_promotion(region);
-    if (roles_request(region, "promote?force=true") != 200) return;
+    if (roles_request(region, "promote?force=true") != 200) return false;
     run.verdict->standby_reached[STANDBY_PROMOTION]++;
     bool has_all_ends = rest_json("ends", NULL) && !rest_json("objection", NULL);
     json_int_t epoch = number_of("epoch");
-    if (!has_all_ends || !region_was_calm(region, began_ns, now_ns())) return;
+    if (!has_all_ends || !region_was_calm(region, began_ns, now_ns())) return true;
     if (rest(!region, "GET", NULL, STANDBY_PATH) == 200 && number_of("epoch") < epoch)
         standby_note_promoted(region);
+    return true;
 }
 
 static void promote(const struct step *step) {
-    promote_in(step->region);
+    (void)standby_promote(step->region);
 }
 
 static void in_active(const struct step *step, const char *name) {
@@ -140,7 +141,7 @@ static void promote_in_outage(const struct step *step) {
     fault_begin(&outage);
     in_active(step, uses(HALVES) && step->number % 2 ? "prepare half messages" : "publish");
     time_pass(MILLISECONDS(step->number % 50));
-    promote_in(!writing.region);
+    (void)standby_promote(!writing.region);
     act_find("publish")->run(&writing);
     standby_note_messages();
     jobs_publish(&writing);
@@ -204,22 +205,6 @@ ANYWHERE(companion_unload, "unload the half messages")
 ANYWHERE(compact, "compact")
 ANYWHERE(offload, "offload")
 
-// RESTORING
-
-// The backup may be from a time in which the region was active.
-static void standby_restore(const struct step *step) {
-    struct step lost = *step;
-    lost.region = !standby_active();
-    lost.number |= step->number % 4 != 0;  // mostly in a bucket
-    if (!standby_is_passive_since(lost.region, now_ns())) return;
-    if (!backup_exists(lost.region)) restore(&lost);
-    if (!backup_exists(lost.region)) return;
-    publish(step);
-    time_pass(MILLISECONDS(step->pause_ms));
-    restore(&lost);
-    standby_note_restore(lost.region);
-}
-
 // THE PLAN
 
 static const struct act rows[] = {
@@ -250,6 +235,8 @@ static const struct act rows[] = {
     {"back up the running region", back_up_running, .weight = 1, .is_usual = true},
     {"back up the standby, and restore it", standby_restore, .traits = STANDBY, .weight = 2,
      .is_usual = true},
+    {"lose the active region, and restore it", active_restore, .traits = STANDBY, .weight = 2},
+    {"install the standby anew", standby_reinstall, .traits = STANDBY, .weight = 2},
     {"write a last value, mostly in the active region", value_write, WITH(COMPACTION), .weight = 6,
      .is_usual = true},
     {"compact the last values", last_values_compact, WITH(COMPACTION), .weight = 2},

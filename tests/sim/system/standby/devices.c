@@ -13,7 +13,7 @@ enum { NEWS_MAX = 600, TRAVEL_S = 2, KEEP_ALIVE_S = 10, RETAINED_TOPICS = 20 };
 enum { RELEASED_NEWS = 128 };
 
 static struct device devices[DEVICES];
-static unsigned attempts[DEVICES];
+static unsigned attempts[DEVICES], avoided = REGIONS;
 
 static struct news {
     bool is_confirmed;
@@ -23,6 +23,7 @@ static struct news {
 } news[NEWS_MAX];
 static unsigned news_count, promotions, last_number[DEVICES];
 static bool was_promoted, is_promoted;  // the latter: and not switched since
+static bool may_lack_sessions;  // a new standby was promoted before it was known to be filled
 
 static struct {
     struct rt_sim_program program;
@@ -49,16 +50,24 @@ static void on_traced(struct device *device, const char *text) {
 static void host_choose(struct device *device) {
     const unsigned attempt = attempts[device - devices]++;
     device->host = 0;
-    device->hosts[0] = rt_sim_node_name(region_broker(attempt % 2, attempt / 2));
+    device->hosts[0] =
+        rt_sim_node_name(region_broker(attempt % 2 ^ (attempt % 2 == avoided), attempt / 2));
 }
 
 static void on_closed(struct device_connection *connection) {
     host_choose(connection->device);
 }
 
+static void news_subscribe(size_t role) {
+    if (role != SENDER) device_subscribe(&devices[role], "news/#", role == EXACT ? 2 : 1);
+}
+
 static void on_connected(struct device *device) {
-    if (device->connections > 1 && !device->session_present)
+    const size_t role = (size_t)(device - devices);
+    if (device->connections == 1 || device->session_present) return;
+    if (!may_lack_sessions)
         rule_broken("a session travels", "%s has none at %s", device->client, device->hosts[0]);
+    news_subscribe(role);
 }
 
 static void on_answered(struct device *device, struct device_request *request) {
@@ -117,10 +126,22 @@ void devices_act(const struct step *step) {
     }
 }
 
-void devices_note_promotion(void) {
+void devices_note_promotion(unsigned to) {
+    may_lack_sessions |= !copies_exist_in(to, (struct origin){!to, .confirmed_ns = 1});
     was_promoted = is_promoted = true;
     promotions++;
     for (unsigned i = 0; i < news_count; i++) news[i].is_in_doubt = true;
+}
+
+void devices_note_loss(unsigned region) {
+    for (unsigned i = 0; i < news_count; i++) news[i].has_travelled &= region == standby_active();
+}
+
+void devices_avoid(unsigned region) {
+    avoided = region;
+    for (unsigned i = 0; i < DEVICES && standby_has_devices() && region != REGIONS; i++) {
+        if (!devices[i].is_connected) host_choose(&devices[i]);
+    }
 }
 
 // THE BEGINNING AND THE END
@@ -164,7 +185,7 @@ void devices_prepare(void) {
         device->session_expiry_s = PROTO_MQTT_NEVER_EXPIRES;
         host_choose(device);
         device_connect(device);
-        if (role != SENDER) device_subscribe(device, "news/#", role == EXACT ? 2 : 1);
+        news_subscribe(role);
     }
     lack_await(business_find);
     device_leave(&devices[SLEEPER], DEVICE_DISCONNECTS);
@@ -211,7 +232,7 @@ void devices_settle(void) {
         device_connect(device);
     }
     lack_await(news_lack_find);
-    is_promoted = false;
+    is_promoted = may_lack_sessions = false;
     news_publish(3);
     lack_await(news_lack_find);
     lack_await(retained_lack_find);

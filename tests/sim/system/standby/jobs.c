@@ -59,6 +59,7 @@ struct job *job_send_next(void) {
 void job_answered(struct job *job, const char *refusal) {
     trace("receipt of job %u: %s", job->number, refusal ? refusal : "ok");
     job->is_confirmed = !refusal;
+    if (!refusal) job->confirmed_ns = now_ns();
     if (!refusal && standby_is_passive_since(job->region, job->sent_ns))
         rule_broken("a standby takes no message", "job %u is confirmed", job->number);
     if (refusal && was_calm(job->region, job->sent_ns) &&
@@ -185,6 +186,22 @@ void jobs_stop_worker(void) {
     process_stop(&processes[JOB_WORKER]);
 }
 
+void jobs_stop_in(unsigned region) {
+    for (unsigned i = 0; i < JOB_CLIENTS; i++) {
+        if (processes[i].region == region) process_stop(&processes[i]);
+    }
+}
+
+void jobs_note_loss(void) {
+    for (struct job *job = jobs; job < jobs + job_count; job++)
+        job->may_be_lost |=
+            !copies_exist((struct origin){job->region, job->sent_ns, job->confirmed_ns});
+}
+
+void jobs_prepare_anew(unsigned region) {
+    if (protocol() && protocol()->prepare_anew) protocol()->prepare_anew(region);
+}
+
 // THE BEGINNING AND THE END
 
 // Returns -1 if the region lacks the subscription.
@@ -233,7 +250,7 @@ static void unsent_take(struct audience_place place, struct rt_bytes data) {
 static void jobs_lack_find(struct lack *lack) {
     process_grant(JOB_WORKER, standby_active(), ALL_MESSAGES);
     for (const struct job *job = jobs; job < jobs + job_count; job++) {
-        if (job->is_confirmed && !job->is_finished && !job->is_unsent)
+        if (job->is_confirmed && !job->is_finished && !job->is_unsent && !job->may_be_lost)
             lack_note(lack, "no job is lost", "job %u of %s was rejected %u times, and is missing",
                       job->number, region_names[job->region], job->rejections);
     }

@@ -15,9 +15,10 @@ struct job {
     char text[8];
     unsigned failures;  // how often the worker rejects it
     bool expires;
-    uint64_t sent_ns;
+    uint64_t sent_ns, confirmed_ns;
 
     bool is_confirmed, is_finished, is_unsent;
+    bool may_be_lost;  // with the disks of a region
     bool is_in_doubt;  // it was delivered in a region that may not have been the active one
     unsigned rejections;
     uint64_t rejected_ns;
@@ -25,7 +26,8 @@ struct job {
 
 struct job_protocol {
     const char *topics[JOB_STAGES], *subscriptions[JOB_STAGES];
-    void (*prepare)(void);  // in east, until west has the settings; may be NULL
+    void (*prepare)(void);                  // in east, until west has the settings; may be NULL
+    void (*prepare_anew)(unsigned region);  // what does not travel to a new standby; may be NULL
     // These run in the client's process. `advance` sends new jobs, or takes waiting ones.
     void (*open)(enum job_client client, unsigned region);
     void (*advance)(enum job_client client);

@@ -30,6 +30,16 @@ static void settings_find_lack(struct lack *lack) {
         lack_note(lack, "settings travel", "west has %.200s for the jobs", rest_text());
 }
 
+static void topic_create(unsigned region) {
+    const char *topic = jobs_by_pulsar.topics[JOB_WAITS];
+    rest_insist(region, "PUT", NULL, TOPIC_PATH, topic);
+    rest_insist(region, "PUT", "{\"queue.mode\":\"true\"}", TOPIC_PATH "/properties", topic);
+}
+
+static void standby_topic_create(unsigned region) {
+    if (!settings_travel()) topic_create(region);
+}
+
 // The model kills its worker, which must not count as a failure of a job.
 static void subscription_prepare(void) {
     const char *topic = jobs_by_pulsar.topics[JOB_WAITS];
@@ -39,10 +49,8 @@ static void subscription_prepare(void) {
              "\"queue.retry.max\":\"%d\",\"queue.retry.suspectTimeout\":\"0\","
              "\"queue.expired\":\"deadLetter\"}}",
              FIRST_RETRY_MS, LATER_RETRY_MS, RETRIES_MAX);
-    for (unsigned r = 0; r < (settings_travel() ? 1 : 2); r++) {
-        rest_insist(r, "PUT", NULL, TOPIC_PATH, topic);
-        rest_insist(r, "PUT", "{\"queue.mode\":\"true\"}", TOPIC_PATH "/properties", topic);
-    }
+    topic_create(EAST);
+    standby_topic_create(WEST);
     rest_insist(EAST, "PUT", body, TOPIC_PATH "/subscription/%s", topic,
                 jobs_by_pulsar.subscriptions[JOB_WAITS]);
     lack_await(settings_find_lack);
@@ -161,5 +169,6 @@ static void client_advance(enum job_client kind) {
 const struct job_protocol jobs_by_pulsar = {.topics = {"jobs", "jobs-work-DLQ"},
                                             .subscriptions = {"work", "dead-letters"},
                                             .prepare = subscription_prepare,
+                                            .prepare_anew = standby_topic_create,
                                             .open = client_open_pulsar,
                                             .advance = client_advance};

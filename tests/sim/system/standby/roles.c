@@ -29,6 +29,10 @@ void roles_begin(void) {
     highest_epoch = json_integer_value(rest_json("epoch", NULL));
 }
 
+void roles_note_loss(void) {
+    closed_ns[active] = UINT64_MAX;
+}
+
 static bool has_open_request(void) {
     bool is_over = now_ns() > open_request_ns + SECONDS(REQUEST_S);
     for (unsigned r = 0; r <= BETWEEN_REGIONS && is_over; r++)

@@ -1,14 +1,14 @@
 // What a standby namespace promises besides the rules of oracle.c. After a forced promotion those
 // excuse each message that may belong to an unsent tail, and the rules here take their place.
 #include "tests/sim/system/clients.h"
-#include "tests/sim/system/last_values.h"
+#include "tests/sim/system/halves.h"
 #include "tests/sim/system/standby/standby.h"
 
 static struct {
     bool may_be_unsent;
-    bool has_travelled;  // a switch has taken it along
-    bool is_unsent[2];   // TOPIC-unsent of that region has it
-    bool is_late;        // it was published after the other region had been promoted
+    bool may_be_lost;   // no other disks had it than those that were lost
+    bool is_unsent[2];  // TOPIC-unsent of that region has it
+    bool is_late;       // it was published after the other region had been promoted
 } notes[MESSAGES_MAX];
 static unsigned noted_count;
 static bool has_contest;  // a region was promoted before it had set its own tail aside
@@ -32,6 +32,10 @@ bool standby_was_deposed_since(unsigned region, uint64_t time_ns) {
 
 bool standby_had_promotion(void) {
     return standby_was_deposed_since(EAST, 0) || standby_was_deposed_since(WEST, 0);
+}
+
+bool standby_may_have_lost(const struct message *message) {
+    return notes[message - messages].may_be_lost;
 }
 
 // WHAT OPERATORS DO
@@ -74,22 +78,29 @@ void standby_note_attempt(unsigned to) {
         notes[i].is_late &= messages[i].region != to || messages[i].state == CONFIRMED;
 }
 
-void standby_note_switch(unsigned to) {
+void standby_note_passive(unsigned region) {
     oracle_limits_apply();
+    if (!regions[region].passive_ns) regions[region].passive_ns = now_ns();
+}
+
+void standby_note_switch(unsigned to) {
     for (unsigned r = 0; r < 2; r++) {
         if (regions[r].is_deposed) regions[r].reinstated_ns = now_ns();
         regions[r].is_deposed = false;
     }
-    if (!regions[!to].passive_ns) regions[!to].passive_ns = now_ns();
-    for (const struct message *m = messages; m < messages + message_count; m++)
-        notes[m - messages].has_travelled |= m->state == CONFIRMED && !m->txn && m->region != to;
-    last_values_note_switch(!to);
+    standby_note_passive(!to);
+    copies_note_switch();
 }
 
-// A promotion during the refill sets aside what has not arrived again.
-void standby_note_restore(unsigned region) {
+static bool is_stored_in(const struct message *message, unsigned region) {
+    return message->in[region].position.is_known ||
+           copies_exist_in(region, copies_origin_of(message));
+}
+
+void standby_note_loss(void) {
     for (const struct message *m = messages; m < messages + message_count; m++)
-        notes[m - messages].has_travelled &= m->region == region;
+        notes[m - messages].may_be_lost |= !is_stored_in(m, EAST) && !is_stored_in(m, WEST);
+    halves_doubt_verdicts();
 }
 
 void standby_note_end(void) {
@@ -103,8 +114,7 @@ void standby_note_promotion(unsigned to) {
     regions[!to].is_deposed = true;
     for (struct message *m = messages; m < messages + message_count; m++) {
         if (m->region == to) notes[m - messages].is_late = false;
-        bool has_arrived = m->in[to].position.is_known || notes[m - messages].has_travelled;
-        if (m->is_half || (m->region != to && !has_arrived)) unsent_allow(m);
+        if (m->is_half || (m->region != to && !is_stored_in(m, to))) unsent_allow(m);
     }
 }
 
@@ -162,9 +172,9 @@ static void unsent_lack_find(struct lack *lack) {
         if (is_unsent[EAST] != is_unsent[WEST])
             lack_note(lack, "both regions have the same messages", "%s is unsent only in %s",
                       message_text(m), region_names[is_unsent[WEST]]);
-        if (is_owed && notes[m - messages].may_be_unsent && !is_read(m, EAST) && !is_unsent[EAST])
-            lack_note(lack, "a promotion loses nothing for good",
-                      "%s is neither in its topic nor unsent", message_text(m));
+        if (is_owed && !notes[m - messages].may_be_lost && !is_read(m, EAST) && !is_unsent[EAST])
+            lack_note(lack, "nothing is lost for good", "%s is neither in its topic nor unsent",
+                      message_text(m));
     }
 }
 

@@ -15,13 +15,37 @@ void standby_prepare(void);
 void standby_settle(void);
 void standby_end(void);                    // checks the rules, and turns the mode off
 bool standby_was_calm(uint64_t since_ns);  // in both regions, and between them
+bool standby_promote(unsigned region);     // whether it has succeeded
+
+// plan_text.c
+void standby_plan_read(struct plan *plan, FILE *text);
+
+// copies.c
+struct origin {
+    unsigned region;
+    uint64_t sent_ns, confirmed_ns;  // confirmed_ns 0 or UINT64_MAX: it has no receipt
+};
+struct origin copies_origin_of(const struct message *message);
+bool copies_exist_in(unsigned region, struct origin origin);
+bool copies_exist(struct origin origin);  // in any region
+void copies_note_switch(void);
+void copies_note_backup(unsigned region);  // when it begins
+void copies_note_loss(unsigned region, bool has_backup);
+void copies_ask_status(unsigned region);  // of the active region
+
+// losses.c
+void standby_restore(const struct step *step);
+void active_restore(const struct step *step);
+void standby_reinstall(const struct step *step);
 
 // devices.c: in each third seed. The other functions do nothing in the rest.
 bool standby_has_devices(void);
 void devices_prepare(void);
 void devices_act(const struct step *step);
-void devices_note_promotion(void);
-void devices_settle(void);  // after standby_settle's switch
+void devices_note_promotion(unsigned to);
+void devices_note_loss(unsigned region);
+void devices_avoid(unsigned region);  // REGIONS: none
+void devices_settle(void);            // after standby_settle's switch
 
 // jobs.c: in two of three seeds, half of them by AMQP. The other functions do nothing in the rest.
 bool standby_has_jobs(void);
@@ -30,14 +54,18 @@ void jobs_prepare(void);
 void jobs_publish(const struct step *step);
 void jobs_work(const struct step *step);  // in the active region
 void jobs_stop_worker(void);
-void jobs_settle(void);         // after standby_settle's switch
-void jobs_check_standby(void);  // after the regions have caught up
+void jobs_stop_in(unsigned region);
+void jobs_note_loss(void);
+void jobs_prepare_anew(unsigned region);  // in a new standby
+void jobs_settle(void);                   // after standby_settle's switch
+void jobs_check_standby(void);            // after the regions have caught up
 
 // roles.c
 unsigned standby_active(void);  // as far as the operators know
 // Whether it may have been on standby, in a switch or in doubt of its role since a time.
 bool standby_may_refuse(unsigned region, uint64_t since_ns);
 void roles_begin(void);                                  // east has become the active region
+void roles_note_loss(void);                              // of the active region
 int roles_request(unsigned asked, const char *request);  // below STANDBY_PATH; as rest()
 bool roles_are_agreed(void);                             // asks both regions; false during a switch
 void roles_learn(void);  // asks them if the roles are in doubt, and there is no fault
@@ -48,12 +76,14 @@ void standby_note_attempt(unsigned to);      // the region may become active fro
 void standby_note_switch(unsigned to);       // it has, and the other one has no producers
 void standby_note_promotion(unsigned to);    // before the request
 void standby_note_promoted(unsigned to);     // all its brokers know it
-void standby_note_restore(unsigned region);  // of the standby
+void standby_note_passive(unsigned region);  // it refuses producers until the next attempt
+void standby_note_loss(void);                // of a region's disks, after copies_note_loss
 void standby_note_end(void);                 // before the mode is turned off
 bool standby_is_passive_since(unsigned region, uint64_t time_ns);  // for certain, until now
 // From the promotion of the other region until the next switch.
 bool standby_was_deposed_since(unsigned region, uint64_t time_ns);
 bool standby_had_promotion(void);
+bool standby_may_have_lost(const struct message *message);  // with the disks that had it
 void standby_letters_read(void);  // dead letters that a promotion has set aside
 bool standby_offsets_are_equal(const struct message *message);
 void standby_rules_check(void);

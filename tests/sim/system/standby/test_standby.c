@@ -1,11 +1,32 @@
 // The model of the whole system with a standby namespace. ../test_system.c names the environment
 // variables.
 #include <criterion/criterion.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/standby/standby.h"
 
 enum { SEEDS = 20 };
+
+// GEMINGA_PLAN names a file with a printed plan, which takes the place of each seed's.
+static void plan_get(struct plan *plan, uint64_t seed) {
+    const char *path = getenv("GEMINGA_PLAN");
+    if (!path) return standby_plan_draw(plan, seed);
+    FILE *text = fopen(path, "re");
+    cr_assert(text, "%s cannot be read", path);
+    standby_plan_read(plan, text);
+    fclose(text);
+}
+
+// GEMINGA_ACT passes over the seeds that have no act with this text in its name.
+static bool is_wanted(const struct plan *plan) {
+    const char *text = getenv("GEMINGA_ACT");
+    for (unsigned i = 0; text && i < plan->step_count; i++) {
+        if (strstr(plan->steps[i].act->name, text)) return true;
+    }
+    return !text;
+}
 
 Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout = 100000,
      .description = TEST_SEEDED) {
@@ -21,6 +42,9 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         [STANDBY_JOB] = "jobs that were finished in the other region",
         [STANDBY_JOB_LETTER] = "dead letters of jobs",
         [STANDBY_RETRY] = "retries that a switch has taken along",
+        [STANDBY_LOST_ACTIVE] = "restores of the active region",
+        [STANDBY_SAFE_STATUS] = "of these after a status that counted no loss",
+        [STANDBY_NEW] = "standbys that were installed anew",
         [STANDBY_HALF] = "delivered half messages",
         [STANDBY_OFFSET] = "offsets that were seen in both regions"};
     unsigned long long reached[STANDBY_REACHED_KINDS] = {0}, failures = 0;
@@ -28,8 +52,9 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
     struct test_seeds seeds = test_seeds_begin(SEEDS, NULL, 0);
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
         struct plan plan;
-        standby_plan_draw(&plan, seed);
+        plan_get(&plan, seed);
         plan_narrow(&plan);
+        if (!is_wanted(&plan)) continue;
         struct verdict verdict = plan_judge(&plan, 0, true);
         for (unsigned r = 0; r < STANDBY_REACHED_KINDS; r++)
             reached[r] += verdict.standby_reached[r];
