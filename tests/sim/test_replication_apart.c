@@ -178,6 +178,19 @@ Test(sim_replication, purge_of_a_region_that_did_not_know_that_it_was_off_the_li
     }
 }
 
+Test(sim_replication, purge_travels_that_follows_a_late_one) {
+    queue_build();
+    link_cut();
+    ask(WEST, "DELETE", QUEUE "/contents", "");
+    east_lists("[\"east\"]");
+    east_lists("[\"east\",\"west\"]");
+    rt_sim_heal_all(regions.sim);
+    pass_s(200);
+    queue_publish(EAST, 2);
+    ask(WEST, "DELETE", QUEUE "/contents", "");
+    cr_expect_eq(queue_reunite(), 3);
+}
+
 Test(sim_replication, purge_travels_after_a_cut_link_also_if_the_list_has_changed_before) {
     queue_build();
     ask(WEST, "DELETE", QUEUE "/contents", "");

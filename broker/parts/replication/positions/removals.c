@@ -46,5 +46,8 @@ void replication_removal_withhold(struct broker_subscription *queue) {
     replication_cursor_position_set(queue->cursor, REMOVED, (struct proto_ml_position){-1, -1});
     group.moved_ms = 0;
     replication_group_store(queue, &group);
-    if (traveller_find(queue)) traveller_repeat(traveller_find(queue));
+    if (!traveller_find(queue)) return;
+    traveller_repeat(traveller_find(queue));
+    // An idle queue has no other item, and the other cluster waits for a report without a removal.
+    reporter_begin(positions_of(queue->topic), queue);
 }
