@@ -104,7 +104,8 @@ static void switch_interrupt(const struct step *step) {
 bool standby_promote(unsigned region) {
     uint64_t began_ns = now_ns();
     standby_note_promotion(region);
-    devices_note_promotion(region);
+    devices_note_promotion();
+    devices_doubt_sessions(region);
     last_values_note_promotion(region);
     if (roles_request(region, "promote?force=true") != 200) return false;
     run.verdict->standby_reached[STANDBY_PROMOTION]++;

@@ -126,8 +126,11 @@ void devices_act(const struct step *step) {
     }
 }
 
-void devices_note_promotion(unsigned to) {
-    may_lack_sessions |= !copies_exist_in(to, (struct origin){!to, .confirmed_ns = 1});
+void devices_doubt_sessions(unsigned promoted) {
+    may_lack_sessions |= !copies_exist_in(promoted, (struct origin){!promoted, .confirmed_ns = 1});
+}
+
+void devices_note_promotion(void) {
     was_promoted = is_promoted = true;
     promotions++;
     for (unsigned i = 0; i < news_count; i++) news[i].is_in_doubt = true;

@@ -42,7 +42,8 @@ void standby_reinstall(const struct step *step);
 bool standby_has_devices(void);
 void devices_prepare(void);
 void devices_act(const struct step *step);
-void devices_note_promotion(unsigned to);
+void devices_note_promotion(void);
+void devices_doubt_sessions(unsigned promoted);  // if it is new, and may not be filled
 void devices_note_loss(unsigned region);
 void devices_avoid(unsigned region);  // REGIONS: none
 void devices_settle(void);            // after standby_settle's switch
