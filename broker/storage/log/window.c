@@ -32,7 +32,7 @@ static void round_end(struct managed_window *window) {
     if (trip_ns < window->base_ns) window->base_ns = trip_ns;
     uint64_t target_ns = 2 * window->base_ns + queue_ns;
     if (trip_ns > target_ns && window->round_bytes > window->limit &&
-        now_ns >= window->pause_end_ns) {
+        now_ns >= window->pause_end_ns && rt_list_is_empty(&window->paused)) {
         uint64_t excess_ns = trip_ns - target_ns;
         window->pause_end_ns = now_ns + (excess_ns < pause_max_ns ? excess_ns : pause_max_ns);
     }
