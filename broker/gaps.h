@@ -23,6 +23,8 @@
     X(BROKER_GAP_USER, "users", "users that are not replicated")                                \
     X(BROKER_GAP_DEFINITION, "definitions", "definitions that have not arrived")                \
     X(BROKER_GAP_CONFLICT, "conflicts", "names that mean something else in another region")     \
+    X(BROKER_GAP_OFFSETS, "offsets",                                                            \
+      "topics whose oldest messages may have other offsets in the other region")                \
     X(BROKER_GAP_PARTNER, "partners", "clusters that take messages only")                       \
     X(BROKER_GAP_COPY, "copies",                                                                \
       "standbys that lack deletions and older retained messages until 'geminga restore adopt'") \

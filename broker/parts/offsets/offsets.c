@@ -314,6 +314,17 @@ bool broker_offsets_require(struct broker_topic *topic) {
     return (self ? self : offsets_add(topic))->is_known;
 }
 
+uint64_t broker_offsets_last_counted(const struct broker_topic *topic) {
+    const struct broker_offsets *self = broker_offsets_of(topic);
+    if (!self || !self->is_known) return 0;
+    const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
+    for (size_t i = self->segments.count; i-- && self->segments.items[i].end.ordinal > first;) {
+        const struct broker_segment *at = &self->segments.items[i];
+        if (at->is_counted && at->end.offset > at->begin.offset) return at->end.ordinal;
+    }
+    return broker_offsets_lack_start(self) ? broker_segments_begin(&self->segments).ordinal : 0;
+}
+
 void broker_offsets_note_offload(struct broker_topic *topic) {
     struct broker_offsets *self = broker_offsets_of(topic);
     if (!self || !self->is_known || !is_offloaded(self, self->saved_ledger)) return;

@@ -19,6 +19,9 @@ bool broker_offsets_require(struct broker_topic *topic);
 bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_bounds *bounds);
 // Whether an old entry that has not been counted yet may have this offset. The bounds are known.
 bool broker_offset_is_uncounted(const struct broker_topic *topic, int64_t offset);
+// Returns the end of the messages in the log that are older than the topic's offsets, as an
+// ordinal; 0: there are none, or it has no offsets.
+uint64_t broker_offsets_last_counted(const struct broker_topic *topic);
 
 // Returns how many messages at the front of the entry lie below the log start that DeleteRecords or
 // a truncation has set. For a durable subscription that is the log start as of its creation or

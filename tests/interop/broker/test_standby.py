@@ -422,6 +422,21 @@ class StandbyTest(unittest.TestCase):
         self.run_in(self.west, "switch", "--to", "east")
         self.assertEqual(self.client(self.east).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"old")
 
+    def test_topic_that_is_older_than_its_offsets_is_named_until_a_refill(self):
+        def named(region):
+            return [gap["examples"] for gap in self.status(region)["gaps"] if gap["kind"] == "offsets"]
+        self.turn_on()
+        self.subscribe(self.east, self.topic).close()
+        self.publish(self.east, b"old")
+        wait_until("it has arrived", lambda: self.status(self.east)["loss"]["messages"] == 0)
+        self.assertEqual(named(self.east), [])
+        self.assertEqual(self.records(self.east), [(0, b"old")])
+        self.assertEqual(named(self.east), [[f"persistent://{self.topic}"]])
+        self.west.ask("DELETE", f"persistent/{self.topic}?force=true")
+        self.run_in(self.east, "switch", "--to", "west")
+        self.assertEqual(self.records(self.west), [(0, b"old")])
+        self.assertEqual(named(self.east) + named(self.west), [])
+
     def test_pause_of_the_replication_is_filled(self):
         self.keep_for_kafka()
         self.turn_on()

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "broker/catalog/policies/standby.h"
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/refill.h"
 #include "broker/parts/replication/replication.h"
@@ -20,6 +21,7 @@
 #define LOST_SOURCE "geminga.lostSource"  // the last lost message, in the former log
 #define BIRTH "geminga.birth"
 #define MISSED "geminga.missed"
+#define REFILLED "geminga.refilled"  // a whole refill has sent the log up to here
 
 enum { LEDGERS_MAX = 16 };  // at each end
 
@@ -132,6 +134,7 @@ void replication_lacks_note_refill(struct broker_subscription *cursor, bool is_w
     if (!broker_position_compare(replication_cursor_position(cursor->cursor, LOST_SOURCE), adopted))
         replication_cursor_position_set(cursor->cursor, LOST, none);
     if (!is_whole) return;
+    replication_cursor_position_set(cursor->cursor, REFILLED, end_of(cursor->topic));
     replication_cursor_position_set(cursor->cursor, UNSENT, none);
     for (struct broker_subscription *at = cursor->topic->subscriptions; at; at = at->hh.next) {
         if (!at->cursor || !ordinal_of(at, MISSED)) continue;
@@ -213,6 +216,13 @@ const struct broker_subscription *replication_partner_cursor(const struct broker
         if (cluster && (strcmp(cluster, record->active) == 0 || replication_leads(at))) return at;
     }
     return NULL;
+}
+
+// Each cluster counts such messages by itself, unless a refill has sent them with their offsets.
+bool replication_lacks_offsets(const struct broker_topic *topic) {
+    const uint64_t counted = topic->settings.standby ? broker_offsets_last_counted(topic) : 0;
+    const struct broker_subscription *cursor = counted ? replication_partner_cursor(topic) : NULL;
+    return cursor && counted > ordinal_of(cursor, REFILLED);
 }
 
 // Only its origin says whether an entry in front of the end of a lack is among the lacked ones.

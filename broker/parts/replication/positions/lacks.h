@@ -71,6 +71,8 @@ uint64_t replication_lacks_until(const struct broker_subscription *subscription,
                                  struct rt_bytes sender, struct rt_bytes origin);
 // Returns the cursor of the other cluster of a standby namespace, or NULL.
 const struct broker_subscription *replication_partner_cursor(const struct broker_topic *topic);
+// Whether that cluster may have other Kafka offsets for messages that are older than the offsets.
+bool replication_lacks_offsets(const struct broker_topic *topic);
 
 enum replication_lack { REPLICATION_HAS_ALL, REPLICATION_MAY_LACK, REPLICATION_LACKS };
 // Whether that cluster lacks a message that a travelling subscription has not acknowledged.

@@ -350,7 +350,11 @@ bool broker_replication_admits(const struct broker_producer *producer,
 // GAPS
 
 static void topic_gaps_tell(const struct broker_topic *topic, struct broker_gap_report *report) {
-    struct broker_gap gap = {.space = broker_name_namespace(&topic->name), .count = 1};
+    struct broker_gap gap = {.kind = BROKER_GAP_OFFSETS,
+                             .space = broker_name_namespace(&topic->name),
+                             .subject = topic->name.full,
+                             .count = 1};
+    if (replication_lacks_offsets(topic)) report->add(report, &gap);
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!traveller_find(at) || !traveller_find(at)->is_in_conflict) continue;
         gap.kind = BROKER_GAP_CONFLICT;
