@@ -300,23 +300,25 @@ Test(sim_system, restores_a_deleted_subscription_does_not_return_with_the_standb
     script_check(subscriptions_deleted_before_a_switch, WITHOUT_DEVICES, 0);
 }
 
-static json_int_t backlog_of(unsigned region, const char *name) {
+// Returns the first entry of the backlog, or NULL. Markers count, so its size says little.
+static json_t *backlog_start(unsigned region, const char *name) {
     CHECK(rest(region, "GET", NULL, SUBSCRIPTION_PATH "/analyzeBacklog", "orders", name) == 200);
-    return json_integer_value(rest_json("filterAcceptedMessages", NULL));
+    return json_incref(rest_json("firstMessageId", NULL));
 }
 
 static void subscription_created_again(void) {
     subscriptions_prepare();
     CHECK(takes_message(EAST));
+    const json_t *first = backlog_start(WEST, "gone-plain");
     CHECK(rest(WEST, "POST", NULL, SUBSCRIPTION_PATH "/skip_all", "orders", "gone-plain") / 100 ==
           2);
-    CHECK(!backlog_of(WEST, "gone-plain"));
+    CHECK(first && !json_equal(first, backlog_start(WEST, "gone-plain")));
     time_pass(SECONDS(3));
     snapshot_take(WEST);
     unsubscribe(EAST, "gone-plain");
     subscribe(EAST, "gone-plain", "");
     snapshot_start(WEST);
-    CHECK(backlog_of(EAST, "gone-plain") && backlog_of(WEST, "gone-plain"));
+    CHECK(json_equal(first, backlog_start(WEST, "gone-plain")));
 }
 
 Test(sim_system, restores_a_subscription_does_not_get_the_position_of_its_predecessor) {
