@@ -118,7 +118,7 @@ void tombstones_tell(struct broker_topic *topic, struct report_writer *report) {
 void tombstone_apply(struct broker_topic *topic, const struct report_item *item) {
     const struct managed_cursor *cursor = cursor_of(topic);
     if (topic->settings.standby != BROKER_STANDBY_FOLLOWS || !cursor || !has_tombstones(item) ||
-        epoch_of(cursor, item) >= 0)
+        epoch_of(cursor, item) >= (int64_t)item->subscription.epoch)
         return;
     struct broker_subscription *subscription = subscription_of(topic, item);
     if (subscription && subscription->is_fenced) return;
