@@ -63,9 +63,9 @@ static void state_print(struct region_run *run, json_t *state) {
             here, run->words[0], peer, here);
     if (json_is_true(json_object_get(state, "isCopy")) && active[0])
         SAY(run,
-            "%s is a copy until 'geminga restore adopt'. If it was restored as the standby, it has "
-            "not deleted the topics, records and AMQP objects that were deleted since its backup, "
-            "and lacks MQTT's retained messages that their topics no longer had.",
+            "%s is a copy until 'geminga restore adopt'. A restored standby lacks what the active "
+            "cluster has not sent it again, also MQTT's sessions. Until then it deletes no topics, "
+            "records or AMQP objects, and cannot ask for older retained messages.",
             here);
     if (json_object_get(state, "pauseMs"))
         SAY(run, "Producers were stopped for %lld ms.", number_of(state, "pauseMs"));
