@@ -665,6 +665,8 @@ void oracle_restore(unsigned region) {
         }
         if (!is_saved) {
             presence_forget(presence);
+            presence->may_be_dropped =
+                m->queued_ns < facts[region].backup_ns && saved->may_be_dropped;
             continue;
         }
         presence->may_be_twice |= m->region != region;
