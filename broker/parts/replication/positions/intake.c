@@ -40,6 +40,8 @@ struct section {
     uint64_t at;                    // the search has looked at the entries in front of this one
     int64_t start;                  // the id, if the section tells a start
     unsigned waits;
+    bool has_items;  // false: it only introduces the subscription
+    bool is_admitted;
 };
 
 struct intake {
@@ -160,8 +162,10 @@ static void section_read(struct intake *self, const struct report_item *head) {
     struct report_reader ahead = self->reader;
     struct report_item item;
     section->arrival = (struct arrival){.cluster = first_of(self)->cluster, .head = *head};
-    for (; !report_next(&ahead, &item) && is_of_section(item.kind); self->reader = ahead)
+    for (; !report_next(&ahead, &item) && is_of_section(item.kind); self->reader = ahead) {
         item_take(self, &item);
+        section->has_items = true;
+    }
     if (section->items.size)
         qsort(section->items.data, section->items.size / sizeof(item), sizeof(item), item_compare);
     if (section->arrival.deleted_ms) arrival_note_deletion(&section->arrival, topic_of(self));
@@ -412,13 +416,27 @@ static bool subscription_create(struct intake *self) {
     return false;
 }
 
+// The epoch of a promotion puts the subscription back to the start of the log, and the items bring
+// it forward again. So neither comes without the other, even if this cluster is promoted meanwhile.
+static bool section_admit(struct intake *self) {
+    struct section *section = &self->section;
+    const uint64_t told = section->arrival.head.subscription.epoch;
+    if (self->subscription->cursor) {
+        const int64_t least = positions_epoch_min(topic_of(self));
+        const int64_t own = replication_group_load(self->subscription).epoch;
+        if (!section->has_items && told == (uint64_t)least && own < least) return false;
+        if (section->is_admitted && told < (uint64_t)least && own <= least) return true;
+    }
+    return section->is_admitted = arrival_admit(&section->arrival, self->subscription);
+}
+
 static bool section_apply(struct intake *self) {
     struct arrival *arrival = &self->section.arrival;
     self->subscription = broker_topic_subscription(topic_of(self), arrival->head.bytes);
     if (self->section.start) return start_apply(self);
     if (!self->subscription) return subscription_create(self);
     if (self->subscription->is_fenced) return !pause_begin(self);
-    if (!arrival_admit(arrival, self->subscription)) return true;
+    if (!section_admit(self)) return true;
     self->traveller = traveller_get(self->subscription);
     traveller_look(self->traveller);
     self->acks = broker_subscription_acks(self->subscription);

@@ -331,19 +331,23 @@ static void on_loss_stored(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
+void replication_positions_store_loss(struct broker_subscription *cursor) {
+    struct positions *self = positions_of(cursor->topic);
+    if (!self) return replication_cursor_flush(cursor->cursor);
+    struct loss_flush *flush = RT_NEW(struct loss_flush);
+    flush->positions = self;
+    self->loss_flushes++;
+    broker_topic_hold(cursor->topic);
+    managed_cursor_flush(cursor->cursor, &flush->op, on_loss_stored);
+}
+
 // The next message of a restored cluster would hide what it has lost.
 bool broker_replication_admits(const struct broker_producer *producer,
                                struct proto_ml_position last, uint64_t latest_ms) {
     struct positions *self = positions_of(producer->topic);
     if (!self) return true;
     struct broker_subscription *cursor = replication_lacks_note_loss(producer, last, latest_ms);
-    if (cursor) {
-        struct loss_flush *flush = RT_NEW(struct loss_flush);
-        flush->positions = self;
-        self->loss_flushes++;
-        broker_topic_hold(producer->topic);
-        managed_cursor_flush(cursor->cursor, &flush->op, on_loss_stored);
-    }
+    if (cursor) replication_positions_store_loss(cursor);
     return !self->loss_flushes;
 }
 
@@ -407,9 +411,20 @@ void replication_positions_add(struct broker_topic *topic,
     positions_tick_later(self);
 }
 
+// A standby can be ahead, if it had trimmed entries whose acknowledgements a promotion has undone.
+static void takeover_tell(struct broker_topic *topic) {
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!ready_of(at) || at->is_mirror) continue;
+        traveller_note_news(traveller_get(at));
+        traveller_repeat(traveller_get(at));
+    }
+}
+
 static void positions_configure(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
     if (!self || self->role == topic->settings.standby) return;
+    if (self->role == BROKER_STANDBY_FOLLOWS && positions_lead(topic) && positions_epoch_min(topic))
+        takeover_tell(topic);
     self->role = topic->settings.standby;
     self->handover = HANDOVER_NONE;
     positions_tick_later(self);

@@ -161,11 +161,11 @@ void traveller_start_over(struct traveller *self) {
 }
 
 // A restored standby may still have a deleted subscription of this name, whose position is void.
+// The other cluster begins again with the new epoch, so an idle subscription tells its state, too.
 static void epoch_raise(struct traveller *self) {
     struct broker_subscription *subscription = self->subscription;
     if (!positions_lead(subscription->topic)) return;
     struct replication_group group = replication_group_load(subscription);
-    bool was_active = self->is_active;
     int64_t epoch = self->has_led ? 0 : tombstone_take(subscription) + 1;
     self->has_led = true;
     if (epoch < positions_epoch_min(subscription->topic))
@@ -174,7 +174,7 @@ static void epoch_raise(struct traveller *self) {
     group.epoch = epoch;
     replication_group_store(subscription, &group);
     traveller_moved(self);
-    if (was_active) traveller_note_news(self);
+    traveller_note_news(self);
 }
 
 // As in Pulsar, what an operator skips stays here, until a consumer goes on from there.
