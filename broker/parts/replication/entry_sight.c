@@ -44,8 +44,7 @@ static void restriction_note(const struct broker_replicator *self,
 
 static bool is_addressed(const struct broker_replicator *self, const struct managed_entry *entry,
                          const struct broker_entry_facts *facts, struct rt_bytes *schema) {
-    bool is_adopted =
-        self->leads && replication_refill_adopts(&self->refill, self->cluster, entry, facts);
+    bool is_adopted = replication_refill_adopts(&self->refill, self->cluster, entry, facts);
     if (facts->is_replicated && !is_adopted) return false;
     if (replication_entry_is_for(facts->parts.metadata, self->cluster, schema) || is_adopted)
         return true;

@@ -3,6 +3,7 @@
 #include "broker/parts/replication/refill.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "broker/catalog/policies/standby.h"
@@ -17,19 +18,19 @@
 
 #define STATE "geminga.refill.state"
 #define END "geminga.refill.end"
-#define ADOPTED "geminga.refill.adopted"
-#define KEPT "geminga.refill.kept"
 #define SOURCE "geminga.refill.source"
+#define CHECKED "geminga.refill.checked"
 
 // Replicators know the two refusals by these texts.
 #define IS_EARLY "The standby record of the active cluster has not arrived here"
-#define LACKS "The standby lacks messages, and has those up to "
+#define LACKS "This cluster lacks messages, and has those up to "
 
 static const struct proto_ml_position none = {-1, -1};
 
 struct claim {
+    // `theirs` is in front of the adopted messages. No ledger is meant that is newer than its date.
     struct replication_holdings holdings;
-    uint64_t date_ms;  // no ledger of the standby is meant that is newer; 0: not known
+    struct proto_ml_position last_copy;
 };
 
 static bool is_before(struct proto_ml_position a, struct proto_ml_position b) {
@@ -40,17 +41,92 @@ static const struct broker_standby *record_of(const struct broker_topic *topic) 
     return broker_namespace_standby(&topic->topics->spaces, &topic->name);
 }
 
+// ADOPTIONS
+
+// An earlier adoption stays if the other cluster has gone on from there. Otherwise it is back in
+// the log that it had before, and has those messages as its own, or has lost them again.
+void replication_adoptions_renew(struct replication_adoptions *adoptions,
+                                 const struct replication_holdings *holdings,
+                                 struct broker_dedup_last last, struct proto_ml_position end) {
+    struct replication_adoption *items = adoptions->items;
+    for (; adoptions->count; adoptions->count--) {
+        const struct replication_adoption *latest = &items[adoptions->count - 1];
+        if (is_before(latest->kept, holdings->theirs) &&
+            (!holdings->theirs_ms || holdings->theirs_ms > latest->source_ms))
+            break;
+    }
+    if (!is_before(holdings->theirs, last.position)) return;
+    if (adoptions->count == REPLICATION_ADOPTIONS_MAX) {  // the oldest two become one
+        items[1].kept = items[0].kept;
+        memmove(items, items + 1, --adoptions->count * sizeof(*items));
+    }
+    items[adoptions->count++] =
+        (struct replication_adoption){end, holdings->theirs, last.ledger_ms};
+}
+
+// A copy without a position, such as a piece of a split batch, may be among the lost ones.
+bool replication_adoptions_have(const struct replication_adoptions *adoptions, const char *cluster,
+                                const struct managed_entry *entry,
+                                const struct broker_entry_facts *facts) {
+    struct proto_ml_position source;
+    if (!facts->is_replicated || facts->is_marker) return false;
+    for (size_t i = 0; i < adoptions->count; i++) {
+        const struct replication_adoption *item = &adoptions->items[i];
+        if (is_before(item->end, entry->position)) continue;
+        return replication_entry_is_from(facts->parts.metadata, cluster) &&
+               (!broker_entry_source(facts->parts.metadata, &source) ||
+                is_before(item->kept, source));
+    }
+    return false;
+}
+
 // THE STORED REFILL
 
+struct adoption_names {
+    char end[40], kept[40], date[40];
+};
+
+static struct adoption_names adoption_names_of(size_t index) {
+    struct adoption_names names;
+    snprintf(names.end, sizeof(names.end), "geminga.refill.adopted%u", (unsigned)index);
+    snprintf(names.kept, sizeof(names.kept), "geminga.refill.kept%u", (unsigned)index);
+    snprintf(names.date, sizeof(names.date), "geminga.refill.date%u", (unsigned)index);
+    return names;
+}
+
+static void adoptions_load(const struct managed_cursor *cursor, struct replication_adoptions *all) {
+    for (; all->count < REPLICATION_ADOPTIONS_MAX; all->count++) {
+        const struct adoption_names names = adoption_names_of(all->count);
+        int64_t date_ms;
+        if (!managed_cursor_number(cursor, names.date, &date_ms)) return;
+        all->items[all->count] = (struct replication_adoption){
+            replication_cursor_position(cursor, names.end),
+            replication_cursor_position(cursor, names.kept), (uint64_t)date_ms};
+    }
+}
+
+static void adoptions_store(struct managed_cursor *cursor,
+                            const struct replication_adoptions *all) {
+    for (size_t i = 0; i < REPLICATION_ADOPTIONS_MAX; i++) {
+        const struct adoption_names names = adoption_names_of(i);
+        const bool is_used = i < all->count;
+        const int64_t date_ms = (int64_t)all->items[i].source_ms;
+        replication_cursor_position_set(cursor, names.end, is_used ? all->items[i].end : none);
+        replication_cursor_position_set(cursor, names.kept, is_used ? all->items[i].kept : none);
+        managed_cursor_set_number(cursor, names.date, is_used ? &date_ms : NULL);
+    }
+}
+
 struct replication_refill replication_refill_load(const struct broker_subscription *cursor) {
+    struct replication_refill refill = {.end = none, .source = none};
     int64_t state = REFILL_OVER;
-    if (!cursor->cursor) return (struct replication_refill){REFILL_OVER, none, none, none, none};
+    if (!cursor->cursor) return refill;
     (void)managed_cursor_number(cursor->cursor, STATE, &state);
-    return (struct replication_refill){(enum replication_refill_state)state,
-                                       replication_cursor_position(cursor->cursor, END),
-                                       replication_cursor_position(cursor->cursor, ADOPTED),
-                                       replication_cursor_position(cursor->cursor, KEPT),
-                                       replication_cursor_position(cursor->cursor, SOURCE)};
+    refill.state = (enum replication_refill_state)state;
+    refill.end = replication_cursor_position(cursor->cursor, END);
+    refill.source = replication_cursor_position(cursor->cursor, SOURCE);
+    adoptions_load(cursor->cursor, &refill.adoptions);
+    return refill;
 }
 
 struct replication_refill replication_refill_find(const struct broker_topic *topic,
@@ -61,21 +137,15 @@ struct replication_refill replication_refill_find(const struct broker_topic *top
             return replication_refill_load(at);
     }
     *cluster = NULL;
-    return (struct replication_refill){REFILL_OVER, none, none, none, none};
+    return (struct replication_refill){.end = none, .source = none};
 }
 
-// A copy without a position, such as a piece of a split batch, may be among the lost ones.
-bool replication_refill_adopts(const struct replication_refill *refill, const char *cluster,
-                               const struct managed_entry *entry,
-                               const struct broker_entry_facts *facts) {
-    struct proto_ml_position source;
-    if (!facts->is_replicated || facts->is_marker || is_before(refill->adopted, entry->position) ||
-        !replication_entry_is_from(facts->parts.metadata, cluster))
-        return false;
-    return !broker_entry_source(facts->parts.metadata, &source) || is_before(refill->kept, source);
+const char *replication_kept_tails_key(const char *cluster, struct rt_buf *key) {
+    rt_buf_print(key, UNSENT_PROPERTY ".%s%c", cluster, 0);
+    return (const char *)key->data;
 }
 
-// THE ACTIVE CLUSTER
+// THE CLUSTER THAT CLAIMS
 
 // A topic's own list of clusters may name a third one.
 bool replication_leads(const struct broker_subscription *cursor) {
@@ -94,6 +164,23 @@ bool replication_leads(const struct broker_subscription *cursor) {
     return is_standby;
 }
 
+// A planned switch waits for the answer, so a later epoch needs no claim.
+uint64_t replication_unchecked_epoch(const struct broker_subscription *cursor) {
+    const struct broker_standby *record = cursor->cursor ? record_of(cursor->topic) : NULL;
+    int64_t checked = 0;
+    if (!record || record->forced_epoch != record->epoch ||
+        strcmp(record->active, broker_replication_cluster(cursor)) != 0 ||
+        broker_name_is_system(&cursor->topic->name))
+        return 0;
+    (void)managed_cursor_number(cursor->cursor, CHECKED, &checked);
+    return (uint64_t)checked == record->epoch ? 0 : record->epoch;
+}
+
+void replication_epoch_note_checked(struct broker_subscription *cursor, uint64_t epoch) {
+    const int64_t number = (int64_t)epoch;
+    managed_cursor_set_number(cursor->cursor, CHECKED, &number);
+}
+
 struct broker_dedup_last replication_last_copy_of(const struct broker_subscription *cursor) {
     struct rt_buf name = {0};
     rt_buf_print(&name, "%s-->%s", cursor->name, cursor->topic->topics->spaces.cluster);
@@ -102,35 +189,65 @@ struct broker_dedup_last replication_last_copy_of(const struct broker_subscripti
     return last;
 }
 
-// Messages from before the replication are owed only while no later one has arrived: behind it
-// they would replace newer values. Adopted messages count as this cluster's.
+// Returns the adoption that has the last copy, or NULL.
+static const struct replication_adoption *adoption_of(const struct replication_refill *refill,
+                                                      struct broker_dedup_last copy) {
+    if (!refill->adoptions.count || broker_position_compare(copy.position, refill->source))
+        return NULL;
+    const struct replication_adoption *last = &refill->adoptions.items[refill->adoptions.count - 1];
+    return last->source_ms == copy.ledger_ms ? last : NULL;
+}
+
+bool replication_loss_is_new(const struct broker_subscription *cursor,
+                             const struct broker_producer *producer) {
+    const struct replication_refill refill = replication_refill_load(cursor);
+    const struct broker_dedup_last copy = replication_last_copy_of(cursor);
+    return !adoption_of(&refill, copy) &&
+           !replication_log_has(replication_property_of(producer, REPLICATION_LOG_PROPERTY),
+                                copy.position, copy.ledger_ms);
+}
+
+// Messages from before the replication are owed to a standby only while no later one has arrived:
+// behind it they would replace newer values. Adopted messages count as this cluster's.
 static struct claim claim_of(const struct broker_subscription *cursor,
                              struct proto_ml_position confirmed) {
     const struct replication_refill refill = replication_refill_load(cursor);
     const struct broker_dedup_last copy = replication_last_copy_of(cursor);
-    bool is_adopted = !broker_position_compare(copy.position, refill.source);
-    if (confirmed.ledger < 0 && refill.state != REFILL_WHOLE)
+    const struct replication_adoption *adoption = adoption_of(&refill, copy);
+    if (confirmed.ledger < 0 && refill.state != REFILL_WHOLE && replication_leads(cursor))
         confirmed = replication_lacks_older(cursor);
-    return (struct claim){{confirmed, is_adopted ? refill.kept : copy.position}, copy.ledger_ms};
+    return (struct claim){{confirmed, adoption ? adoption->kept : copy.position, copy.ledger_ms},
+                          copy.position};
 }
 
 bool replication_has_claim(const struct broker_subscription *cursor,
                            struct proto_ml_position confirmed) {
     const struct replication_holdings claimed = claim_of(cursor, confirmed).holdings;
-    return claimed.of_active.ledger >= 0 || claimed.of_standby.ledger >= 0;
+    return claimed.ours.ledger >= 0 || claimed.theirs.ledger >= 0;
+}
+
+static void position_print(struct proto_ml_position position, struct rt_buf *text) {
+    rt_buf_print(text, "%" PRId64 " %" PRId64 " ", position.ledger, position.entry);
+}
+
+static bool position_take(struct rt_bytes *text, struct proto_ml_position *position) {
+    return replication_number_take(text, &position->ledger) &&
+           replication_number_take(text, &position->entry);
 }
 
 static void holdings_print(const struct replication_holdings *holdings, struct rt_buf *text) {
-    rt_buf_print(text, "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " ",
-                 holdings->of_active.ledger, holdings->of_active.entry, holdings->of_standby.ledger,
-                 holdings->of_standby.entry);
+    position_print(holdings->ours, text);
+    position_print(holdings->theirs, text);
+    rt_buf_print(text, "%" PRIu64 " ", holdings->theirs_ms);
 }
 
 static bool holdings_take(struct rt_bytes *text, struct replication_holdings *holdings) {
-    return replication_number_take(text, &holdings->of_active.ledger) &&
-           replication_number_take(text, &holdings->of_active.entry) &&
-           replication_number_take(text, &holdings->of_standby.ledger) &&
-           replication_number_take(text, &holdings->of_standby.entry);
+    int64_t date_ms = 0;
+    bool is_valid = position_take(text, &holdings->ours) &&
+                    position_take(text, &holdings->theirs) &&
+                    replication_number_take(text, &date_ms);
+    holdings->theirs_ms = (uint64_t)date_ms;
+    return is_valid;
 }
 
 void replication_claim_print(const struct broker_subscription *cursor,
@@ -138,11 +255,13 @@ void replication_claim_print(const struct broker_subscription *cursor,
     const struct claim claim = claim_of(cursor, confirmed);
     const struct broker_standby *record = record_of(cursor->topic);
     holdings_print(&claim.holdings, text);
-    rt_buf_print(text, "%" PRIu64 " %" PRIu64 " ", claim.date_ms, record ? record->epoch : 0);
+    rt_buf_print(text, "%" PRIu64 " ", record ? record->epoch : 0);
+    position_print(claim.last_copy, text);
 }
 
 bool replication_claim_is_refused(const char *why) {
-    return strstr(why, IS_EARLY) || strstr(why, LACKS);
+    return strstr(why, IS_EARLY) || strstr(why, LACKS) || strstr(why, REPLICATION_UNANSWERED) ||
+           strstr(why, REPLICATION_FORGOT_TAILS);
 }
 
 bool replication_holdings_read(const char *why, struct replication_holdings *holdings) {
@@ -152,34 +271,31 @@ bool replication_holdings_read(const char *why, struct replication_holdings *hol
 }
 
 struct replication_refill replication_refill_begin(struct broker_subscription *cursor,
-                                                   struct proto_ml_position confirmed,
                                                    const struct replication_holdings *holdings) {
     const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
     const struct proto_ml_position end = broker_position_of(spans, broker_ledger_list_last(spans));
-    bool is_whole =
-        holdings->of_active.ledger < 0 || replication_refill_load(cursor).state == REFILL_WHOLE;
-    const int64_t state = is_whole ? REFILL_WHOLE : REFILL_IN_PART;
-    if (is_before(holdings->of_standby, claim_of(cursor, confirmed).holdings.of_standby)) {
-        replication_cursor_position_set(cursor->cursor, ADOPTED, end);
-        replication_cursor_position_set(cursor->cursor, KEPT, holdings->of_standby);
-        const struct proto_ml_position source = replication_last_copy_of(cursor).position;
-        replication_cursor_position_set(cursor->cursor, SOURCE, source);
-        replication_lacks_note_lost(cursor, source);
+    const struct broker_dedup_last copy = replication_last_copy_of(cursor);
+    struct replication_refill refill = replication_refill_load(cursor);
+    const int64_t state =
+        holdings->ours.ledger < 0 || refill.state == REFILL_WHOLE ? REFILL_WHOLE : REFILL_IN_PART;
+    replication_adoptions_renew(&refill.adoptions, holdings, copy, end);
+    adoptions_store(cursor->cursor, &refill.adoptions);
+    if (is_before(holdings->theirs, copy.position)) {
+        replication_cursor_position_set(cursor->cursor, SOURCE, copy.position);
+        replication_lacks_note_lost(cursor, copy.position);
     }
     replication_cursor_position_set(cursor->cursor, END, end);
     managed_cursor_set_number(cursor->cursor, STATE, &state);
     return replication_refill_load(cursor);
 }
 
-void replication_refill_end(struct broker_subscription *cursor, struct replication_refill *refill,
-                            bool is_complete) {
-    if (is_complete)
-        replication_lacks_note_refill(cursor, refill->state == REFILL_WHOLE, refill->source);
+void replication_refill_end(struct broker_subscription *cursor, struct replication_refill *refill) {
+    replication_lacks_note_refill(cursor, refill->state == REFILL_WHOLE, refill->source);
     refill->state = REFILL_OVER;
     managed_cursor_set_number(cursor->cursor, STATE, NULL);
 }
 
-// THE STANDBY
+// THE CLUSTER THAT ANSWERS
 
 // Returns the last of the claimed messages of this cluster that its log has, or has trimmed. After
 // a restore or a new installation, ledgers have later dates.
@@ -187,14 +303,15 @@ static struct proto_ml_position own_last_find(const struct broker_subscription *
                                               const struct claim *claim) {
     const struct managed_ledger *log = cursor->topic->log;
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
-    const struct proto_ml_position claimed = claim->holdings.of_standby;
+    const struct proto_ml_position claimed = claim->last_copy;
+    const uint64_t date_ms = claim->holdings.theirs_ms;
     struct proto_ml_position last = none;
     replication_confirmed_load(cursor->cursor, &last);
     for (size_t i = spans->count; i-- > 0 && is_before(last, claimed);) {
         const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
         const struct proto_ml_position end = {span->ledger, (int64_t)span->entries - 1};
         if (span->entries && span->ledger <= claimed.ledger && is_before(last, end) &&
-            (!claim->date_ms || managed_ledger_date_of(log, span->ledger) <= claim->date_ms))
+            (!date_ms || managed_ledger_date_of(log, span->ledger) <= date_ms))
             last = end;
     }
     return is_before(last, claimed) ? last : claimed;
@@ -206,24 +323,23 @@ bool replication_claim_refuses(const struct broker_topic *topic,
     struct rt_bytes text = replication_property_of(producer, REPLICATION_CLAIM_PROPERTY);
     const struct broker_standby *record = record_of(topic);
     struct claim claim;
-    int64_t date_ms, epoch;
-    if (!holdings_take(&text, &claim.holdings) || !replication_number_take(&text, &date_ms) ||
-        !replication_number_take(&text, &epoch))
+    int64_t epoch;
+    if (!holdings_take(&text, &claim.holdings) || !replication_number_take(&text, &epoch) ||
+        !position_take(&text, &claim.last_copy))
         return false;
-    claim.date_ms = (uint64_t)date_ms;
     rt_buf_clear(why);
     if (!record || record->epoch < (uint64_t)epoch) {
         rt_buf_print(why, IS_EARLY "%c", 0);
         return true;
     }
-    if (!record->active[0] || strcmp(record->active, topic->topics->spaces.cluster) == 0)
-        return false;
+    if (!record->active[0]) return false;
     const struct broker_subscription *cursor = replication_cursor_of(producer);
-    const struct replication_holdings held = {
-        broker_dedup_last_of(topic, producer->name).position,
-        cursor && cursor->cursor ? own_last_find(cursor, &claim) : claim.holdings.of_standby};
-    if (!is_before(held.of_active, claim.holdings.of_active) &&
-        !is_before(held.of_standby, claim.holdings.of_standby))
+    const struct proto_ml_position own =
+        cursor && cursor->cursor ? own_last_find(cursor, &claim) : claim.holdings.theirs;
+    const struct replication_holdings held = {broker_dedup_last_of(topic, producer->name).position,
+                                              own, managed_ledger_date_of(topic->log, own.ledger)};
+    if (!is_before(held.ours, claim.holdings.ours) &&
+        !is_before(held.theirs, claim.holdings.theirs))
         return false;
     rt_buf_print(why, LACKS);
     holdings_print(&held, why);

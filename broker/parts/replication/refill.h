@@ -1,14 +1,18 @@
-// Refilling a standby that has lost messages: it was installed anew or restored, or the topic was
-// deleted there.
+// What becomes of messages that the other cluster of a standby namespace has lost: it was installed
+// anew or restored, or the topic was deleted there.
 //
-// The producer of the active cluster's replicator makes a claim: the last message of each cluster
-// that the standby must have. A standby that lacks one refuses the producer, and says what it has.
-// So no later message overtakes the lost ones, and a crash only repeats the refusal. The replicator
-// then moves its cursor back. Each producer first names the subscriptions, so that the standby
-// trims none of their messages.
+// The producer of a replicator makes a claim: the last message of each cluster that the other one
+// must have. A cluster that lacks one refuses the producer, and says what it has. So no later
+// message overtakes the lost ones, and a crash only repeats the refusal. The replicator then moves
+// its cursor back, and sends them again. The role of the receiver decides the rest: a standby
+// stores them, and an active cluster refuses them, so that they become an unsent tail (../standby).
 //
-// Lost messages that the standby had itself published are adopted: they are sent, and named in
-// reports of positions, as if they had been published here.
+// The active cluster claims with each producer, which first names the subscriptions, so that the
+// standby trims none of their messages. A former one claims once after each forced promotion.
+//
+// Lost messages that the other cluster had itself published are adopted: they are sent, and named
+// in reports of positions, as if they had been published here. Its next message would hide that
+// loss, so its replicator is refused until the claim is answered.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REFILL_H
@@ -18,12 +22,38 @@
 #include "broker/topic/topic.h"
 
 #define REPLICATION_CLAIM_PROPERTY "geminga.claim"
+// The property with the unsent tails of a topic (../standby). Its replicators take it along.
+#define UNSENT_PROPERTY "geminga.unsent"
+// Refusals of a replicator's producer.
+#define REPLICATION_FORGOT_TAILS "Your cluster has lost the record of its unsent messages"
+#define REPLICATION_UNANSWERED "Your cluster has lost messages, and has not yet been asked which"
 
-// The last message of each cluster that the standby has, by its position where it was published.
+// The last message of each cluster that the other one has, by its position where it was published.
 // Ledger -1: none.
 struct replication_holdings {
-    struct proto_ml_position of_active, of_standby;
+    struct proto_ml_position ours, theirs;  // as the claiming cluster sees them
+    uint64_t theirs_ms;                     // the date of that ledger; 0: not known
 };
+
+// One loss of the other cluster's own messages. Their copies up to `end` here are adopted if their
+// position there was behind `kept`.
+struct replication_adoption {
+    struct proto_ml_position end, kept;
+    uint64_t source_ms;  // the latest date of their ledgers there
+};
+enum { REPLICATION_ADOPTIONS_MAX = 4 };
+struct replication_adoptions {
+    struct replication_adoption items[REPLICATION_ADOPTIONS_MAX];  // oldest first
+    size_t count;
+};
+// `holdings` are those after a loss, and `last` is the last copy here, in a log that ends at `end`.
+// Pure.
+void replication_adoptions_renew(struct replication_adoptions *adoptions,
+                                 const struct replication_holdings *holdings,
+                                 struct broker_dedup_last last, struct proto_ml_position end);
+bool replication_adoptions_have(const struct replication_adoptions *adoptions, const char *cluster,
+                                const struct managed_entry *entry,
+                                const struct broker_entry_facts *facts);
 
 // The values are stored.
 enum replication_refill_state { REFILL_OVER, REFILL_IN_PART, REFILL_WHOLE };
@@ -31,43 +61,51 @@ enum replication_refill_state { REFILL_OVER, REFILL_IN_PART, REFILL_WHOLE };
 // The latest refill, as the replicator's cursor stores it. Ledger -1: there was none.
 struct replication_refill {
     enum replication_refill_state state;
-    struct proto_ml_position end;  // of this log when it began
-    // Entries up to `adopted` here are adopted if their position in the standby was behind `kept`.
-    // `source` is that position of the last one.
-    struct proto_ml_position adopted, kept, source;
+    struct proto_ml_position end;     // of this log when it began
+    struct proto_ml_position source;  // of the last adopted message, in the other cluster
+    struct replication_adoptions adoptions;
 };
 struct replication_refill replication_refill_load(const struct broker_subscription *cursor);
 // Returns the refill of any cursor of the topic, and sets its cluster. NULL there: there was none.
 struct replication_refill replication_refill_find(const struct broker_topic *topic,
                                                   const char **cluster);
-bool replication_refill_adopts(const struct replication_refill *refill, const char *cluster,
-                               const struct managed_entry *entry,
-                               const struct broker_entry_facts *facts);
+static inline bool replication_refill_adopts(const struct replication_refill *refill,
+                                             const char *cluster, const struct managed_entry *entry,
+                                             const struct broker_entry_facts *facts) {
+    return replication_adoptions_have(&refill->adoptions, cluster, entry, facts);
+}
+// Appends the key of the property that keeps the tails of `cluster` in another one, and returns it.
+const char *replication_kept_tails_key(const char *cluster, struct rt_buf *key);
 // Returns the last message that the cursor's cluster has sent here.
 struct broker_dedup_last replication_last_copy_of(const struct broker_subscription *cursor);
 
-// THE ACTIVE CLUSTER. `confirmed` is the last message that the standby has confirmed.
+// THE CLUSTER THAT CLAIMS. `confirmed` is the last message that the other one has confirmed.
 
 // Whether this cluster is the active one of the topic, and the cursor's cluster is its standby.
 bool replication_leads(const struct broker_subscription *cursor);
-// Whether the standby must have any message.
+// Returns the epoch in which the cursor's cluster was promoted by force, if it has not accepted a
+// claim since; otherwise 0.
+uint64_t replication_unchecked_epoch(const struct broker_subscription *cursor);
+void replication_epoch_note_checked(struct broker_subscription *cursor, uint64_t epoch);
+// Whether the producer, which is of the cursor's cluster, shows a loss that is not adopted.
+bool replication_loss_is_new(const struct broker_subscription *cursor,
+                             const struct broker_producer *producer);
+// Whether the other cluster must have any message.
 bool replication_has_claim(const struct broker_subscription *cursor,
                            struct proto_ml_position confirmed);
 void replication_claim_print(const struct broker_subscription *cursor,
                              struct proto_ml_position confirmed, struct rt_buf *text);
-// Whether this is the reason of a refusal by replication_claim_refuses.
+// Whether this is the reason of a refusal by replication_claim_refuses, or one of those above.
 bool replication_claim_is_refused(const char *why);
-// Returns false if that reason names no holdings, because the other cluster is no standby yet.
+// Returns false if that reason names no holdings, because the other cluster lacks the record.
 bool replication_holdings_read(const char *why, struct replication_holdings *holdings);
 // Changes the numbers of the cursor. The caller moves it in the same turn.
 struct replication_refill replication_refill_begin(struct broker_subscription *cursor,
-                                                   struct proto_ml_position confirmed,
                                                    const struct replication_holdings *holdings);
-// `is_complete`: the standby has confirmed the log up to refill->end.
-void replication_refill_end(struct broker_subscription *cursor, struct replication_refill *refill,
-                            bool is_complete);
+// The cursor has passed refill->end.
+void replication_refill_end(struct broker_subscription *cursor, struct replication_refill *refill);
 
-// THE STANDBY
+// THE CLUSTER THAT ANSWERS
 
 // Whether the producer of a replicator is refused for its claim. Then `why` has the reason, which
 // ends with a 0.

@@ -149,13 +149,27 @@ struct broker_replicator *broker_replicator_of(const struct broker_subscription 
     return self ? replicator_find(self, cluster) : NULL;
 }
 
-uint64_t broker_replication_take_refused(struct broker_topic *topic, const char *cluster) {
+uint64_t broker_replication_take_refused(struct broker_topic *topic, const char *cluster,
+                                         struct replication_adoptions *adoptions) {
     const struct replication *self = replication_of(topic);
     struct broker_replicator *replicator = self ? replicator_find(self, cluster) : NULL;
     uint64_t refused = replicator ? replicator->refused : 0;
     if (!refused) return 0;
     replicator->refused = 0;
-    return broker_acks_has(broker_subscription_acks(replicator->cursor), refused) ? 0 : refused;
+    // An operator may have reset the cursor to a message in front of some that have arrived. That
+    // one holds replication up until it is skipped.
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    if (broker_acks_has(broker_subscription_acks(replicator->cursor), refused) ||
+        refused <= broker_ordinal_upto(spans, replicator->confirmed))
+        return 0;
+    *adoptions = replicator->refill.adoptions;
+    return refused;
+}
+
+void broker_replication_tell_tails(struct broker_topic *topic, const char *cluster) {
+    const struct replication *self = replication_of(topic);
+    struct broker_replicator *replicator = self ? replicator_find(self, cluster) : NULL;
+    if (replicator) broker_replicator_renew(replicator);
 }
 
 // WHAT OPERATORS SEE
@@ -172,8 +186,8 @@ bool broker_replication_view(const struct broker_subscription *cursor,
         view->held_up_ns = rt_loop_now(replicator->loop) - replicator->standstill.reported_ns;
     view->queue = replicator->queue;
     view->has_confirmed = replicator->confirmed.ledger >= 0;
-    view->awaits_standby = replicator->leads && !view->is_connected &&
-                           replication_has_claim(cursor, replicator->confirmed);
+    view->awaits_answer = broker_replicator_claims(replicator) && !view->is_connected &&
+                          replication_has_claim(cursor, replicator->confirmed);
     view->is_refilling = replicator->refill.state != REFILL_OVER;
     view->delay_s = broker_replicator_delay_s(replicator);
     view->trouble = broker_replicator_trouble(replicator);
@@ -452,21 +466,36 @@ static void replication_configure(struct broker_topic *topic) {
     replicators_update(topic);
 }
 
+// Returns the replicator that has to claim before the producer of its cluster may publish, or NULL.
+static struct broker_replicator *claimant_of(const struct broker_producer *producer) {
+    const struct broker_subscription *cursor = replication_cursor_of(producer);
+    struct broker_replicator *replicator = cursor ? broker_replicator_of(cursor) : NULL;
+    bool claims = replicator && broker_replicator_claims(replicator);
+    return claims && replication_loss_is_new(cursor, producer) ? replicator : NULL;
+}
+
 // Positions in this topic may be named to the replicator's cluster, once this one sends to it.
 static void replication_arrives(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
-    if (producer->is_replicator && topic->log) managed_ledger_date_new_ledgers(topic->log);
+    if (!producer->is_replicator || !topic->log) return;
+    managed_ledger_date_new_ledgers(topic->log);
+    struct broker_replicator *claimant = claimant_of(producer);
+    if (claimant) broker_replicator_claim_again(claimant);
 }
 
 static bool replication_refuses(const struct broker_topic *topic,
                                 const struct broker_producer *producer,
                                 struct broker_refusal *refusal) {
     struct common *common = producer->is_replicator ? common_of(topic->topics) : NULL;
-    if (!common || !topic->name.is_persistent ||
-        !replication_claim_refuses(topic, producer, &common->refusal))
+    if (!common || !topic->name.is_persistent) return false;
+    const struct broker_replicator *claimant = claimant_of(producer);
+    if (replication_claim_refuses(topic, producer, &common->refusal))
+        *refusal =
+            (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, (const char *)common->refusal.data};
+    else if (claimant && claimant->state != REPLICATOR_STARTED)
+        *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, REPLICATION_UNANSWERED};
+    else
         return false;
-    *refusal =
-        (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, (const char *)common->refusal.data};
     return true;
 }
 

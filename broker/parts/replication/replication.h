@@ -33,7 +33,7 @@ struct broker_replication_view {
     uint64_t delay_s;       // age of the oldest entry that is on its way
     uint64_t held_up_ns;    // since the trouble was logged; 0: there is none
     bool has_confirmed;     // any message, ever
-    bool awaits_standby;    // which has not yet said whether it has lost messages (refill.h)
+    bool awaits_answer;     // whether the other cluster has lost messages (refill.h)
     bool is_refilling;
     enum replicated_queue queue;
     const char *trouble;  // why nothing is sent; "": nothing is wrong. Valid in this turn
@@ -48,8 +48,12 @@ static inline const char *broker_replication_cluster(const struct broker_subscri
 }
 
 // Returns the ordinal of a message that the cluster has refused because it is the active one, and
-// forgets it. 0: there is none. The topic is woken when there is one.
-uint64_t broker_replication_take_refused(struct broker_topic *topic, const char *cluster);
+// forgets it. 0: there is none. The topic is woken when there is one. `adoptions` gets the
+// copies that the cluster lacks, too.
+uint64_t broker_replication_take_refused(struct broker_topic *topic, const char *cluster,
+                                         struct replication_adoptions *adoptions);
+// The replicator to the cluster gets a new producer, which brings the records of unsent tails.
+void broker_replication_tell_tails(struct broker_topic *topic, const char *cluster);
 // For requests to other clusters that concern no topic.
 struct replication_remotes *broker_replication_remotes(const struct broker_topics *topics);
 

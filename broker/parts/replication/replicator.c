@@ -181,59 +181,74 @@ static void refill_begin(struct broker_replicator *self,
     struct broker_subscription *cursor = self->cursor;
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     uint64_t done = broker_subscription_acks(cursor)->done;
+    self->refill = replication_refill_begin(cursor, holdings);
     const struct proto_ml_position claimed =
         self->confirmed.ledger < 0 ? replication_lacks_older(cursor) : self->confirmed;
-    self->refill = replication_refill_begin(cursor, self->confirmed, holdings);
-    if (broker_position_compare(holdings->of_active, claimed) < 0)
-        self->confirmed = holdings->of_active;
+    if (broker_position_compare(holdings->ours, claimed) < 0) self->confirmed = holdings->ours;
     uint64_t held = broker_ordinal_upto(spans, self->confirmed);
     broker_subscription_reset(cursor, broker_ledger_list_first(spans));
     (void)managed_cursor_ack_upto(cursor->cursor, held < done ? held : done);
     replication_compacted_confirm(&self->compacted, cursor, self->confirmed);
     replication_doubt_store(cursor->cursor, self->doubts_copies, self->confirmed);
-    replication_cursor_flush(cursor->cursor);
+    replication_positions_store_loss(cursor);
     self->passed = broker_ledger_list_last(spans);
-    replication_positions_start_over(self->topic);
-    rt_log_warn("broker", "the standby lacks messages, which are sent again topic=%s cluster=%s",
-                self->topic->full, self->cluster);
+    if (self->leads)
+        replication_positions_start_over(self->topic);
+    else
+        broker_replication_note_hidden(self->topic);
 }
 
 static void claim_refused(struct broker_replicator *self, const char *why) {
     struct replication_holdings holdings;
-    bool refills = self->leads && replication_holdings_read(why, &holdings);
-    replicator_fail(self, refills ? "the standby lacks messages, which are sent again" : why);
-    if (refills) refill_begin(self, &holdings);
+    if (!broker_replicator_claims(self) || !replication_holdings_read(why, &holdings))
+        return replicator_fail(self, why);
+    why = self->leads ? "the standby lacks messages, which are sent again"
+                      : "the promoted cluster lacks messages, which count as unsent";
+    replicator_fail(self, why);
+    refill_begin(self, &holdings);
+    rt_log_warn("broker", "%s topic=%s cluster=%s", why, self->topic->full, self->cluster);
 }
 
+// A refill goes on in any role, since the other cluster lacks the rest all the same.
 void replicator_refill_check(struct broker_replicator *self) {
-    if (self->refill.state == REFILL_OVER || !self->cursor) return;
-    bool is_complete =
-        self->leads && !self->compacted.is_open &&
-        broker_subscription_acks(self->cursor)->done >=
-            broker_ordinal_upto(managed_ledger_spans(self->topic->log), self->refill.end);
-    if (is_complete || !self->leads)
-        replication_refill_end(self->cursor, &self->refill, is_complete);
-    if (is_complete)
+    if (self->refill.state == REFILL_OVER || !self->cursor || self->compacted.is_open ||
+        broker_subscription_acks(self->cursor)->done <
+            broker_ordinal_upto(managed_ledger_spans(self->topic->log), self->refill.end))
+        return;
+    replication_refill_end(self->cursor, &self->refill);
+    if (self->leads)
         rt_log_info("broker", "the standby has all messages again topic=%s cluster=%s",
                     self->topic->full, self->cluster);
 }
 
-// QUEUES
-
-// Only a new producer names a queue or makes a claim.
-void broker_replicator_follow_topic(struct broker_replicator *self) {
-    const uint64_t queue_id = broker_topic_queue_id(self->topic);
-    bool has_led = self->leads;
-    self->leads = replication_leads(self->cursor);
-    replicator_refill_check(self);
-    bool claims = self->leads && !has_led && replication_has_claim(self->cursor, self->confirmed);
-    if (self->queue_id == queue_id && !claims) return;
-    if (self->queue_id != queue_id) self->queue = REPLICATED_QUEUE_UNREFUSED;
-    self->queue_id = queue_id;
+void broker_replicator_renew(struct broker_replicator *self) {
     self->is_idle = false;
     if (self->state != REPLICATOR_WAITING) return stop(self);
     rt_timer_cancel(&self->timer);
     replicator_start(self);
+}
+
+void broker_replicator_claim_again(struct broker_replicator *self) {
+    const struct proto_ml_position last = replication_last_copy_of(self->cursor).position;
+    if (!broker_position_compare(last, self->doubted)) return;
+    self->doubted = last;
+    broker_replicator_renew(self);
+}
+
+// QUEUES
+
+void broker_replicator_follow_topic(struct broker_replicator *self) {
+    const uint64_t queue_id = broker_topic_queue_id(self->topic);
+    const uint64_t epoch = replication_unchecked_epoch(self->cursor);
+    const bool has_led = self->leads, is_deposed = epoch && epoch != self->unchecked_epoch;
+    self->leads = replication_leads(self->cursor);
+    self->unchecked_epoch = epoch;
+    replicator_refill_check(self);
+    bool claims = self->leads && !has_led && replication_has_claim(self->cursor, self->confirmed);
+    if (self->queue_id == queue_id && !claims && !is_deposed) return;
+    if (self->queue_id != queue_id) self->queue = REPLICATED_QUEUE_UNREFUSED;
+    self->queue_id = queue_id;
+    broker_replicator_renew(self);
 }
 
 // The other cluster gets the messages that wait in the queue, and none that were consumed before it
@@ -272,6 +287,8 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     if (client_producer_partitions(self->producer))
         return replicator_fail(self,
                                "the topic has partitions there and none here; make them equal");
+    if (self->unchecked_epoch) replication_epoch_note_checked(self->cursor, self->unchecked_epoch);
+    self->unchecked_epoch = 0;
     self->state = REPLICATOR_STARTED;
     self->busy_ns = rt_loop_now(self->loop);
     self->connected_ms = broker_stats_now_ms(self->topic->topics);
@@ -292,6 +309,9 @@ static void on_interrupted(struct client_producer_owner *owner, const char *why)
     bool is_of_old_epoch = self->cursor && self->in_flight && strstr(why, REPLICATION_OLD_EPOCH);
     if (is_of_old_epoch)
         self->refused = rt_container_of(self->sends.next, struct replicated_send, link)->ordinal;
+    // Only entries of the log can be set aside.
+    if (is_of_old_epoch && self->compacted.is_open)
+        replication_compacted_close(&self->compacted, self->cursor);
     replicator_fail(self, why);
     if (is_of_old_epoch) broker_topic_wake(self->topic);
 }
@@ -313,15 +333,24 @@ static void on_room(struct client_producer_owner *owner) {
     replicator_go_on(rt_container_of(owner, struct broker_replicator, events));
 }
 
+// Returns the number of pairs that it has added for the property of the topic.
+static size_t stored_add(const struct broker_replicator *self, const char *key,
+                         struct proto_pulsar_property *pair) {
+    *pair = (struct proto_pulsar_property){rt_bytes_of(key),
+                                           managed_ledger_property(self->topic->log, key)};
+    return pair->value.size != 0;
+}
+
 static void producer_open(struct broker_replicator *self) {
-    struct rt_buf name = {0}, log = {0}, claim = {0};
+    struct rt_buf name = {0}, log = {0}, claim = {0}, key = {0};
     self->state = REPLICATOR_STARTING;
     rt_buf_print(&name, REPLICATION_CURSOR_PREFIX "%s-->%s", self->topic->topics->spaces.cluster,
                  self->cluster);
     rt_buf_append(&name, RT_BYTES("", 1));
     if (self->topic->log) replication_log_describe(self->topic, self->confirmed, &log);
-    if (self->leads) replication_claim_print(self->cursor, self->confirmed, &claim);
-    struct proto_pulsar_property properties[3];
+    if (broker_replicator_claims(self))
+        replication_claim_print(self->cursor, self->confirmed, &claim);
+    struct proto_pulsar_property properties[5];
     size_t count = 0;
     if (claim.size)
         properties[count++] = (struct proto_pulsar_property){
@@ -329,10 +358,12 @@ static void producer_open(struct broker_replicator *self) {
     if (log.size)
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY), rt_buf_bytes(&log)};
-    if (self->queue_id)
-        properties[count++] = (struct proto_pulsar_property){
-            RT_BYTES_LITERAL(BROKER_QUEUE_ID_PROPERTY),
-            managed_ledger_property(self->topic->log, BROKER_QUEUE_ID_PROPERTY)};
+    if (self->queue_id) count += stored_add(self, BROKER_QUEUE_ID_PROPERTY, &properties[count]);
+    if (self->topic->log) {
+        count += stored_add(self, UNSENT_PROPERTY, &properties[count]);
+        count +=
+            stored_add(self, replication_kept_tails_key(self->cluster, &key), &properties[count]);
+    }
     const struct client_producer_options options = {.topic = self->topic->full,
                                                     .properties = properties,
                                                     .properties_count = count,
@@ -351,6 +382,7 @@ static void producer_open(struct broker_replicator *self) {
     rt_buf_fini(&name);
     rt_buf_fini(&log);
     rt_buf_fini(&claim);
+    rt_buf_fini(&key);
 }
 
 static void on_prepared(struct replication_remote_topic *preparing, const char *why) {
@@ -436,6 +468,8 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
     if (cursor->cursor) replication_confirmed_load(cursor->cursor, &self->confirmed);
     if (cursor->cursor) replication_compacted_open(&self->compacted, cursor, false);
     self->leads = replication_leads(cursor);
+    self->unchecked_epoch = replication_unchecked_epoch(cursor);
+    self->doubted = (struct proto_ml_position){-1, -1};
     self->refill = replication_refill_load(cursor);
     if (self->refill.state != REFILL_OVER)
         self->passed =
@@ -452,6 +486,7 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
 void broker_replicator_close(struct broker_replicator *self) {
     self->is_closing = true;
     self->leads = false;
+    self->unchecked_epoch = 0;
     self->cursor = NULL;
     rt_list_remove(&self->link);
     rt_timer_cancel(&self->patience);

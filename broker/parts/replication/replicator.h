@@ -86,7 +86,9 @@ struct broker_replicator {
     uint64_t refused;  // the entry that an active cluster has refused last; 0: none
     uint64_t passed;   // markers up to this ordinal are over, though the cursor was reset
     struct replication_compacted_backlog compacted;
-    bool leads;  // the other cluster is this one's standby
+    bool leads;                        // the other cluster is this one's standby
+    uint64_t unchecked_epoch;          // see replication_unchecked_epoch
+    struct proto_ml_position doubted;  // the last copy for which it has claimed again
     struct replication_refill refill;
     struct {  // the offsets of the last entry without a stamp that a standby was to get
         struct broker_offset_query query;
@@ -120,6 +122,13 @@ void broker_replicator_wake(struct broker_replicator *self);    // there are new
 void broker_replicator_rewind(struct broker_replicator *self);  // its cursor was reset
 // The topic may have got or lost a queue, or this cluster may have become the active one.
 void broker_replicator_follow_topic(struct broker_replicator *self);
+static inline bool broker_replicator_claims(const struct broker_replicator *self) {
+    return self->leads || self->unchecked_epoch;
+}
+// Replaces the producer at once. Only a new one names a queue or unsent tails, or makes a claim.
+void broker_replicator_renew(struct broker_replicator *self);
+// The other cluster seems to have lost messages of its own, which a new claim will show.
+void broker_replicator_claim_again(struct broker_replicator *self);
 // An entry of a non-persistent topic. It is dropped if it cannot be sent at once.
 void broker_replicator_pass(struct broker_replicator *self, const struct broker_entry_facts *facts,
                             struct rt_slice entry);

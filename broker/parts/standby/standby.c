@@ -11,10 +11,12 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/settling.h"
 #include "broker/parts/standby/unsent.h"
+#include "broker/parts/standby/unsent_keeper.h"
 #include "broker/parts/standby/unsent_record.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/blocked_reason.h"
@@ -33,6 +35,7 @@ struct standby {
     char *active;           // the name of that cluster
     struct rt_buf refusal;  // why producers are refused; ends with a 0
     struct unsent *unsent;  // NULL: the topic never had a tail
+    struct unsent_keeper keeper;
     // Of a shadow topic: the tails of its source, and the property that they were read from.
     struct unsent_record source;
     struct rt_buf source_text;
@@ -121,6 +124,10 @@ static bool standby_refuses(const struct broker_topic *topic,
                             const struct broker_producer *producer,
                             struct broker_refusal *refusal) {
     const struct standby *self = topic->settings.standby ? standby_of(topic) : NULL;
+    if (self && unsent_keeper_is_ahead(producer)) {
+        *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, REPLICATION_FORGOT_TAILS};
+        return true;
+    }
     if (!self || !is_barred(self, producer)) return false;
     *refusal = (struct broker_refusal){
         self->role == BROKER_STANDBY_FOLLOWS ? BROKER_REASON_NOT_ALLOWED : BROKER_REASON_NOT_READY,
@@ -130,12 +137,26 @@ static bool standby_refuses(const struct broker_topic *topic,
 
 // A producer that waits for exclusive access is not checked again, and has to stay in its queue.
 static bool standby_admits(struct broker_part *part, const struct broker_producer *producer) {
-    const struct standby *self = standby_of_part(part);
-    return !self->is_noting && !is_barred(self, producer);
+    struct standby *self = standby_of_part(part);
+    return !self->is_noting && !is_barred(self, producer) &&
+           unsent_keeper_admits(&self->keeper, producer);
+}
+
+static void tails_exchange(struct standby *self, const struct broker_producer *producer) {
+    struct broker_topic *topic = self->part.topic;
+    const struct rt_bytes kept = unsent_keeper_returned(producer);
+    if (kept.size && (self->unsent || !unsent_open(topic, &self->unsent)))
+        unsent_recall(self->unsent, kept);
+    if (unsent_keeper_is_ahead(producer))
+        broker_replication_tell_tails(topic,
+                                      broker_replication_cluster(replication_cursor_of(producer)));
 }
 
 // The other cluster has to keep the messages of TOPIC-unsent, too.
 static void standby_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
+    struct standby *self = producer->is_replicator ? standby_of(topic) : NULL;
+    if (self && topic->state == BROKER_TOPIC_READY && has_log(topic))
+        tails_exchange(self, producer);
     if (!rt_bytes_starts_with(producer->name,
                               RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX QUEUE_MOVER_OF_UNSENT ".")))
         return;
@@ -266,7 +287,7 @@ static enum broker_sight standby_sees(struct broker_subscription *subscription,
                                       const struct managed_entry *entry,
                                       const struct broker_entry_facts *facts) {
     const struct standby *self = standby_of(subscription->topic);
-    if (self && unsent_is_member(&self->source, entry, facts)) return BROKER_SIGHT_SKIPPED;
+    if (self && unsent_record_find(&self->source, entry, facts)) return BROKER_SIGHT_SKIPPED;
     return self && self->unsent ? unsent_sees(self->unsent, entry, facts) : BROKER_SIGHT_SENT;
 }
 
@@ -292,9 +313,10 @@ static void standby_woken(struct broker_part *part) {
     struct standby *self = standby_of_part(part);
     if (managed_ledger_is_shadow(part->topic->log)) return source_follow(self);
     if (self->role != BROKER_STANDBY_FOLLOWS || part->topic->state != BROKER_TOPIC_READY) return;
-    uint64_t refused = broker_replication_take_refused(part->topic, self->active);
+    struct replication_adoptions adoptions;
+    uint64_t refused = broker_replication_take_refused(part->topic, self->active, &adoptions);
     if (!refused || (!self->unsent && unsent_open(part->topic, &self->unsent))) return;
-    unsent_begin(self->unsent, self->active, refused);
+    unsent_begin(self->unsent, self->active, refused, &adoptions);
 }
 
 static uint64_t first_needed(const struct standby *self) {
@@ -311,9 +333,8 @@ bool broker_standby_has_uncopied(const struct proto_ml_info *stored) {
     const struct rt_bytes text = unsent_property_of(stored);
     struct unsent_record record;
     if (!text.size) return false;
-    bool has_any = unsent_record_decode(text, &record) ||
-                   (record.count && broker_position_compare(
-                                        record.copied, record.tails[record.count - 1].last) < 0);
+    bool has_any = unsent_record_decode(text, &record) != RT_OK;
+    for (size_t i = 0; i < record.count; i++) has_any |= !record.tails[i].is_copied;
     unsent_record_fini(&record);
     return has_any;
 }
@@ -337,9 +358,12 @@ static const char *backlog_objection(const struct broker_topic *topic, uint64_t 
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         if (!broker_replication_view(at, &view)) continue;
         uint64_t backlog = broker_subscription_backlog(at);
-        if ((backlog || view.awaits_standby) && view.trouble[0]) return view.trouble;
-        if (view.awaits_standby) return "the standby has not yet said which messages it has";
-        if (view.is_refilling) return "the standby is being refilled";
+        if ((backlog || view.awaits_answer) && view.trouble[0]) return view.trouble;
+        if (view.awaits_answer) return "the other cluster has not yet said which messages it has";
+        if (view.is_refilling)
+            return replication_leads(at)
+                       ? "the standby is being refilled"
+                       : "messages that the other cluster has lost are being set aside";
         if (backlog > entries_max) return waiting;
     }
     return NULL;
@@ -353,6 +377,9 @@ static const char *sent_objection(struct standby *self) {
     if (rt_timer_is_armed(&self->closing)) return "producers wait for their receipts";
     if (first_needed(self) && unsent_trouble(self->unsent)[0]) return unsent_trouble(self->unsent);
     if (first_needed(self)) return "its unsent messages are being copied";
+    const char *lost =
+        self->role == BROKER_STANDBY_FOLLOWS ? backlog_objection(topic, UINT64_MAX, NULL) : NULL;
+    if (lost) return lost;
     managed_ledger_stats(topic->log, &stats);
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log)) + stats.pending_adds;
     if (!self->knows_own_last || last < self->own_last) self->own_last = last;

@@ -1,20 +1,22 @@
 #include "broker/parts/standby/unsent.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "broker/catalog/policies/standby.h"
 #include "broker/partitions.h"
 #include "broker/parts/queues/shared/message_properties.h"
 #include "broker/parts/queues/shared/mover.h"
-#include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/standby/unsent_record.h"
 #include "broker/parts/transactions/transactions.h"
+#include "broker/storage/log/ledger_dates.h"
 #include "runtime/log.h"
 
 #define TXN_PROPERTY "ORIGIN_TRANSACTION"
 
 enum { MOVES_MAX = 2000, AGAIN_MS = 1000 };
+enum { TRIMMED_MAX = 8 };  // so many tails stay in the record, since a backup may have them
 
 struct unsent {
     struct broker_topic *topic;
@@ -26,10 +28,11 @@ struct unsent {
 
     struct queue_mover *mover;  // NULL: nothing is being copied
     struct queue_mover_owner owner;
-    struct queue_move *moves;  // a ring of MOVES_MAX, while there is a mover
-    uint64_t begun, ended;     // count moves
-    uint64_t added, copied;    // the last ordinals that the mover has got, and has completed
-    uint64_t copies;           // entries that TOPIC-unsent has confirmed
+    struct proto_ml_position copying;  // the first entry of the mover's tail
+    struct queue_move *moves;          // a ring of MOVES_MAX, while there is a mover
+    uint64_t begun, ended;             // count moves
+    uint64_t added, copied;  // the last ordinals that the mover has got, and has completed
+    uint64_t copies;         // entries that TOPIC-unsent has confirmed
     // The outcome of a transaction is not known. No later entry is sent, since the target would
     // then take the earlier one for a duplicate.
     bool is_undecided;
@@ -40,43 +43,49 @@ static const struct broker_ledger_list *spans_of(const struct unsent *self) {
     return managed_ledger_spans(self->topic->log);
 }
 
-// Returns the first ordinal behind `after` that lies in a tail, or 0.
-static uint64_t next_in_tail(const struct unsent *self, const struct unsent_record *record,
+static bool is_copying(const struct unsent *self, const struct unsent_tail *tail) {
+    return self->mover && !broker_position_compare(tail->first, self->copying);
+}
+
+// Returns the first ordinal of the tail behind `after` that is to be copied, or 0.
+static uint64_t next_in_tail(const struct unsent *self, const struct unsent_tail *tail,
                              uint64_t after) {
     const struct broker_ledger_list *spans = spans_of(self);
+    const struct proto_ml_position before = {tail->first.ledger, tail->first.entry - 1};
+    if (tail->is_copied) return 0;
     if (after < broker_ledger_list_first(spans)) after = broker_ledger_list_first(spans);
-    for (size_t i = 0; i < record->count; i++) {
-        const struct unsent_tail *tail = &record->tails[i];
-        uint64_t before = broker_ordinal_upto(
-            spans, (struct proto_ml_position){tail->first.ledger, tail->first.entry - 1});
-        if (before < after) before = after;
-        if (before < broker_ordinal_upto(spans, tail->last)) return before + 1;
-    }
-    return 0;
+    if (after < broker_ordinal_upto(spans, before)) after = broker_ordinal_upto(spans, before);
+    return after < broker_ordinal_upto(spans, tail->last) ? after + 1 : 0;
+}
+
+static uint64_t lower_of(uint64_t a, uint64_t b) {
+    return a && (!b || a < b) ? a : b;
 }
 
 uint64_t unsent_first_needed(const struct unsent *self) {
-    const struct unsent_record *record = self->is_writing ? &self->wanted : &self->record;
-    if (!record->count) return 0;
-    return next_in_tail(self, record, broker_ordinal_upto(spans_of(self), self->record.copied));
+    uint64_t first = 0;
+    for (size_t i = 0; i < self->record.count; i++)
+        first = lower_of(first, next_in_tail(self, &self->record.tails[i], 0));
+    for (size_t i = 0; i < self->wanted.count; i++)
+        first = lower_of(first, next_in_tail(self, &self->wanted.tails[i], 0));
+    return first;
 }
 
 uint64_t unsent_first_uncopied(const struct unsent *self) {
-    return next_in_tail(self, &self->record, self->copied);
-}
-
-bool unsent_is_member(const struct unsent_record *record, const struct managed_entry *entry,
-                      const struct broker_entry_facts *facts) {
-    struct rt_bytes schema;
-    return unsent_record_has(record, entry->position) && !facts->is_marker &&
-           replication_entry_is_for(facts->parts.metadata, record->cluster, &schema);
+    const struct unsent_record *record = self->is_writing ? &self->wanted : &self->record;
+    uint64_t first = 0;
+    for (size_t i = 0; i < record->count; i++) {
+        const struct unsent_tail *tail = &record->tails[i];
+        first =
+            lower_of(first, next_in_tail(self, tail, is_copying(self, tail) ? self->copied : 0));
+    }
+    return first;
 }
 
 enum broker_sight unsent_sees(const struct unsent *self, const struct managed_entry *entry,
                               const struct broker_entry_facts *facts) {
-    if (unsent_is_member(&self->record, entry, facts)) return BROKER_SIGHT_SKIPPED;
-    bool waits = self->is_writing && unsent_is_member(&self->wanted, entry, facts);
-    return waits ? BROKER_SIGHT_WAITS : BROKER_SIGHT_SENT;
+    if (unsent_record_find(&self->record, entry, facts)) return BROKER_SIGHT_SKIPPED;
+    return unsent_record_find(&self->wanted, entry, facts) ? BROKER_SIGHT_WAITS : BROKER_SIGHT_SENT;
 }
 
 // THE PROPERTY
@@ -89,27 +98,34 @@ static void on_written(struct managed_op *op, rt_err err) {
         broker_topic_close(topic);
         return broker_topic_drop(topic);
     }
+    const bool has_found = self->wanted.found != self->record.found;
     unsent_record_fini(&self->record);
     self->record = self->wanted;
     self->wanted = (struct unsent_record){0};
     self->is_writing = false;
-    broker_replication_note_hidden(topic);
+    if (has_found) broker_replication_note_hidden(topic);
+    if (has_found) broker_replication_tell_tails(topic, self->record.cluster);
     unsent_run(self);
     if (topic->state == BROKER_TOPIC_READY) broker_topic_wake(topic);
     broker_topic_drop(topic);
 }
 
-// Leaves out the tails that were trimmed. `added` may be NULL.
-static void record_write(struct unsent *self, const char *cluster, struct proto_ml_position copied,
-                         const struct unsent_tail *added) {
-    const struct broker_ledger_list *spans = spans_of(self);
-    self->wanted = (struct unsent_record){.cluster = rt_strdup(cluster), .copied = copied};
+static bool is_trimmed(const struct unsent *self, const struct unsent_tail *tail) {
+    return broker_ordinal_upto(spans_of(self), tail->last) <=
+           broker_ledger_list_first(spans_of(self));
+}
+
+// Begins `wanted` as a copy of the record.
+static void record_draft(struct unsent *self, const char *cluster, uint64_t found) {
+    self->wanted = (struct unsent_record){.cluster = rt_strdup(cluster), .found = found};
     for (size_t i = 0; i < self->record.count; i++) {
-        if (broker_ordinal_upto(spans, self->record.tails[i].last) >
-            broker_ledger_list_first(spans))
-            unsent_record_add(&self->wanted, self->record.tails[i]);
+        const struct unsent_tail *tail = &self->record.tails[i];
+        if (self->record.count - i <= TRIMMED_MAX || !is_trimmed(self, tail))
+            unsent_record_add(&self->wanted, *tail);
     }
-    if (added) unsent_record_add(&self->wanted, *added);
+}
+
+static void record_write(struct unsent *self) {
     rt_buf_clear(&self->text);
     unsent_record_encode(&self->wanted, &self->text);
     self->is_writing = true;
@@ -118,24 +134,68 @@ static void record_write(struct unsent *self, const char *cluster, struct proto_
                                 rt_buf_bytes(&self->text), on_written);
 }
 
-// An operator may have reset the replicator's cursor to before an earlier tail. What is refused
-// there stays in the topic, and holds replication up until it is skipped.
-void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal) {
-    const struct unsent_record *record = &self->record;
-    const struct broker_ledger_list *spans = spans_of(self);
-    uint64_t last = broker_ledger_list_last(spans);
-    const struct unsent_tail tail = {broker_position_of(spans, ordinal),
-                                     broker_position_of(spans, last)};
-    if (self->is_writing || ordinal <= broker_ledger_list_first(spans)) return;
-    if (record->count &&
-        broker_position_compare(tail.first, record->tails[record->count - 1].last) <= 0)
-        return;
+static void tail_add(struct unsent *self, struct unsent_tail tail) {
     rt_log_warn("broker",
                 "messages were not sent before another cluster was promoted, and go to a topic "
                 "with the suffix " BROKER_UNSENT_SUFFIX " topic=%s cluster=%s from=%" PRId64
                 ":%" PRId64,
-                self->topic->full, cluster, tail.first.ledger, tail.first.entry);
-    record_write(self, cluster, record->copied, &tail);
+                self->topic->full, self->wanted.cluster, tail.first.ledger, tail.first.entry);
+    unsent_record_add(&self->wanted, tail);
+}
+
+void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal,
+                  const struct replication_adoptions *adoptions) {
+    const struct broker_ledger_list *spans = spans_of(self);
+    struct unsent_tail tail = {.first = broker_position_of(spans, ordinal),
+                               .last = broker_position_of(spans, broker_ledger_list_last(spans))};
+    if (self->is_writing || ordinal <= broker_ledger_list_first(spans) ||
+        unsent_record_at(&self->record, tail.first))
+        return;
+    for (size_t i = 0; i < spans->count; i++) {
+        const uint64_t date_ms =
+            managed_ledger_date_of(self->topic->log, broker_ledger_list_at(spans, i)->ledger);
+        if (date_ms > tail.date_ms) tail.date_ms = date_ms;
+    }
+    for (size_t i = 0; i < adoptions->count; i++) {
+        if (broker_position_compare(tail.first, adoptions->items[i].end) <= 0)
+            tail.adoptions.items[tail.adoptions.count++] = adoptions->items[i];
+    }
+    record_draft(self, cluster, self->record.found + 1);
+    tail_add(self, tail);
+    record_write(self);
+}
+
+// Cuts the tail to the entries that the restore has brought back: later ledgers may have the same
+// ids, but not the same dates. Returns whether any is left.
+static bool tail_cut(const struct unsent *self, struct unsent_tail *tail) {
+    const struct broker_ledger_list *spans = spans_of(self);
+    for (size_t i = spans->count; i-- > 0;) {
+        const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
+        const struct proto_ml_position end = {span->ledger, (int64_t)span->entries - 1};
+        if (!span->entries || span->ledger > tail->last.ledger ||
+            managed_ledger_date_of(self->topic->log, span->ledger) > tail->date_ms)
+            continue;
+        if (broker_position_compare(end, tail->last) < 0) tail->last = end;
+        return broker_position_compare(tail->first, tail->last) <= 0;
+    }
+    return false;
+}
+
+// Their copies may not have left this cluster before the restore, so they are made again.
+void unsent_recall(struct unsent *self, struct rt_bytes kept) {
+    struct unsent_record record;
+    if (self->is_writing || unsent_record_decode(kept, &record)) return;
+    if (record.found > self->record.found) {
+        record_draft(self, record.cluster, record.found);
+        for (size_t i = 0; i < record.count; i++) {
+            struct unsent_tail tail = record.tails[i];
+            tail.is_copied = false;
+            if (!unsent_record_at(&self->record, tail.first) && tail_cut(self, &tail))
+                tail_add(self, tail);
+        }
+        record_write(self);
+    }
+    unsent_record_fini(&record);
 }
 
 // COPYING
@@ -150,9 +210,9 @@ static bool on_prepare(struct queue_mover_owner *owner, struct queue_move *move,
     struct broker_topic *topic = self->topic;
     struct broker_entry_facts facts;
     (void)move;
-    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) ||
-        !unsent_is_member(&self->record, entry, &facts))
-        return false;
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) return false;
+    const struct unsent_tail *tail = unsent_record_find(&self->record, entry, &facts);
+    if (!tail || !is_copying(self, tail)) return false;
     enum broker_sight sight = broker_txn_sight(topic, entry, &facts);
     self->is_undecided |= sight != BROKER_SIGHT_SENT && sight != BROKER_SIGHT_SKIPPED;
     if (sight != BROKER_SIGHT_SENT || self->is_undecided) return false;
@@ -183,8 +243,7 @@ static void mover_close(struct unsent *self) {
     rt_free(self->moves);
     self->mover = NULL;
     self->moves = NULL;
-    self->added = self->copied;
-    self->begun = self->ended = 0;
+    self->added = self->copied = self->begun = self->ended = 0;
     self->is_undecided = false;
 }
 
@@ -204,14 +263,19 @@ static void on_moved(struct queue_mover_owner *owner, struct queue_move *move, r
     unsent_run(self);
 }
 
-static void mover_open(struct unsent *self) {
+// Each tail has its own producer, since the target takes a lower position for a duplicate.
+static void mover_open(struct unsent *self, const struct unsent_tail *tail) {
     const struct broker_name *name = &self->topic->name;
     struct rt_buf target = {0};
+    char purpose[64];
+    snprintf(purpose, sizeof(purpose), QUEUE_MOVER_OF_UNSENT ".%" PRId64 ".%" PRId64,
+             tail->first.ledger, tail->first.entry);
+    self->copying = tail->first;
     rt_buf_append(&target, RT_BYTES(name->full.data, name->full.size - name->local.size));
     rt_buf_append(&target, broker_partitions_local(name));
     rt_buf_append(&target, RT_BYTES_LITERAL(BROKER_UNSENT_SUFFIX));
     const struct queue_mover_options options = {.target = rt_buf_bytes(&target),
-                                                .purpose = QUEUE_MOVER_OF_UNSENT,
+                                                .purpose = purpose,
                                                 .subscription =
                                                     RT_BYTES_LITERAL(UNSENT_SUBSCRIPTION),
                                                 .deduplicates = true,
@@ -221,13 +285,25 @@ static void mover_open(struct unsent *self) {
     rt_buf_fini(&target);
 }
 
-// The progress is stored only at the end. After a reload the target drops what it has.
+// Returns the tail that is being copied, or is to be next; NULL: there is none.
+static const struct unsent_tail *tail_choose(const struct unsent *self) {
+    for (size_t i = 0; i < self->record.count; i++) {
+        const struct unsent_tail *tail = &self->record.tails[i];
+        if (self->mover ? is_copying(self, tail) : next_in_tail(self, tail, 0) != 0) return tail;
+    }
+    return NULL;
+}
+
+// The progress is stored only at the end of a tail. After a reload the target drops what it has.
 void unsent_run(struct unsent *self) {
     uint64_t next = 0;
     if (self->topic->state != BROKER_TOPIC_READY || rt_timer_is_armed(&self->again)) return;
+    const struct unsent_tail *tail = tail_choose(self);
+    if (!tail) return mover_close(self);
+    if (!self->mover && self->is_writing) return;
+    if (!self->mover) mover_open(self, tail);
     while (self->begun - self->ended < MOVES_MAX &&
-           (next = next_in_tail(self, &self->record, self->added))) {
-        if (!self->mover) mover_open(self);
+           (next = next_in_tail(self, tail, self->added))) {
         struct queue_move *move = &self->moves[self->begun++ % MOVES_MAX];
         *move = (struct queue_move){.ordinal = next,
                                     .number = next,
@@ -236,13 +312,15 @@ void unsent_run(struct unsent *self) {
         queue_mover_add(self->mover, move);
         self->added = next;
     }
-    if (!self->mover || self->begun > self->ended || self->is_writing) return;
+    if (self->begun > self->ended || self->is_writing) return;
     rt_log_info("broker", "unsent messages were copied topic=%s target=%s entries=%" PRIu64,
                 self->topic->full, queue_mover_target(self->mover), self->copies);
     self->copies = 0;
     mover_close(self);
-    record_write(self, self->record.cluster, broker_position_of(spans_of(self), self->copied),
-                 NULL);
+    record_draft(self, self->record.cluster, self->record.found);
+    struct unsent_tail *done = unsent_record_at(&self->wanted, tail->first);
+    if (done) done->is_copied = true;
+    record_write(self);
 }
 
 const char *unsent_trouble(const struct unsent *self) {
@@ -258,13 +336,12 @@ static void again_fire(struct rt_timer *timer) {
 
 rt_err unsent_open(struct broker_topic *topic, struct unsent **opened) {
     struct rt_bytes text = managed_ledger_property(topic->log, UNSENT_PROPERTY);
-    struct unsent_record record = {.copied = {-1, -1}};
+    struct unsent_record record = {0};
     if (text.size && unsent_record_decode(text, &record)) return RT_ECORRUPT;
     struct unsent *self = *opened = RT_NEW(struct unsent);
     self->topic = topic;
     self->record = record;
     self->owner = (struct queue_mover_owner){.prepare = on_prepare, .moved = on_moved};
-    self->added = self->copied = broker_ordinal_upto(spans_of(self), record.copied);
     rt_timer_init(&self->again, topic->loop, again_fire, "broker.unsent");
     return RT_OK;
 }

@@ -1,5 +1,5 @@
-// The unsent tail of a topic: messages that were published here, and had not reached the other
-// cluster when that was promoted. A log cannot be cut at its end, so they stay in it, and readers
+// The unsent tail of a topic: messages that the other cluster lacked when it
+// was promoted. A log cannot be cut at its end, so they stay in it, and readers
 // skip them like the messages of an aborted transaction. A mover copies them to TOPIC-unsent.
 //
 // Loop: the topic's.
@@ -20,13 +20,15 @@ void unsent_close(struct unsent *self);
 void unsent_free(struct unsent *self);
 
 // `cluster` has refused this entry. It begins a tail, which ends with the last entry of the log.
-// Does nothing if a tail has it, or while the property is being written.
-void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal);
+// Does nothing if a tail begins with it, or while the property is being written.
+void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal,
+                  const struct replication_adoptions *adoptions);
+// Takes the tails that a restore has made this cluster forget from the record that the other one
+// has kept. Does nothing while the property is being written.
+void unsent_recall(struct unsent *self, struct rt_bytes kept);
 // Goes on with copying. To be called when the topic has become ready.
 void unsent_run(struct unsent *self);
 
-bool unsent_is_member(const struct unsent_record *record, const struct managed_entry *entry,
-                      const struct broker_entry_facts *facts);
 enum broker_sight unsent_sees(const struct unsent *self, const struct managed_entry *entry,
                               const struct broker_entry_facts *facts);
 // Returns the first ordinal that is still to be copied; 0: there is none.

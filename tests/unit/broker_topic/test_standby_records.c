@@ -1,4 +1,5 @@
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "broker/catalog/policies/standby.h"
@@ -8,7 +9,8 @@ static const char record_text[] =
     "{\"active\":\"east\",\"epoch\":3,\"forcedEpoch\":2,\"deposedEpoch\":1,\"isDraining\":true,"
     "\"isPeerAway\":false,\"isRestored\":true,\"beat\":52,\"resumedBeat\":40,\"copyBeat\":7}";
 static const char tails_text[] =
-    "{\"cluster\":\"west\",\"copied\":[7,12],\"tails\":[[7,10,7,19],[9,0,11,4]]}";
+    "{\"cluster\":\"west\",\"found\":3,\"tails\":"
+    "[[9,0,11,4,500,true],[7,10,12,0,600,false,8,2,3,5]]}";
 
 Test(standby_records, record_of_a_namespace_has_its_golden_text) {
     struct broker_standby record;
@@ -36,27 +38,14 @@ Test(standby_records, cut_and_impossible_records_are_damaged) {
         cr_assert_eq(broker_standby_decode(RT_BYTES(record_text, size), &record), RT_ECORRUPT);
     for (size_t size = 0; size < strlen(tails_text); size++)
         cr_assert_eq(unsent_record_decode(RT_BYTES(tails_text, size), &tails), RT_ECORRUPT);
-    cr_assert_eq(
-        unsent_record_decode(
-            RT_BYTES_LITERAL("{\"cluster\":\"w\",\"copied\":[0,0],\"tails\":[[2,0,1,0]]}"), &tails),
-        RT_ECORRUPT);
-}
-
-Test(standby_records, a_higher_beat_shows_which_cluster_has_lost_its_state) {
-    const struct broker_standby own = {"east", .epoch = 2, .deposed_epoch = 1, .beat = 5},
-                                next = {"east", .epoch = 2, .beat = 6},
-                                far = {"east", .epoch = 2, .beat = 9},
-                                handed = {"west", .epoch = 3},
-                                used = {"west", .epoch = 3, .beat = 1};
-    cr_assert(broker_standby_is_ahead(&next, &own) && !broker_standby_is_ahead(&own, &own));
-    cr_assert(broker_standby_is_ahead(&handed, &far) && !broker_standby_is_ahead(&far, &handed));
-    cr_assert(broker_standby_follow(&own, &next, "east").is_restored);
-    struct broker_standby west = broker_standby_follow(&own, &next, "west");
-    cr_assert(west.beat == 6 && west.deposed_epoch == 1 && !west.resumed_beat && !west.is_restored);
-    cr_assert_eq(broker_standby_follow(&own, &far, "west").resumed_beat, 9);
-    west = broker_standby_follow(&own, &handed, "west");
-    cr_assert(west.beat == 1 && !west.is_restored);
-    cr_assert(broker_standby_follow(&own, &used, "west").is_restored);
+    static const char *const impossible_tails[] = {"[2,0,1,0,0,true]", "[1,0,2,0,0,1]",
+                                                   "[1,0,2,0,0,true,1,0]", "[1,0,2,0]"};
+    for (size_t i = 0; i < sizeof(impossible_tails) / sizeof(impossible_tails[0]); i++) {
+        char text[100];
+        snprintf(text, sizeof(text), "{\"cluster\":\"w\",\"found\":1,\"tails\":[%s]}",
+                 impossible_tails[i]);
+        cr_assert_eq(unsent_record_decode(rt_bytes_of(text), &tails), RT_ECORRUPT, "%s", text);
+    }
 }
 
 Test(standby_records, any_two_records_have_one_winner) {
@@ -80,18 +69,52 @@ Test(standby_records, unsent_messages_can_be_written_also_to_partitions) {
     }
 }
 
+// Returns the index of the tail that has a message which was published here; -1: none.
+static ptrdiff_t tail_of(const struct unsent_record *record, int64_t ledger, int64_t entry) {
+    const struct unsent_tail *tail =
+        unsent_record_find(record, &(struct managed_entry){.position = {ledger, entry}},
+                           &(struct broker_entry_facts){0});
+    return tail ? tail - record->tails : -1;
+}
+
 Test(standby_records, tails_have_their_golden_text_and_their_bounds) {
     struct unsent_record record;
     struct rt_buf text = {0};
     cr_assert_eq(unsent_record_decode(rt_bytes_of(tails_text), &record), RT_OK);
-    cr_assert(unsent_record_has(&record, (struct proto_ml_position){7, 10}));
-    cr_assert(unsent_record_has(&record, (struct proto_ml_position){10, 99}));
-    cr_assert(unsent_record_has(&record, (struct proto_ml_position){11, 4}));
-    cr_assert_not(unsent_record_has(&record, (struct proto_ml_position){7, 9}));
-    cr_assert_not(unsent_record_has(&record, (struct proto_ml_position){8, 0}));
-    cr_assert_not(unsent_record_has(&record, (struct proto_ml_position){11, 5}));
+    cr_assert_eq(tail_of(&record, 7, 9), -1);
+    cr_assert_eq(tail_of(&record, 7, 10), 1);
+    cr_assert_eq(tail_of(&record, 9, 0), 0);
+    cr_assert_eq(tail_of(&record, 10, 99), 0);
+    cr_assert_eq(tail_of(&record, 11, 4), 0);
+    cr_assert_eq(tail_of(&record, 11, 5), 1);
+    cr_assert_eq(tail_of(&record, 12, 1), -1);
     unsent_record_encode(&record, &text);
     cr_assert(rt_bytes_equal(rt_buf_bytes(&text), rt_bytes_of(tails_text)));
     unsent_record_fini(&record);
     rt_buf_fini(&text);
+}
+
+// The other cluster has its own messages up to the ledger `kept`, and had sent those up to `last`.
+// Each of its ledgers is dated by its id.
+static void loss_add(struct replication_adoptions *adoptions, int64_t kept, int64_t last) {
+    const struct replication_holdings holdings = {.theirs = {kept, 0}, .theirs_ms = (uint64_t)kept};
+    replication_adoptions_renew(adoptions, &holdings,
+                                (struct broker_dedup_last){{last, 0}, (uint64_t)last},
+                                (struct proto_ml_position){1000 + last, 0});
+}
+
+Test(standby_records, adoptions_last_while_the_other_cluster_goes_on_from_them) {
+    struct replication_adoptions all = {0};
+    loss_add(&all, 10, 15);
+    loss_add(&all, 20, 25);
+    cr_assert(all.count == 2 && all.items[0].kept.ledger == 10 && all.items[1].kept.ledger == 20);
+    loss_add(&all, 25, 25);  // a later backup has everything
+    cr_assert(all.count == 1 && all.items[0].end.ledger == 1015);
+    loss_add(&all, 12, 25);  // a backup from before the first loss
+    cr_assert(all.count == 1 && all.items[0].kept.ledger == 12 && all.items[0].end.ledger == 1025);
+    for (int64_t kept = 30; kept <= 60; kept += 10) loss_add(&all, kept, kept + 5);
+    cr_assert_eq(all.count, REPLICATION_ADOPTIONS_MAX);
+    cr_assert(all.items[0].kept.ledger == 12 && all.items[0].end.ledger == 1035);
+    loss_add(&all, 5, 65);
+    cr_assert(all.count == 1 && all.items[0].kept.ledger == 5);
 }

@@ -86,7 +86,8 @@ static bool has_moves(const struct queue_mover *self) {
 }
 
 static bool is_of_unsent(const struct queue_mover *self) {
-    return strcmp(self->link.purpose, QUEUE_MOVER_OF_UNSENT) == 0;
+    return rt_bytes_starts_with(rt_bytes_of(self->link.purpose),
+                                RT_BYTES_LITERAL(QUEUE_MOVER_OF_UNSENT "."));
 }
 
 static bool is_on_standby(const struct queue_mover *self) {

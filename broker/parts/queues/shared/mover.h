@@ -25,7 +25,7 @@
 #define QUEUE_MOVER_PREFIX "geminga.mover."
 #define QUEUE_MOVER_OF_LETTERS "dead-letters"  // the purpose of movers of dead letters
 #define QUEUE_MOVER_OF_HALVES "half"           // of committed half messages
-#define QUEUE_MOVER_OF_UNSENT "unsent"         // of the unsent tail of a standby cluster
+#define QUEUE_MOVER_OF_UNSENT "unsent"         // of an unsent tail; a dot and its start follow
 #define QUEUE_MOVER_HOLDER "subscription"  // property of the producer: its subscription (holders.h)
 // Property of the producer: its target had partitions, and is not to be created without them.
 #define QUEUE_MOVER_PARTITIONED "geminga.partitionedTarget"

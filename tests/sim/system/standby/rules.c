@@ -114,7 +114,7 @@ void standby_note_promotion(unsigned to) {
     regions[!to].is_deposed = true;
     for (struct message *m = messages; m < messages + message_count; m++) {
         if (m->region == to) notes[m - messages].is_late = false;
-        if (m->is_half || (m->region != to && !is_stored_in(m, to))) unsent_allow(m);
+        if (m->is_half || !is_stored_in(m, to)) unsent_allow(m);
     }
 }
 

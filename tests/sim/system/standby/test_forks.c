@@ -1,0 +1,216 @@
+// Fixed plans in which the two clusters get different histories, by promotions that follow each
+// other or a restore.
+#include <criterion/criterion.h>
+#include <string.h>
+
+#include "tests/sim/system/clients.h"
+#include "tests/sim/system/standby/standby.h"
+
+// As the number of a step, the first chooses the active region and a backup in a bucket. With the
+// others the consumer takes nothing or a few messages before a switch.
+enum { USUAL = 7, TAKES_NONE = 20, TAKES_FEW = 23 };
+enum { WITHOUT_JOBS = 7, WITH_PULSAR_JOBS = 4 };  // seeds without devices
+enum { OUTAGE_MS = 9000, RETURN_MS = 12000, REFILL_MS = 8000 };
+
+// ACTS
+
+// Lets the replicators of east send so many entries a minute; 0: any number.
+static void rate_set(const struct step *step) {
+    char body[80];
+    snprintf(body, sizeof(body), "{\"dispatchThrottlingRateInMsg\":%u,\"ratePeriodInSecond\":60}",
+             step->number);
+    rest_insist(EAST, step->number ? "POST" : "DELETE", step->number ? body : NULL,
+                SPACE_PATH "/replicatorDispatchRate");
+}
+static const struct act rate_act = {.name = "limit the rate of replication", .run = rate_set};
+
+static void roamer_stop(const struct step *step) {
+    consumer_stop(roamer_place(step->topic));
+}
+static const struct act stop_act = {.name = "stop the roaming consumer", .run = roamer_stop};
+
+static void bare_switch(const struct step *step) {
+    const unsigned to = !standby_active();
+    char request[32];
+    (void)step;
+    snprintf(request, sizeof(request), "switch?to=%s", region_names[to]);
+    standby_note_attempt(to);
+    if (roles_request(to, request) != 200) rule_broken("a switch succeeds", "%.300s", rest_text());
+    standby_note_switch(to);
+}
+static const struct act switch_act = {.name = "switch without consumers", .run = bare_switch};
+
+// West cannot reach east with the number 1, and can again with 0. East reaches west all the time.
+static void way_block(const struct step *step) {
+    static char record[1000];
+    if (step->number) {
+        rest_insist(WEST, "GET", NULL, "/admin/v2/clusters/east");
+        snprintf(record, sizeof(record), "%s", rest_text());
+    }
+    rest_insist(
+        WEST, "POST",
+        step->number
+            ? "{\"serviceUrl\":\"http://x1.east:1\",\"brokerServiceUrl\":\"pulsar://x1.east:1\"}"
+            : record,
+        "/admin/v2/clusters/east");
+}
+static const struct act block_act = {.name = "change west's address of east", .run = way_block};
+
+// Publishes jobs with the number 0, and else lets the worker take them.
+static void jobs_move(const struct step *step) {
+    enum { MOST = 191 };
+    (step->number ? jobs_work : jobs_publish)(&(struct step){.region = EAST, .number = MOST});
+}
+static const struct act jobs_act = {.name = "publish or finish jobs", .run = jobs_move};
+
+// The model's own rule excuses the messages of a restored region.
+static void repeats_check(const struct step *step) {
+    const unsigned to = standby_active();
+    unsigned count = 0;
+    (void)step;
+    for (const struct message *m = messages; m < messages + message_count; m++) {
+        if (!m->in[!to].fates[ROAMING].is_done) continue;
+        count++;
+        if (m->in[to].fates[ROAMING].has_come)
+            rule_broken("a switch repeats nothing", "%s comes again", message_text(m));
+    }
+    if (!count) rule_broken("a switch repeats nothing", "nothing was consumed before it");
+}
+static const struct act repeats_act = {.name = "look for repeated messages", .run = repeats_check};
+
+// PLANS
+
+static struct step step_of(const char *act, unsigned region, unsigned number, unsigned pause_ms) {
+    return (struct step){standby_act_find(act), region, 0, number, OUTAGE_MS, pause_ms};
+}
+
+static void nothing_do(const struct step *step) {
+    (void)step;
+}
+static const struct act wait_act = {.name = "wait", .run = nothing_do};
+
+#define OWN(row, value) ((struct step){.act = &(row), .number = (value), .pause_ms = 100})
+#define WAIT(ms) ((struct step){.act = &wait_act, .pause_ms = (ms)})
+#define SWITCH OWN(switch_act, 0)
+#define PUBLISH step_of("publish, mostly in the active region", EAST, USUAL, 300)
+#define CUT step_of("cut the regions apart", EAST, 0, 0)
+#define BACK_UP(region) step_of("back up the running region", region, USUAL, 0)
+#define RESTORE step_of("back up the standby, and restore it", EAST, USUAL, 300)
+#define PROMOTE(region) step_of("promote the region", region, USUAL, 0)
+#define PROMOTE_IN_OUTAGE step_of("promote the standby during an outage", EAST, USUAL, RETURN_MS)
+
+// Returns the number of unsent messages.
+static unsigned plan_check(uint64_t seed, const struct step *steps, unsigned count) {
+    struct plan plan = {.seed = seed,
+                        .features = STANDBY_FEATURES | WITH(DEDUPLICATION),
+                        .traits = STANDBY,
+                        .step_count = count};
+    memcpy(plan.steps, steps, count * sizeof(*steps));
+    struct verdict verdict = plan_judge(&plan, 0, true);
+    if (verdict.rule[0]) plan_report_failure(&plan, &verdict);
+    cr_assert_not(verdict.rule[0]);
+    return verdict.standby_reached[STANDBY_UNSENT];
+}
+
+// A RESTORED STANDBY IS PROMOTED
+
+Test(sim_system, forks_promotion_before_a_refill_sets_the_lost_messages_aside) {
+    const struct step steps[] = {PUBLISH, BACK_UP(WEST), PUBLISH, RESTORE, PROMOTE(WEST), PUBLISH};
+    cr_expect(plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps)));
+}
+
+Test(sim_system, forks_promotion_before_a_refill_sets_aside_what_the_standby_had_published) {
+    const struct step steps[] = {PUBLISH, BACK_UP(WEST), SWITCH,        PUBLISH,
+                                 SWITCH,  RESTORE,       PROMOTE(WEST), PUBLISH};
+    cr_expect(plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps)));
+}
+
+Test(sim_system, forks_promotion_during_a_refill_sets_aside_what_the_standby_had_published) {
+    const struct step steps[] = {BACK_UP(WEST), PUBLISH,          SWITCH,  PUBLISH,
+                                 SWITCH,        OWN(rate_act, 2), RESTORE, WAIT(REFILL_MS),
+                                 PROMOTE(WEST), OWN(rate_act, 0), PUBLISH};
+    cr_expect(plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps)));
+}
+
+Test(sim_system, forks_promotion_during_a_refill_sets_aside_messages_before_an_earlier_tail) {
+    const struct step steps[] = {
+        PUBLISH,         PROMOTE(WEST),     SWITCH,           BACK_UP(WEST),    PUBLISH,
+        PUBLISH,         PROMOTE_IN_OUTAGE, SWITCH,           OWN(rate_act, 2), RESTORE,
+        WAIT(REFILL_MS), PROMOTE(WEST),     OWN(rate_act, 0), PUBLISH};
+    cr_expect(plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps)));
+}
+
+// A FORMER CLUSTER IS RESTORED
+
+// East copies the first part of its tail again, and would send that before west's claim.
+Test(sim_system, forks_restored_cluster_gets_the_unsent_messages_that_it_has_lost) {
+    const struct step steps[] = {
+        PUBLISH,          CUT,    PUBLISH, BACK_UP(EAST),     PUBLISH, PROMOTE(WEST),
+        WAIT(RETURN_MS),  SWITCH, SWITCH,  OWN(block_act, 1), RESTORE, WAIT(RETURN_MS),
+        OWN(block_act, 0)};
+    cr_expect(plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps)));
+}
+
+// Each new connection makes a gap in west's deduplication, which forgets that of the tail.
+Test(sim_system, forks_restored_cluster_hides_a_tail_again_that_later_messages_have_passed) {
+    struct step steps[STEPS_MAX] = {PUBLISH,         CUT,   PUBLISH, BACK_UP(EAST), PROMOTE(WEST),
+                                    WAIT(RETURN_MS), SWITCH};
+    unsigned count = 7;
+    for (unsigned i = 0; i < 8; i++) {
+        steps[count++] = step_of("unload", EAST, 0, 1000);
+        steps[count++] = PUBLISH;
+    }
+    steps[count++] = SWITCH;
+    steps[count++] = RESTORE;
+    cr_expect(plan_check(WITHOUT_JOBS, steps, count));
+}
+
+Test(sim_system, forks_restored_cluster_hides_its_tail_again_although_it_is_promoted) {
+    const struct step steps[] = {
+        PUBLISH, CUT,    PUBLISH, BACK_UP(EAST), PROMOTE(WEST), WAIT(RETURN_MS), SWITCH,
+        PUBLISH, SWITCH, RESTORE, PROMOTE(EAST), PUBLISH,       WAIT(REFILL_MS)};
+    cr_expect(plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps)));
+}
+
+Test(sim_system, forks_restored_cluster_hides_again_what_the_other_one_had_lost) {
+    const struct step steps[] = {
+        PUBLISH,       BACK_UP(WEST),   SWITCH, PUBLISH, SWITCH, BACK_UP(EAST), RESTORE,
+        PROMOTE(WEST), WAIT(REFILL_MS), SWITCH, PUBLISH, SWITCH, RESTORE};
+    cr_expect(plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps)));
+}
+
+// POSITIONS
+
+Test(sim_system, forks_second_refill_keeps_the_names_that_the_first_has_given) {
+    const struct step steps[] = {BACK_UP(WEST),
+                                 SWITCH,
+                                 PUBLISH,
+                                 SWITCH,
+                                 RESTORE,
+                                 WAIT(REFILL_MS),
+                                 BACK_UP(WEST),
+                                 SWITCH,
+                                 PUBLISH,
+                                 SWITCH,
+                                 RESTORE,
+                                 WAIT(REFILL_MS),
+                                 step_of("switch the namespace", EAST, TAKES_FEW, 0),
+                                 OWN(repeats_act, 0)};
+    plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps));
+}
+
+Test(sim_system, forks_second_promotion_repeats_no_message_of_an_idle_subscription) {
+    const struct step steps[] = {
+        PUBLISH,          step_of("consume all on every subscription", EAST, 0, 3000),
+        OWN(stop_act, 0), PROMOTE_IN_OUTAGE,
+        PROMOTE(EAST),    step_of("switch the namespace", EAST, TAKES_NONE, 0)};
+    plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps));
+}
+
+// East finishes and trims jobs while it is cut off, so the promotion cannot bring them back there.
+Test(sim_system, forks_switch_back_tells_what_the_former_cluster_had_trimmed) {
+    const struct step steps[] = {OWN(jobs_act, 0), WAIT(2000), CUT,
+                                 OWN(jobs_act, 1), WAIT(2000), PROMOTE(WEST),
+                                 WAIT(RETURN_MS)};
+    plan_check(WITH_PULSAR_JOBS, steps, COUNT_OF(steps));
+}
