@@ -142,6 +142,8 @@ Test(sim_replication, each_message_arrives_once_and_in_order_in_each_cluster, .t
 static unsigned move_once(uint64_t seed, unsigned count) {
     struct rt_sim_node *traveller;
     regions_build_of(seed, 0, count);
+    // A report acknowledges no message of a third cluster that it has overtaken.
+    regions_links_steady();
     traveller = regions.traveller.sim_node;
     regions.traveller.stays = true;
     regions.no_batching = true;

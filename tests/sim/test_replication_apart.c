@@ -95,19 +95,15 @@ static void link_cut(void) {
 
 // No client runs afterwards.
 static void pair_build(const char *flag, const char *other_flag) {
-    const struct rt_sim_link link = {.latency_min_ns = RT_NS_PER_MS,
-                                     .latency_max_ns = 20 * RT_NS_PER_MS};
     regions_build_of(1, 0, 2);
     regions.flags[0] = flag;
     regions.flags[1] = other_flag;
     regions.messages = regions.held_step = 0;
     regions.no_batching = regions.traveller.stays = true;
     rt_sim_crash(regions.traveller.sim_node, RT_SIM_KILL);
-    for (unsigned at = EAST; at <= WEST; at++) {
-        rt_sim_crash(regions.items[at].writer.sim_node, RT_SIM_KILL);
-        rt_sim_link_set(regions.sim, regions.items[at].broker.sim_node,
-                        regions.items[!at].broker.sim_node, &link);
-    }
+    rt_sim_crash(regions.items[EAST].writer.sim_node, RT_SIM_KILL);
+    rt_sim_crash(regions.items[WEST].writer.sim_node, RT_SIM_KILL);
+    regions_links_steady();
     memset(&caller, 0, sizeof(caller));
     caller.program.boot = caller_boot;
     caller.node = rt_sim_node_add(regions.sim, "caller", 1, &caller.program);
@@ -203,6 +199,27 @@ Test(sim_replication, purge_travels_after_a_cut_link_also_if_the_list_has_change
     pass_s(30);
     ask(WEST, "DELETE", QUEUE "/contents", "");
     cr_expect_eq(queue_reunite(), 0);
+}
+
+// MARKS
+
+Test(sim_replication, copy_of_a_subscription_stays_replicated_after_a_kill_in_its_first_second) {
+    pair_build(NULL, NULL);
+    ask(EAST, "PUT", TOPIC, "");
+    ask(EAST, "GET", TOPIC "/stats", "");
+    pass_s(10);
+    ask(EAST, "PUT", TOPIC "/subscription/new?replicated=true", "");
+    for (unsigned i = 0; !strstr(ask(WEST, "GET", TOPIC "/subscriptions", ""), "new"); i++) {
+        cr_assert_lt(i, 200);
+        rt_sim_run_for(regions.sim, 50 * RT_NS_PER_MS);
+    }
+    rt_sim_run_for(regions.sim, 300 * RT_NS_PER_MS);
+    rt_sim_crash(regions.items[WEST].broker.sim_node, RT_SIM_KILL);
+    rt_sim_start(regions.items[WEST].broker.sim_node);
+    pass_s(30);
+    cr_expect(strstr(ask(WEST, "GET", TOPIC "/subscription/new/replicatedSubscriptionStatus", ""),
+                     "true"));
+    rt_sim_free(regions.sim);
 }
 
 // PARTNERS BEFORE 0.4 name no level of replication, and take positions from Pulsar's updates.

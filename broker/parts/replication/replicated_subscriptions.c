@@ -78,6 +78,7 @@ bool replicated_subscription_mark(struct broker_subscription *subscription) {
     numbers[count] = (struct proto_ml_number){RT_BYTES_LITERAL(REPLICATION_SUBSCRIPTION_MARK), 1};
     managed_cursor_set_position_properties(subscription->cursor, numbers, count + 1);
     rt_free(numbers);
+    replication_cursor_flush(subscription->cursor);  // other clusters do not mark it again
     return true;
 }
 

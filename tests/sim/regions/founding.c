@@ -72,8 +72,18 @@ static void region_build(unsigned index) {
     region_auditor_init(region);
 }
 
+static void links_set(const struct rt_sim_link *link) {
+    for (unsigned i = 0; i < regions.count; i++) {
+        for (unsigned k = 0; k < regions.count; k++) {
+            if (i != k)
+                rt_sim_link_set(regions.sim, regions.items[i].broker.sim_node,
+                                regions.items[k].broker.sim_node, link);
+        }
+    }
+}
+
 // Messages between two clusters take a while, and some connections are reset.
-static void links_set(void) {
+static void links_draw(void) {
     struct rt_random *random = rt_sim_random(regions.sim);
     const struct rt_sim_link link = {.latency_min_ns = RT_NS_PER_MS,
                                      .latency_max_ns =
@@ -81,13 +91,12 @@ static void links_set(void) {
                                      .bytes_per_s = rt_random_below(random, 3) ? 0 : 20000,
                                      .reset_per_million = (uint32_t)rt_random_below(random, 5000),
                                      .slow_per_million = (uint32_t)rt_random_below(random, 10000)};
-    for (unsigned i = 0; i < regions.count; i++) {
-        for (unsigned k = 0; k < regions.count; k++) {
-            if (i != k)
-                rt_sim_link_set(regions.sim, regions.items[i].broker.sim_node,
-                                regions.items[k].broker.sim_node, &link);
-        }
-    }
+    links_set(&link);
+}
+
+void regions_links_steady(void) {
+    links_set(&(struct rt_sim_link){.latency_min_ns = 10 * RT_NS_PER_MS,
+                                    .latency_max_ns = 12 * RT_NS_PER_MS});
 }
 
 void regions_build_of(uint64_t seed, unsigned planted_bugs, unsigned count) {
@@ -104,7 +113,7 @@ void regions_build_of(uint64_t seed, unsigned planted_bugs, unsigned count) {
     regions.messages = 20 + (unsigned)rt_random_below(random, MESSAGES_MAX - 20);
     for (unsigned i = 0; i < regions.count; i++) region_build(i);
     for (unsigned i = 0; i < regions.count; i++) records_write(&regions.items[i]);
-    links_set();
+    links_draw();
     for (unsigned i = 0; i < regions.count; i++) {
         rt_sim_crash(regions.items[i].operator.sim_node, RT_SIM_KILL);
         rt_sim_start(regions.items[i].broker.sim_node);

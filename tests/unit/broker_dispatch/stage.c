@@ -134,6 +134,7 @@ struct broker_subscription *stage_cursor(struct stage *stage, const char *name) 
     struct managed_cursor *cursor = &stage->cursors[stage->cursor_count++];
     cr_assert_leq(stage->cursor_count, STAGE_CURSORS);
     broker_acks_init(&cursor->acks, 0);
+    cursor->ledger = &stage->log;
     struct broker_subscription *made =
         broker_subscription_new(&stage->topic, rt_bytes_of(name), cursor, 0);
     struct broker_subscription **table =
