@@ -2,7 +2,8 @@
 // Its payload is that offset, in 8 bytes. The cluster that gets it leaves a gap up to there. Pure.
 //
 // The active cluster sends one in place of each entry that has offsets but is not replicated, such
-// as the marker of a transaction. A standby that is ahead sends one to make the active one leap.
+// as the marker of a transaction, and one before a switch. A standby that is ahead sends one to
+// make the active one leap.
 //
 // In place of the marker of a transaction it has 16 more bytes, the most and the least bits of the
 // id, and is also sent for a topic without offsets, with the offset 0.

@@ -31,7 +31,7 @@ struct equal_offsets {
     char text[24];
 
     struct broker_gap_source gap;  // is listed while copies get other offsets
-    int64_t requested;             // the end that the active cluster was asked to leap to
+    int64_t requested;             // the end that the other cluster was asked to leap to
     struct rt_timer timer;
     struct broker_producer producer;  // of the request; the topic does not know it
     struct broker_publish request;
@@ -109,19 +109,23 @@ static void on_requested(struct broker_publish *publish, rt_err err) {
     broker_topic_drop(self->part.topic);
 }
 
-static void request_write(struct rt_timer *timer) {
-    struct equal_offsets *self = rt_container_of(timer, struct equal_offsets, timer);
+static void request_write(struct equal_offsets *self, int64_t end) {
     struct broker_topic *topic = self->part.topic;
     struct broker_entry_facts facts;
     if (self->is_requesting || topic->state != BROKER_TOPIC_READY) return;
     self->is_requesting = true;
-    self->requested = broker_offsets_of(topic)->next + REQUEST_LEAP;
+    self->requested = end;
     struct rt_slice entry =
         broker_end_marker_make(rt_loop_slabs(topic->loop), self->requested, NULL,
                                broker_stats_now_ms(topic->topics), &facts);
     broker_topic_hold(topic);
     broker_producer_publish(&self->producer, &self->request, &facts, entry, on_requested);
     rt_slice_drop(&entry);
+}
+
+static void timer_fire(struct rt_timer *timer) {
+    struct equal_offsets *self = rt_container_of(timer, struct equal_offsets, timer);
+    request_write(self, broker_offsets_of(self->part.topic)->next + REQUEST_LEAP);
 }
 
 static void on_throttled(struct broker_producer *producer, uint64_t wait_ns) {
@@ -155,6 +159,19 @@ static void difference_end(struct equal_offsets *self, int64_t offset) {
     rt_list_remove(&self->gap.link);
     rt_log_info("broker", "offsets are equal in both clusters topic=%s from=%" PRId64,
                 self->part.topic->full, offset);
+}
+
+// BEFORE A SWITCH the standby is told the end. A time to live, a quota or an operator may have
+// moved the replicator's cursor over the last messages, whose offsets must not be used again.
+
+static const char *equal_drains(struct broker_part *part) {
+    struct equal_offsets *self = equal_of(part);
+    const struct broker_offsets *offsets = broker_offsets_of(part->topic);
+    if (part->topic->settings.standby != BROKER_STANDBY_DRAINS || !offsets || !offsets->is_known ||
+        managed_ledger_is_terminated(part->topic->log))
+        return NULL;
+    if (self->requested != offsets->next) request_write(self, offsets->next);
+    return self->is_requesting ? "the end of its offsets is on its way" : NULL;
 }
 
 // PUBLISHING
@@ -211,14 +228,16 @@ static struct equal_offsets *equal_add(struct broker_topic *topic) {
     rt_list_init(&self->producer.link);
     rt_list_init(&self->producer.publishes);
     rt_list_init(&self->gap.link);
-    rt_timer_init(&self->timer, topic->loop, request_write, "broker.equal_offsets");
+    rt_timer_init(&self->timer, topic->loop, timer_fire, "broker.equal_offsets");
     return self;
 }
 
 static void equal_configure(struct broker_topic *topic) {
     if (!topic->settings.standby || !topic->log || managed_ledger_is_shadow(topic->log)) return;
     struct broker_part *part = broker_part_of(topic, &broker_part_equal_offsets);
-    epoch_save(part ? equal_of(part) : equal_add(topic));
+    struct equal_offsets *self = part ? equal_of(part) : equal_add(topic);
+    if (topic->settings.standby == BROKER_STANDBY_ACTIVE) self->requested = 0;
+    epoch_save(self);
 }
 
 static void equal_end(struct broker_part *part) {
@@ -232,6 +251,7 @@ const struct broker_part_kind broker_part_equal_offsets = {
     .name = "equal_offsets",
     .configure = equal_configure,
     .end = equal_end,
+    .drains = equal_drains,
     .publish = equal_publish,
     .labels = equal_labels,
     .stored = equal_stored,

@@ -15,7 +15,7 @@ gem_sim_test(system
         standby/acts.c standby/devices.c standby/jobs.c standby/jobs_amqp.c standby/jobs_pulsar.c
         standby/roles.c standby/rules.c standby/test_standby.c standby/unsent.c
         standby/test_backlogs.c
-        standby/test_devices.c standby/test_restores.c
+        standby/test_devices.c standby/test_offsets.c standby/test_restores.c
         standby/copies.c standby/losses.c standby/plan_text.c
         standby/test_forks.c
         together/amqp_guest.c together/mqtt_guest.c together/search.c together/setup.c together/test_together.c
