@@ -79,7 +79,7 @@ void last_values_erase(unsigned region) {
 }
 
 static struct origin origin_of(const struct value *value) {
-    return (struct origin){value->region, value->queued_ns, value->confirmed_ns};
+    return (struct origin){value->region, value->queued_ns, value->confirmed_ns, NULL};
 }
 
 void last_values_note_loss(void) {

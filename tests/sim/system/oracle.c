@@ -398,6 +398,7 @@ void oracle_delivery(struct audience_place place, const struct client_message *d
     bool is_of_nng = place.audience == LEASING || place.audience == LISTENING;
     run.verdict->passed[message->protocol][is_of_nng ? BY_NNG : BY_PULSAR]++;
     run.verdict->kafka_reached[KAFKA_TO_PULSAR] += message->is_idempotent;
+    standby_note_delivery(message);
     run.verdict->reached[REACHED_HALF] += message->is_half;
     if (!queue_filter_may_pass(message, place))
         rule_broken("filters let nothing else pass", "%s got %s", audience_text(place),

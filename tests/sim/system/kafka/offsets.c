@@ -210,17 +210,20 @@ void offsets_accept(const struct channel *channel, int64_t offset) {
 
 void offsets_purge(const struct channel *channel, int64_t offset) {
     struct log *log = log_of(channel);
+    const unsigned region = channel->process->region;
+    // The active region follows no deletion of its standby.
+    const bool travels = !standby_is_passive_since(region, now_ns());
     if (offset > log->purged) log->purged = offset;
     EACH_RECORD(known, log) {
         for (unsigned r = 0; known->offset < offset && r < run.regions; r++) {
             struct presence *presence = &messages[known->message - messages].in[r];
-            presence->may_be_purged = true;
-            presence->may_be_purged_elsewhere |= r != channel->process->region;
+            presence->may_be_purged |= r == region || travels;
+            presence->may_be_purged_elsewhere |= r != region && travels;
         }
     }
     for (unsigned r = 0; r < run.regions; r++)
         logs[r][channel->process->topic][channel->index].is_purged_elsewhere |=
-            r != channel->process->region;
+            r != region && travels;
 }
 
 // Another region has other offsets, so its deletions are judged by their records.

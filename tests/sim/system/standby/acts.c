@@ -186,6 +186,10 @@ IN_ACTIVE(letters_send_back, "send dead letters back")
 CHANGE(priorities_change, "switch priorities off or on")
 CHANGE(trace_change, "switch trace and index off or on")
 CHANGE(split_change, "switch splitting off or on")
+CHANGE(partitions_add, "add a partition")
+ANYWHERE(reset, "reset a subscription")
+ANYWHERE(skip, "skip a backlog")
+ANYWHERE(fetch_anew, "fetch from the beginning")
 ANYWHERE(share_consume, "consume in a share group")
 ANYWHERE(nng_consume, "consume by nng")
 ANYWHERE(nng_hear, "listen by nng")
@@ -229,6 +233,14 @@ static const struct act rows[] = {
     {"kill a consumer", consumer_kill, .weight = 1},
     {"kill a producer", producer_kill, .weight = 1},
     {"fetch", fetch, WITH(FETCHES), .weight = 3},
+    {"fetch from the beginning", fetch_anew, WITH(FETCHES), .weight = 1},
+    {"reset a subscription", reset, .weight = 2},
+    {"skip a backlog", skip, .weight = 1},
+    {"reset the subscription that travels", roamer_reset, .traits = STANDBY, .weight = 2},
+    {"skip the backlog that travels", roamer_skip, .traits = STANDBY, .weight = 1},
+    {"delete the topic in the standby, or in both regions", standby_topic_delete, .traits = STANDBY,
+     .weight = 2},
+    {"add a partition in the active region", partitions_add, WITH(PARTITIONS), .weight = 2},
     {"unload", unload, .weight = 3},
     {"unload the half messages", companion_unload, WITH(HALVES), .weight = 2},
     {"compact", compact, WITH(COMPACTION), .weight = 3, .is_usual = true},
@@ -281,22 +293,28 @@ const struct act *standby_act_find(const char *name) {
 // A standby namespace has exactly two clusters.
 void standby_plan_draw(struct plan *plan, uint64_t seed) {
     const uint64_t third[] = {0, WITH(QUEUES) | WITH(HALVES), WITH(KAFKA)};
-    plan_draw_features(plan, seed,
-                       STANDBY_FEATURES | third[seed % 3] | (seed % 4 ? 0 : WITH(QUEUES)));
+    // Retention is left to chance with Kafka, whose compaction and DeleteRecords exclude it.
+    const uint64_t drawn = seed % 3 == 2 || seed % 5 == 0 ? WITH(RETENTION) : 0;
+    plan_draw_features(
+        plan, seed, (STANDBY_FEATURES & ~drawn) | third[seed % 3] | (seed % 4 ? 0 : WITH(QUEUES)));
     plan->traits = (plan->traits & ~(unsigned)THIRD_REGION) | STANDBY;
     plan_draw_steps(plan, rows, COUNT_OF(rows));
 }
 
 // THE BEGINNING AND THE END
 
+// Each region counts by itself the messages from before their topic has offsets.
+void standby_offsets_begin(unsigned region, unsigned topic) {
+    if (uses(KAFKA))
+        rest_insist(region, "PUT", "{\"kafka.retention.ms\":\"-1\"}", TOPIC_PATH "/properties",
+                    topic_names[topic]);
+}
+
 void standby_prepare(void) {
     rest_insist((unsigned)(run.plan->seed / 2 % 2), "POST", NULL, STANDBY_PATH "/enable?to=east");
     standby_note_switch(EAST);
     roles_begin();
-    // Each region counts by itself the messages from before their topic has offsets.
-    for (unsigned i = 0; uses(KAFKA) && i < 2 * TOPICS; i++)
-        rest_insist(i / TOPICS, "PUT", "{\"kafka.retention.ms\":\"-1\"}", TOPIC_PATH "/properties",
-                    topic_names[i % TOPICS]);
+    for (unsigned i = 0; i < 2 * TOPICS; i++) standby_offsets_begin(i / TOPICS, i % TOPICS);
     if (uses(KAFKA)) time_pass(SECONDS(1));
     devices_prepare();
     jobs_prepare();

@@ -5,15 +5,20 @@
 #include "tests/sim/system/standby/standby.h"
 
 static struct holder {
-    uint64_t has_ns[2];    // it has all that this region had confirmed until then
-    uint64_t saved_ns[2];  // the same for its backup
-    uint64_t lost_ns;      // when it last lost its disks
+    uint64_t has_ns[2];                     // it has all that this region had confirmed until then
+    uint64_t saved_ns[2];                   // the same for its backup
+    uint64_t lost_ns;                       // when it last lost its disks
+    uint64_t switched_ns, saved_switch_ns;  // it has been refilled with topics deleted before
 } holders[2];
+
+static uint64_t deleted_ns[2][TOPICS];
 
 // When a message with a transaction or a row was first seen to be owed; 0: not yet.
 static uint64_t owed_ns[MESSAGES_MAX];
 
 bool copies_exist_in(unsigned region, struct origin origin) {
+    const uint64_t gone_ns = origin.message ? deleted_ns[region][origin.message->topic] : 0;
+    if (origin.sent_ns < gone_ns && holders[region].switched_ns < gone_ns) return false;
     if (origin.region == region && origin.sent_ns > holders[region].lost_ns) return true;
     return origin.confirmed_ns && origin.confirmed_ns < holders[region].has_ns[origin.region];
 }
@@ -24,7 +29,8 @@ bool copies_exist(struct origin origin) {
 
 struct origin copies_origin_of(const struct message *message) {
     return (struct origin){message->region, message->queued_ns,
-                           message->txn ? owed_ns[message - messages] : message->confirmed_ns};
+                           message->txn ? owed_ns[message - messages] : message->confirmed_ns,
+                           message};
 }
 
 // A half message that a region has can be committed there.
@@ -40,6 +46,7 @@ static bool may_lack_own(unsigned region) {
 }
 
 void copies_note_switch(void) {
+    holders[EAST].switched_ns = holders[WEST].switched_ns = now_ns();
     commits_note();
     for (unsigned i = 0; i < 2 * 2; i++) holders[i / 2].has_ns[i % 2] = now_ns();
 }
@@ -50,12 +57,18 @@ void copies_note_backup(unsigned region) {
     commits_note();
     memcpy(self->saved_ns, self->has_ns, sizeof(self->saved_ns));
     if (!may_lack_own(region)) self->saved_ns[region] = now_ns();
+    self->saved_switch_ns = self->switched_ns;
 }
 
 void copies_note_loss(unsigned region, bool has_backup) {
     struct holder *self = &holders[region];
     for (unsigned r = 0; r < 2; r++) self->has_ns[r] = has_backup ? self->saved_ns[r] : 0;
+    self->switched_ns = has_backup ? self->saved_switch_ns : 0;
     self->lost_ns = now_ns();
+}
+
+void copies_note_deletion(unsigned region, unsigned topic) {
+    deleted_ns[region][topic] = now_ns();
 }
 
 static bool status_counts_no_loss(void) {

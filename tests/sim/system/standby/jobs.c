@@ -195,7 +195,7 @@ void jobs_stop_in(unsigned region) {
 void jobs_note_loss(void) {
     for (struct job *job = jobs; job < jobs + job_count; job++)
         job->may_be_lost |=
-            !copies_exist((struct origin){job->region, job->sent_ns, job->confirmed_ns});
+            !copies_exist((struct origin){job->region, job->sent_ns, job->confirmed_ns, NULL});
 }
 
 void jobs_prepare_anew(unsigned region) {

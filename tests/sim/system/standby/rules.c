@@ -9,6 +9,8 @@ static struct {
     bool may_be_lost;   // no other disks had it than those that were lost
     bool is_unsent[2];  // TOPIC-unsent of that region has it
     bool is_late;       // it was published after the other region had been promoted
+    bool is_deleted;    // with its topic, in both regions
+    bool has_come;      // to a consumer of its topic
 } notes[MESSAGES_MAX];
 static unsigned noted_count;
 static bool has_contest;  // a region was promoted before it had set its own tail aside
@@ -36,6 +38,10 @@ bool standby_had_promotion(void) {
 
 bool standby_may_have_lost(const struct message *message) {
     return notes[message - messages].may_be_lost;
+}
+
+void standby_note_delivery(const struct message *message) {
+    notes[message - messages].has_come = true;
 }
 
 // WHAT OPERATORS DO
@@ -90,6 +96,7 @@ void standby_note_switch(unsigned to) {
     }
     standby_note_passive(!to);
     copies_note_switch();
+    resets_note_switch();
 }
 
 static bool is_stored_in(const struct message *message, unsigned region) {
@@ -103,6 +110,12 @@ void standby_note_loss(void) {
     halves_doubt_verdicts();
 }
 
+// A half message may still be committed.
+void standby_note_deletion(unsigned topic) {
+    for (const struct message *m = messages; m < messages + message_count; m++)
+        notes[m - messages].is_deleted |= m->topic == topic && !m->is_half;
+}
+
 void standby_note_end(void) {
     for (unsigned r = 0; r < 2; r++) standby_note_attempt(r);
 }
@@ -110,6 +123,7 @@ void standby_note_end(void) {
 // A half message is delivered in whichever region gets its commit.
 void standby_note_promotion(unsigned to) {
     standby_note_attempt(to);
+    resets_note_promotion(to);
     has_contest |= regions[to].is_deposed;
     regions[!to].is_deposed = true;
     for (struct message *m = messages; m < messages + message_count; m++) {
@@ -158,6 +172,18 @@ static bool may_be_dropped(const struct message *message) {
     return message->in[EAST].may_be_dropped || message->in[WEST].may_be_dropped;
 }
 
+// Without retention a run has no readers, and a subscription that wants the message has to show it.
+static bool is_found(const struct message *message) {
+    if (uses(RETENTION)) return is_read(message, EAST);
+    bool is_wanted = false;
+    for (unsigned i = 0; i < 2 * (SHARED + 1); i++) {
+        const struct audience_place place = {i % 2, message->topic, (enum audience)(i / 2)};
+        is_wanted |= !message->in[place.region].fates[place.audience].is_excused &&
+                     !oracle_is_lenient(message, place) && !queue_excuses(message, place);
+    }
+    return !is_wanted || notes[message - messages].has_come;
+}
+
 // The readers of the two regions may have passed a message before and after its deadline.
 static void unsent_lack_find(struct lack *lack) {
     oracle_limits_apply();
@@ -172,7 +198,7 @@ static void unsent_lack_find(struct lack *lack) {
         if (is_unsent[EAST] != is_unsent[WEST])
             lack_note(lack, "both regions have the same messages", "%s is unsent only in %s",
                       message_text(m), region_names[is_unsent[WEST]]);
-        if (is_owed && !notes[m - messages].may_be_lost && !is_read(m, EAST) && !is_unsent[EAST])
+        if (is_owed && !notes[m - messages].may_be_lost && !is_found(m) && !is_unsent[EAST])
             lack_note(lack, "nothing is lost for good", "%s is neither in its topic nor unsent",
                       message_text(m));
     }
@@ -189,6 +215,8 @@ void standby_rules_check(void) {
         bool is_in_topic = is_read(m, !m->region) || (is_read(m, m->region) && !may_be_dropped(m));
         run.verdict->standby_reached[STANDBY_UNSENT] += is_unsent;
         run.verdict->standby_reached[STANDBY_HALF] += m->is_half && is_read(m, EAST);
+        if (notes[m - messages].is_deleted && (is_read(m, EAST) || is_read(m, WEST)))
+            rule_broken("a deleted topic stays deleted", "%s is back", message_text(m));
         if (is_unsent && !notes[m - messages].may_be_unsent && !m->is_half)
             rule_broken("only a promotion sets messages aside", "%s is unsent", message_text(m));
         if (notes[m - messages].is_late && m->state == CONFIRMED && is_in_topic)

@@ -11,6 +11,7 @@ enum { STANDBY_SWITCH_S = 8 };  // the time-out that operators give a switch
 void standby_plan_draw(struct plan *plan, uint64_t seed);
 const struct act *standby_act_find(const char *name);  // also those of act_find
 void standby_prepare(void);
+void standby_offsets_begin(unsigned region, unsigned topic);
 // After the faults: the regions have to agree, and a switch has to succeed.
 void standby_settle(void);
 void standby_end(void);                    // checks the rules, and turns the mode off
@@ -24,6 +25,7 @@ void standby_plan_read(struct plan *plan, FILE *text);
 struct origin {
     unsigned region;
     uint64_t sent_ns, confirmed_ns;  // confirmed_ns 0 or UINT64_MAX: it has no receipt
+    const struct message *message;   // NULL: it is in none of the oracle's topics
 };
 struct origin copies_origin_of(const struct message *message);
 bool copies_exist_in(unsigned region, struct origin origin);
@@ -31,7 +33,15 @@ bool copies_exist(struct origin origin);  // in any region
 void copies_note_switch(void);
 void copies_note_backup(unsigned region);  // when it begins
 void copies_note_loss(unsigned region, bool has_backup);
+void copies_note_deletion(unsigned region, unsigned topic);
 void copies_ask_status(unsigned region);  // of the active region
+
+// topics.c
+void roamer_reset(const struct step *step);
+void roamer_skip(const struct step *step);
+void resets_note_switch(void);
+void resets_note_promotion(unsigned to);
+void standby_topic_delete(const struct step *step);
 
 // losses.c
 void standby_restore(const struct step *step);
@@ -72,13 +82,15 @@ bool roles_are_agreed(void);                             // asks both regions; f
 void roles_learn(void);  // asks them if the roles are in doubt, and there is no fault
 
 // rules.c
-void standby_note_messages(void);            // after an act that may have queued some
+void standby_note_messages(void);  // after an act that may have queued some
+void standby_note_delivery(const struct message *message);
 void standby_note_attempt(unsigned to);      // the region may become active from now on
 void standby_note_switch(unsigned to);       // it has, and the other one has no producers
 void standby_note_promotion(unsigned to);    // before the request
 void standby_note_promoted(unsigned to);     // all its brokers know it
 void standby_note_passive(unsigned region);  // it refuses producers until the next attempt
 void standby_note_loss(void);                // of a region's disks, after copies_note_loss
+void standby_note_deletion(unsigned topic);  // in both regions
 void standby_note_end(void);                 // before the mode is turned off
 bool standby_is_passive_since(unsigned region, uint64_t time_ns);  // for certain, until now
 // From the promotion of the other region until the next switch.

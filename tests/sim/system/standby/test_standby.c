@@ -19,11 +19,14 @@ static void plan_get(struct plan *plan, uint64_t seed) {
     fclose(text);
 }
 
-// GEMINGA_ACT passes over the seeds that have no act with this text in its name.
+// GEMINGA_ACT passes over the seeds that have no act or feature with this text in its name.
 static bool is_wanted(const struct plan *plan) {
     const char *text = getenv("GEMINGA_ACT");
     for (unsigned i = 0; text && i < plan->step_count; i++) {
         if (strstr(plan->steps[i].act->name, text)) return true;
+    }
+    for (unsigned f = 0; text && f < FEATURES; f++) {
+        if (plan->features & WITH(f) && strstr(feature_rows[f].name, text)) return true;
     }
     return !text;
 }
@@ -45,6 +48,8 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         [STANDBY_LOST_ACTIVE] = "restores of the active region",
         [STANDBY_SAFE_STATUS] = "of these after a status that counted no loss",
         [STANDBY_NEW] = "standbys that were installed anew",
+        [STANDBY_RESET] = "resets of the subscription that travels",
+        [STANDBY_DELETION] = "deleted topics",
         [STANDBY_HALF] = "delivered half messages",
         [STANDBY_OFFSET] = "offsets that were seen in both regions"};
     unsigned long long reached[STANDBY_REACHED_KINDS] = {0}, failures = 0;
