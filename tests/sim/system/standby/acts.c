@@ -51,6 +51,7 @@ static void switch_with_consumer(const struct step *step) {
     time_pass(MILLISECONDS(ACK_TRAVEL_MS));
     consumer_stop(roamer_place(topic));
     jobs_stop_worker();
+    standby_doubt_acks(from);
     for (unsigned i = 0; i < message_count; i++) {
         const struct fate *fate = &messages[i].in[from].fates[ROAMING];
         was_done[i] = messages[i].topic == topic && fate->is_done && fate->stored.is_known &&

@@ -23,6 +23,10 @@ bool copies_exist_in(unsigned region, struct origin origin) {
     return origin.confirmed_ns && origin.confirmed_ns < holders[region].has_ns[origin.region];
 }
 
+bool copies_were_lost_since(unsigned region, uint64_t time_ns) {
+    return holders[region].lost_ns > time_ns;
+}
+
 bool copies_exist(struct origin origin) {
     return copies_exist_in(EAST, origin) || copies_exist_in(WEST, origin);
 }

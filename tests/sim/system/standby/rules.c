@@ -4,6 +4,8 @@
 #include "tests/sim/system/halves.h"
 #include "tests/sim/system/standby/standby.h"
 
+enum { ACK_TRAVEL_S = 2 };
+
 static struct {
     bool may_be_unsent;
     bool may_be_lost;   // no other disks had it than those that were lost
@@ -17,7 +19,8 @@ static bool has_contest;  // a region was promoted before it had set its own tai
 
 static struct {
     bool is_deposed;  // it may still act as the active region, although the other one was promoted
-    bool is_late;     // the other one takes none of its messages any more
+    uint64_t deposed_ns;     // since when
+    bool is_late;            // the other one takes none of its messages any more
     uint64_t passive_ns;     // since when it has certainly refused producers; 0: it may take them
     uint64_t reinstated_ns;  // when it last ceased to be deposed
 } regions[2];
@@ -84,6 +87,22 @@ void standby_note_attempt(unsigned to) {
         notes[i].is_late &= messages[i].region != to || messages[i].state == CONFIRMED;
 }
 
+// The promoted region's positions replace those of the deposed one.
+void standby_doubt_acks(unsigned region) {
+    for (struct message *m = messages; regions[region].is_deposed && m < messages + message_count;
+         m++) {
+        struct fate *fate = &m->in[region].fates[ROAMING];
+        const uint64_t due_ns = fate->done_ns + SECONDS(ACK_TRAVEL_S);
+        bool has_travelled =
+            due_ns < regions[region].deposed_ns && !copies_were_lost_since(!region, fate->done_ns);
+        for (unsigned r = 0; r <= BETWEEN_REGIONS; r++)
+            has_travelled &= region_was_calm(r, fate->done_ns, due_ns);
+        fate->stored.is_known &=
+            has_travelled ||
+            copies_exist_in(!region, (struct origin){region, fate->done_ns, due_ns, m});
+    }
+}
+
 void standby_note_passive(unsigned region) {
     oracle_limits_apply();
     if (!regions[region].passive_ns) regions[region].passive_ns = now_ns();
@@ -91,6 +110,7 @@ void standby_note_passive(unsigned region) {
 
 void standby_note_switch(unsigned to) {
     for (unsigned r = 0; r < 2; r++) {
+        standby_doubt_acks(r);
         if (regions[r].is_deposed) regions[r].reinstated_ns = now_ns();
         regions[r].is_deposed = false;
     }
@@ -125,7 +145,9 @@ void standby_note_promotion(unsigned to) {
     standby_note_attempt(to);
     resets_note_promotion(to);
     has_contest |= regions[to].is_deposed;
+    if (!regions[!to].is_deposed) regions[!to].deposed_ns = now_ns();
     regions[!to].is_deposed = true;
+    standby_doubt_acks(!to);
     for (struct message *m = messages; m < messages + message_count; m++) {
         if (m->region == to) notes[m - messages].is_late = false;
         if (m->is_half || !is_stored_in(m, to)) unsent_allow(m);

@@ -30,6 +30,7 @@ struct origin {
 struct origin copies_origin_of(const struct message *message);
 bool copies_exist_in(unsigned region, struct origin origin);
 bool copies_exist(struct origin origin);  // in any region
+bool copies_were_lost_since(unsigned region, uint64_t time_ns);
 void copies_note_switch(void);
 void copies_note_backup(unsigned region);  // when it begins
 void copies_note_loss(unsigned region, bool has_backup);
@@ -91,6 +92,7 @@ void standby_note_promoted(unsigned to);     // all its brokers know it
 void standby_note_passive(unsigned region);  // it refuses producers until the next attempt
 void standby_note_loss(void);                // of a region's disks, after copies_note_loss
 void standby_note_deletion(unsigned topic);  // in both regions
+void standby_doubt_acks(unsigned region);    // that a promotion may have undone
 void standby_note_end(void);                 // before the mode is turned off
 bool standby_is_passive_since(unsigned region, uint64_t time_ns);  // for certain, until now
 // From the promotion of the other region until the next switch.

@@ -7,14 +7,27 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/standby/standby.h"
 
-enum { SEEDS = 20 };
+enum { SEEDS = 20, TOUR = 1 };
+
+// In the place of the first seed, this plan reaches the situations that few seeds have.
+static char tour[] =
+    "seed 4:\n"
+    "  features: a standby, transactions, retention, replication, replicated "
+    "subscriptions\n"
+    "1. east: publish, mostly in the active region (orders, number 11), wait 100\n"
+    "2. east: switch the namespace (orders, number 191)\n"
+    "3. east: switch the namespace (orders, number 183)\n"
+    "4. east: reset the subscription that travels (orders, number 191)\n"
+    "5. east: delete the topic in the standby, or in both regions (orders, number 1)\n"
+    "6. east: install the standby anew (orders, number 1), wait 13000 ms\n"
+    "7. east: lose the active region, and restore it (orders, number 17)\n";
 
 // GEMINGA_PLAN names a file with a printed plan, which takes the place of each seed's.
 static void plan_get(struct plan *plan, uint64_t seed) {
     const char *path = getenv("GEMINGA_PLAN");
-    if (!path) return standby_plan_draw(plan, seed);
-    FILE *text = fopen(path, "re");
-    cr_assert(text, "%s cannot be read", path);
+    if (!path && seed != TOUR) return standby_plan_draw(plan, seed);
+    FILE *text = path ? fopen(path, "re") : fmemopen(tour, strlen(tour), "r");
+    cr_assert(text, "the plan cannot be read");
     standby_plan_read(plan, text);
     fclose(text);
 }
