@@ -95,6 +95,9 @@ static void promotion_leap(struct equal_offsets *self, struct broker_offsets *of
         // The other cluster may have leaped from the same offset, at an earlier promotion.
         uint64_t leaps = forced - self->epoch < LEAPS_MAX ? forced - self->epoch : LEAPS_MAX;
         offsets->next = (offsets->next / PROMOTION_LEAP + 1 + (int64_t)leaps) * PROMOTION_LEAP;
+        // A standby may lack the messages behind earlier leaps. From 0, those stay below this one.
+        const int64_t lowest = 2 * (int64_t)forced * PROMOTION_LEAP;
+        if (offsets->next < lowest) offsets->next = lowest;
         self->leaper = publish;
     }
     epoch_take(self, forced);
