@@ -155,6 +155,8 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
     }
     if (!head->subscription.is_common &&
         !(group.flags & (REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_TENTATIVE))) {
+        if (subscription->topic->settings.standby && !subscription->is_mirror)
+            replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, !self->deleted_ms);
         replication_note_conflict(subscription);
         return false;
     }

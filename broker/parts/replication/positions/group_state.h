@@ -33,8 +33,8 @@ enum replication_group_flag {
     // It was created for a group of Kafka in another cluster, which lacks IS_COMMON. It follows
     // that group until it turns out whether this cluster has an old group of that name, too.
     REPLICATION_GROUP_IS_TENTATIVE = 1 << 11,
-    // Of any subscription: another cluster has reported one of its name and of another class. It
-    // stays when a switch makes their classes equal, so that they do not share settings.
+    // Of any subscription: another cluster has reported one of its name that it has made
+    // itself. They do not share settings.
     REPLICATION_GROUP_IS_SEPARATE = 1 << 12,
 };
 

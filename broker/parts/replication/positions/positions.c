@@ -101,6 +101,12 @@ void broker_subscription_note_consumed(struct broker_subscription *subscription)
     positions_tick_later(self);
 }
 
+// A consumer may come and go between two ticks, and pass only markers. The standby needs that
+// position: it may have entries that this cluster had consumed and trimmed while it was cut off.
+static void positions_departs(struct broker_part *part, struct broker_consumer *consumer) {
+    if (positions_lead(part->topic)) broker_subscription_note_consumed(consumer->subscription);
+}
+
 void replication_note_swept(struct broker_subscription *subscription, uint64_t done) {
     struct traveller *traveller = traveller_find(subscription);
     if (traveller && traveller->has_news && traveller->done == done)
@@ -411,20 +417,9 @@ void replication_positions_add(struct broker_topic *topic,
     positions_tick_later(self);
 }
 
-// A standby can be ahead, if it had trimmed entries whose acknowledgements a promotion has undone.
-static void takeover_tell(struct broker_topic *topic) {
-    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (!ready_of(at) || at->is_mirror) continue;
-        traveller_note_news(traveller_get(at));
-        traveller_repeat(traveller_get(at));
-    }
-}
-
 static void positions_configure(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
     if (!self || self->role == topic->settings.standby) return;
-    if (self->role == BROKER_STANDBY_FOLLOWS && positions_lead(topic) && positions_epoch_min(topic))
-        takeover_tell(topic);
     self->role = topic->settings.standby;
     self->handover = HANDOVER_NONE;
     positions_tick_later(self);
@@ -493,5 +488,6 @@ const struct broker_part_kind broker_part_positions = {
     .look_after = positions_look_after,
     .labels = positions_labels,
     .stored = positions_stored,
+    .departs = positions_departs,
     .frees = positions_frees,
 };

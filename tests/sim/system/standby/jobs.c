@@ -281,4 +281,5 @@ void jobs_check_standby(void) {
     is_all_finished = true;
     lack_await(backlogs_find);
     process_stop(&processes[JOB_WORKER]);
+    is_all_finished = false;
 }

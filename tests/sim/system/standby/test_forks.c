@@ -63,6 +63,35 @@ static void jobs_move(const struct step *step) {
 }
 static const struct act jobs_act = {.name = "publish or finish jobs", .run = jobs_move};
 
+static void jobs_trim(const struct step *step) {
+    jobs_stop_worker();
+    rest_insist(step->region, "PUT", NULL, TOPIC_PATH "/unload", "jobs");
+    rest_insist(step->region, "POST", NULL, TOPIC_PATH "/trim", "jobs");
+}
+static const struct act trim_act = {.name = "trim the jobs", .run = jobs_trim};
+
+// The worker comes to the active region for less than a tick, and finds only markers there.
+static void finished_check(const struct step *step) {
+    jobs_work(step);
+    jobs_stop_worker();
+    time_pass(SECONDS(3));
+    jobs_check_standby();
+}
+static const struct act finished_act = {.name = "look for jobs in the standby",
+                                        .run = finished_check};
+
+// Each region has made this subscription itself, so its settings must not travel.
+static void separation_check(const struct step *step) {
+    for (unsigned r = 0; r < 2; r++) {
+        rest_insist(r, "GET", NULL, TOPIC_PATH "/subscription/%s/replicatedSubscriptionStatus",
+                    topic_names[step->topic], audience_rows[ORDERED].name);
+        if (!strstr(rest_text(), "false"))
+            rule_broken("subscriptions stay separate", "%s: %s", region_names[r], rest_text());
+    }
+}
+static const struct act separation_act = {.name = "ask whether it travels",
+                                          .run = separation_check};
+
 // The model's own rule excuses the messages of a restored region.
 static void repeats_check(const struct step *step) {
     const unsigned to = standby_active();
@@ -102,7 +131,7 @@ static const struct act wait_act = {.name = "wait", .run = nothing_do};
 // Returns the number of unsent messages.
 static unsigned plan_check(uint64_t seed, const struct step *steps, unsigned count) {
     struct plan plan = {.seed = seed,
-                        .features = STANDBY_FEATURES | WITH(DEDUPLICATION),
+                        .features = STANDBY_FEATURES | WITH(DEDUPLICATION) | WITH(GLOBAL_POLICIES),
                         .traits = STANDBY,
                         .step_count = count};
     memcpy(plan.steps, steps, count * sizeof(*steps));
@@ -207,10 +236,25 @@ Test(sim_system, forks_second_promotion_repeats_no_message_of_an_idle_subscripti
     plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps));
 }
 
-// East finishes and trims jobs while it is cut off, so the promotion cannot bring them back there.
+// East finishes jobs while it is cut off, and trims them before the new epoch can bring them back.
 Test(sim_system, forks_switch_back_tells_what_the_former_cluster_had_trimmed) {
-    const struct step steps[] = {OWN(jobs_act, 0), WAIT(2000), CUT,
-                                 OWN(jobs_act, 1), WAIT(2000), PROMOTE(WEST),
-                                 WAIT(RETURN_MS)};
+    const struct step steps[] = {OWN(jobs_act, 0),    WAIT(2000),       CUT,
+                                 OWN(jobs_act, 1),    WAIT(2000),       OWN(jobs_act, 1),
+                                 WAIT(1000),          OWN(trim_act, 0), PROMOTE(WEST),
+                                 WAIT(RETURN_MS),     SWITCH,           WAIT(3000),
+                                 OWN(finished_act, 0)};
     plan_check(WITH_PULSAR_JOBS, steps, COUNT_OF(steps));
+}
+
+// West is promoted before it has heard of east's subscription, so both offer theirs for travel.
+Test(sim_system, forks_subscriptions_of_one_name_stay_separate_after_an_early_promotion) {
+    const struct step steps[] = {PUBLISH,
+                                 CUT,
+                                 step_of("install the standby anew", EAST, USUAL, 0),
+                                 PROMOTE(WEST),
+                                 WAIT(REFILL_MS),
+                                 SWITCH,
+                                 WAIT(REFILL_MS),
+                                 OWN(separation_act, 0)};
+    plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps));
 }
