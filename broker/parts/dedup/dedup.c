@@ -588,7 +588,8 @@ static void dedup_stored(struct broker_part *part, struct broker_publish *publis
     struct broker_dedup *self = dedup_of(part);
     struct publish_note *note = broker_publish_note(part, publish);
     struct broker_dedup_producer *sender = note->sender;
-    if (!note->is_counted) torn_txns_written(&self->torn, publish, !err);
+    // A standby whose offsets are ahead drops end markers.
+    if (!note->is_counted) torn_txns_written(&self->torn, publish, !err || err == RT_EREFUSED);
     if (err && !publish->is_appended) return recall(part->topic, note);
     bool is_old = publish->producer->is_replicator && !note->is_replicated;
     struct broker_sequence_ids ids = ids_of(note);

@@ -49,11 +49,11 @@ void torn_txns_end(struct torn_txns *self, struct broker_txn_id id, const void *
     items_of(self)[at].write = write;
 }
 
-void torn_txns_written(struct torn_txns *self, const void *write, bool is_stored) {
+void torn_txns_written(struct torn_txns *self, const void *write, bool has_arrived) {
     for (size_t at = 0; at < count_of(self); at++) {
         if (items_of(self)[at].write != write) continue;
         items_of(self)[at].write = NULL;
-        if (is_stored) return item_remove(self, at);
+        if (has_arrived) return item_remove(self, at);
     }
 }
 

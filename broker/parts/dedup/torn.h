@@ -16,7 +16,7 @@ struct torn_txns {
 void torn_txns_begin(struct torn_txns *self, struct broker_txn_id id);  // forgets old ones
 // The transaction stays until `write`, which stores its end, has succeeded. NULL: that is stored.
 void torn_txns_end(struct torn_txns *self, struct broker_txn_id id, const void *write);
-void torn_txns_written(struct torn_txns *self, const void *write, bool is_stored);
+void torn_txns_written(struct torn_txns *self, const void *write, bool has_arrived);
 // Appends " MOST/LEAST" for each.
 void torn_txns_print(const struct torn_txns *self, struct rt_buf *text);
 void torn_txns_clear(struct torn_txns *self);
