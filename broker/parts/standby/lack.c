@@ -16,9 +16,13 @@ static const char *cursor_lack(const struct broker_subscription *cursor) {
     const struct broker_retention retention = broker_topic_retention(topic);
     struct broker_replication_view view;
     if (broker_replication_view(cursor, &view) && view.is_refilling) return NULL;
-    if (retention.ms && retention.bytes && replication_lacks_older(cursor).ledger >= 0)
-        return "it retains messages from before the replication; " REMEDY;
-    const enum replication_lack lack = replication_lacks_backlog(topic);
+    const bool retains =
+        retention.ms && retention.bytes && replication_lacks_older(cursor).ledger >= 0;
+    const enum replication_lack lack =
+        retains ? REPLICATION_LACKS : replication_lacks_backlog(topic);
+    if (lack && replication_lacks_verify(cursor))
+        return "the standby is being asked whether it has the oldest messages";
+    if (retains) return "it retains messages from before the replication; " REMEDY;
     if (lack == REPLICATION_LACKS)
         return "a subscription has a backlog that the standby lacks; consume or skip it in the "
                "active cluster, or " REMEDY;

@@ -13,6 +13,7 @@ import urllib.error
 import confluent_kafka
 import kafka
 import pulsar
+from kazoo.client import KazooClient
 
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.region_pair import PATIENCE_MS, QUIET
@@ -377,6 +378,40 @@ class StandbyTest(unittest.TestCase):
         self.assertEqual(self.client(self.west).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"old")
         self.topic = late
         self.assertEqual(self.records(self.west), [(0, b"old"), (1, b"new")])
+
+    def forget_start(self, topic):
+        """Makes the replicator's cursor one of Geminga 0.3, which has not noted where it began."""
+        meta = KazooClient(self.east.meta)
+        meta.start()
+        self.addCleanup(meta.close)
+        self.addCleanup(meta.stop)
+        space, _, local = topic.rpartition("/")
+        path = f"/managed-ledgers/{space}/persistent/{local}/pulsar.repl.west"
+        self.east.ask("PUT", f"persistent/{topic}/unload")
+        record = meta.get(path)[0]
+        self.assertIn(b"geminga.hasStart", record)
+        meta.set(path, record.replace(b"geminga.hasStart", b"ignored.hasStart").replace(b"geminga.uns", b"ignored.uns"))
+
+    def test_release_before_has_begun_the_replication_and_only_a_true_lack_counts(self):
+        late = f"{self.space}/late"
+        self.keep_for_kafka()
+        self.east.ask("PUT", f"persistent/{late}", {"kafka.retention.ms": "-1"})
+        self.publish(self.east, b"old", late)
+        replicate(self.regions, self.space)
+        for topic in (self.topic, late):
+            wait_until("it is replicated", lambda at=topic: self.east.ask("GET", f"persistent/{at}/stats")["replication"])
+            self.publish(self.east, b"new", topic)
+        wait_until("they have arrived", lambda: self.status(self.east)["loss"]["messages"] == 0)
+        with self.separated():
+            for topic in (self.topic, late):
+                self.forget_start(topic)
+        self.turn_on()
+        wait_until("one is named", lambda: "it retains messages" in str(self.status(self.east)))
+        self.assertRegex(self.run_in(self.east, "switch", "--to", "west", "--timeout", "1", status=1),
+                         "late: it retains messages from before the replication")
+        self.west.ask("DELETE", f"persistent/{late}?force=true")
+        self.run_in(self.east, "switch", "--to", "west")
+        self.assertEqual(self.records(self.west), [(0, b"new")])
 
     def trim_in_west(self):
         for region in self.regions:

@@ -17,6 +17,7 @@
 
 #define UNSENT "geminga.unsent"
 #define HAS_START "geminga.hasStart"  // UNSENT is set, if anything is unsent
+#define IS_GUESS "geminga.unsentIsGuess"
 #define LOST "geminga.lost"
 #define LOST_SOURCE "geminga.lostSource"  // the last lost message, in the former log
 #define BIRTH "geminga.birth"
@@ -99,7 +100,20 @@ void replication_lacks_note_cursor(struct broker_subscription *cursor) {
     uint64_t start = broker_subscription_acks(cursor)->done;
     if (sent.ledger >= 0 && broker_ordinal_upto(spans, sent) < start)
         start = broker_ordinal_upto(spans, sent);
+    managed_cursor_set_number(cursor->cursor, IS_GUESS, &yes);
     replication_lacks_note_start(cursor, start);
+}
+
+bool replication_lacks_is_guess(const struct broker_subscription *cursor) {
+    int64_t is_guess = 0;
+    return managed_cursor_number(cursor->cursor, IS_GUESS, &is_guess);
+}
+
+void replication_lacks_note_tally(const struct broker_subscription *cursor, bool has_all) {
+    managed_cursor_set_number(cursor->cursor, IS_GUESS, NULL);
+    if (has_all)
+        replication_cursor_position_set(cursor->cursor, UNSENT, (struct proto_ml_position){-1, -1});
+    replication_cursor_flush(cursor->cursor);
 }
 
 struct broker_subscription *replication_cursor_of(const struct broker_producer *producer) {

@@ -38,6 +38,12 @@ void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t s
 // A replicator begins to use its cursor. An earlier release has not noted where that began. Then
 // all that it has passed counts as unsent, but for the ledgers that are younger than the cursor.
 void replication_lacks_note_cursor(struct broker_subscription *cursor);
+// Whether that guess stands, and its end: the standby has all those messages, or lacks some.
+bool replication_lacks_is_guess(const struct broker_subscription *cursor);
+void replication_lacks_note_tally(const struct broker_subscription *cursor, bool has_all);
+// In the active cluster: has the standby verify the guess (tally.c). Returns false if there is
+// none.
+bool replication_lacks_verify(const struct broker_subscription *cursor);
 // Returns the cursor that has got a new loss from the producer of a replicator, or NULL. It has to
 // be stored before that producer publishes. The arguments are those of broker_replication_admits.
 struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,

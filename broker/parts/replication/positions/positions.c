@@ -213,6 +213,7 @@ static void on_read(struct origins *origins, rt_err err) {
     if (reports_first) (void)reporter_run(self);
     intake_read_ended(self, err);
     if (reports && !reports_first) (void)reporter_run(self);
+    if (!err) tally_run(self);
     if (self->seeks_lack && !err) (void)replication_lacks_backlog(self->part.topic);
 }
 

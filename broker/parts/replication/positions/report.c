@@ -14,7 +14,9 @@ static const struct {
                              [REPORT_REQUEST] = {.numbers = 1},
                              [REPORT_CONFIRMATION] = {.numbers = 1},
                              [REPORT_START] = {.has_origin = true, .numbers = 1},
-                             [REPORT_ABSENT] = {.has_bytes = true, .numbers = 2}};
+                             [REPORT_ABSENT] = {.has_bytes = true, .numbers = 2},
+                             [REPORT_COUNT] = {.has_origin = true, .numbers = 1},
+                             [REPORT_COUNTED] = {.has_origin = true, .numbers = 2}};
 
 int entry_origin_compare_ledgers(const struct entry_origin *a, const struct entry_origin *b) {
     int order = rt_bytes_compare(a->cluster, b->cluster);
@@ -77,6 +79,9 @@ static bool is_sound(const struct report_item *item) {
     if (item->kind == REPORT_POSITION) return true;
     if (origin->position.ledger < 0 || origin->position.entry < 0) return false;
     if (item->kind == REPORT_RETRY) return true;
+    if (item->kind == REPORT_COUNT || item->kind == REPORT_COUNTED)
+        return item->tally.first_ledger <= (uint64_t)origin->position.ledger &&
+               origin->position.entry < INT64_MAX;
     if (item->kind == REPORT_START) return item->id != 0;
     if (!item->count || item->count > (uint64_t)(INT64_MAX - origin->position.entry)) return false;
     return item->kind == REPORT_ACKED || (item->bytes.size && item->bytes.size % 8 == 0);

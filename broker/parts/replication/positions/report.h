@@ -28,6 +28,8 @@ enum report_kind {
     REPORT_CONFIRMATION,
     REPORT_START,   // it never had the earlier messages of that cluster
     REPORT_ABSENT,  // the active cluster has deleted this subscription at some time
+    REPORT_COUNT,   // the standby is to count its copies of the messages up to this one
+    REPORT_COUNTED,
     REPORT_KIND_END
 };
 
@@ -36,7 +38,7 @@ enum report_class { REPORT_OF_PULSAR, REPORT_OF_MIRROR, REPORT_OF_SHARE_GROUP };
 
 struct report_item {
     enum report_kind kind;
-    struct entry_origin origin;  // POSITION, ACKED, PARTIAL, RETRY, START
+    struct entry_origin origin;  // POSITION, ACKED, PARTIAL, RETRY, START, COUNT, COUNTED
     // SUBSCRIPTION, ABSENT: its name. PARTIAL: be64 words with a bit for each message that is left.
     struct rt_bytes bytes;
     union {
@@ -50,6 +52,9 @@ struct report_item {
         struct {
             uint64_t time_ms, heard_ms;
         } deletion;
+        struct {
+            uint64_t first_ledger, count;
+        } tally;
         uint64_t count;  // ACKED: entries. PARTIAL: messages of the entry
         uint64_t id;     // REQUEST, CONFIRMATION, START
     };

@@ -57,6 +57,16 @@ enum handover_step {
     HANDOVER_CONFIRMED
 };
 
+// A count of the active cluster's messages from `first_ledger` up to `last`.
+struct tally {
+    enum { TALLY_RESTS, TALLY_ANSWERS, TALLY_COMPARES } step;
+    uint64_t first_ledger;
+    struct proto_ml_position last, next;  // copies in front of `next` do not count any more
+    uint64_t passed;                      // the log was read up to here
+    uint64_t count, own;                  // in the standby, and in the active cluster
+    uint64_t ask_ns;                      // no question is sent before this time
+};
+
 struct positions {
     struct broker_part part;
     struct replicated_subscriptions *snapshots;
@@ -79,6 +89,8 @@ struct positions {
     uint64_t confirming;    // the id of a request; 0: none
     unsigned flushes;       // of cursors, for that request
     unsigned loss_flushes;  // of cursors with a new loss (lacks.h)
+
+    struct tally tally;
 
     enum handover_step handover;
     enum broker_standby_role role;  // of the topic during that handover
@@ -155,6 +167,10 @@ void tombstone_note(struct broker_topic *topic, const struct report_item *item);
 int64_t tombstone_take(const struct broker_subscription *subscription);
 void tombstones_tell(struct broker_topic *topic, struct report_writer *report);
 void tombstone_apply(struct broker_topic *topic, const struct report_item *item);
+
+// tally.c
+void tally_take(struct positions *positions, const struct report_item *item);  // COUNT or COUNTED
+void tally_run(struct positions *self);  // goes on after a read
 
 // intake.c
 // Takes a report that came from this cluster and is stored.
