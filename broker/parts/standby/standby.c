@@ -339,9 +339,9 @@ bool broker_standby_has_uncopied(const struct proto_ml_info *stored) {
     return has_any;
 }
 
+// The fronts of chunked messages lie anywhere before a tail.
 static bool standby_trims(struct broker_part *part, uint64_t *consumed) {
-    uint64_t first = first_needed(standby_of_part(part));
-    if (first && first <= *consumed) *consumed = first - 1;
+    if (first_needed(standby_of_part(part))) *consumed = 0;
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "broker/parts/queues/shared/message_properties.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/parts/standby/fronts.h"
 #include "broker/parts/standby/unsent_record.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/storage/log/ledger_dates.h"
@@ -26,7 +27,8 @@ struct unsent {
     struct managed_op op;
     bool is_writing;
 
-    struct queue_mover *mover;  // NULL: nothing is being copied
+    struct unsent_fronts fronts;  // of the tail that is being copied, or is to be next
+    struct queue_mover *mover;    // NULL: nothing is being copied
     struct queue_mover_owner owner;
     struct proto_ml_position copying;  // the first entry of the mover's tail
     struct queue_move *moves;          // a ring of MOVES_MAX, while there is a mover
@@ -212,7 +214,9 @@ static bool on_prepare(struct queue_mover_owner *owner, struct queue_move *move,
     (void)move;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) return false;
     const struct unsent_tail *tail = unsent_record_find(&self->record, entry, &facts);
-    if (!tail || !is_copying(self, tail)) return false;
+    if (!(tail && is_copying(self, tail)) &&
+        !broker_ordinal_set_has(&self->fronts.ordinals, entry->ordinal))
+        return false;
     enum broker_sight sight = broker_txn_sight(topic, entry, &facts);
     self->is_undecided |= sight != BROKER_SIGHT_SENT && sight != BROKER_SIGHT_SKIPPED;
     if (sight != BROKER_SIGHT_SENT || self->is_undecided) return false;
@@ -294,16 +298,36 @@ static const struct unsent_tail *tail_choose(const struct unsent *self) {
     return NULL;
 }
 
+static void on_fronts(struct unsent_fronts *fronts, rt_err err) {
+    struct unsent *self = rt_container_of(fronts, struct unsent, fronts);
+    if (err) return rt_timer_after(&self->again, AGAIN_MS * RT_NS_PER_MS);
+    unsent_run(self);
+}
+
+// Returns false if they have to be searched first.
+static bool fronts_are_found(struct unsent *self, const struct unsent_tail *tail) {
+    if (self->fronts.is_found && !broker_position_compare(self->fronts.tail, tail->first))
+        return true;
+    if (!self->fronts.is_searching)
+        unsent_fronts_search(&self->fronts, tail, next_in_tail(self, tail, 0),
+                             broker_ordinal_upto(spans_of(self), tail->last));
+    return false;
+}
+
+static uint64_t next_to_copy(const struct unsent *self, const struct unsent_tail *tail) {
+    const uint64_t front = broker_ordinal_set_next(&self->fronts.ordinals, self->added + 1);
+    return front ? front : next_in_tail(self, tail, self->added);
+}
+
 // The progress is stored only at the end of a tail. After a reload the target drops what it has.
 void unsent_run(struct unsent *self) {
     uint64_t next = 0;
     if (self->topic->state != BROKER_TOPIC_READY || rt_timer_is_armed(&self->again)) return;
     const struct unsent_tail *tail = tail_choose(self);
     if (!tail) return mover_close(self);
-    if (!self->mover && self->is_writing) return;
+    if (!self->mover && (self->is_writing || !fronts_are_found(self, tail))) return;
     if (!self->mover) mover_open(self, tail);
-    while (self->begun - self->ended < MOVES_MAX &&
-           (next = next_in_tail(self, tail, self->added))) {
+    while (self->begun - self->ended < MOVES_MAX && (next = next_to_copy(self, tail))) {
         struct queue_move *move = &self->moves[self->begun++ % MOVES_MAX];
         *move = (struct queue_move){.ordinal = next,
                                     .number = next,
@@ -316,6 +340,7 @@ void unsent_run(struct unsent *self) {
     rt_log_info("broker", "unsent messages were copied topic=%s target=%s entries=%" PRIu64,
                 self->topic->full, queue_mover_target(self->mover), self->copies);
     self->copies = 0;
+    unsent_fronts_clear(&self->fronts);
     mover_close(self);
     record_draft(self, self->record.cluster, self->record.found);
     struct unsent_tail *done = unsent_record_at(&self->wanted, tail->first);
@@ -324,7 +349,9 @@ void unsent_run(struct unsent *self) {
 }
 
 const char *unsent_trouble(const struct unsent *self) {
-    if (rt_timer_is_armed(&self->again)) return "an unsent message is of an open transaction";
+    if (rt_timer_is_armed(&self->again))
+        return self->fronts.is_found ? "an unsent message is of an open transaction"
+                                     : "its unsent messages cannot be read";
     return self->mover ? queue_mover_trouble(self->mover) : "";
 }
 
@@ -342,6 +369,8 @@ rt_err unsent_open(struct broker_topic *topic, struct unsent **opened) {
     self->topic = topic;
     self->record = record;
     self->owner = (struct queue_mover_owner){.prepare = on_prepare, .moved = on_moved};
+    self->fronts =
+        (struct unsent_fronts){.topic = topic, .record = &self->record, .ended = on_fronts};
     rt_timer_init(&self->again, topic->loop, again_fire, "broker.unsent");
     return RT_OK;
 }
@@ -352,6 +381,7 @@ void unsent_close(struct unsent *self) {
 }
 
 void unsent_free(struct unsent *self) {
+    unsent_fronts_clear(&self->fronts);
     unsent_record_fini(&self->record);
     unsent_record_fini(&self->wanted);
     rt_buf_fini(&self->text);

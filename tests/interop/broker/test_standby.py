@@ -379,6 +379,9 @@ class StandbyTest(unittest.TestCase):
         self.topic = late
         self.assertEqual(self.records(self.west), [(0, b"old"), (1, b"new")])
 
+    def replicators(self, topic):
+        return self.east.ask("GET", f"persistent/{topic}/stats")["replication"]
+
     def forget_start(self, topic):
         """Makes the replicator's cursor one of Geminga 0.3, which has not noted where it began."""
         meta = KazooClient(self.east.meta)
@@ -399,7 +402,7 @@ class StandbyTest(unittest.TestCase):
         self.publish(self.east, b"old", late)
         replicate(self.regions, self.space)
         for topic in (self.topic, late):
-            wait_until("it is replicated", lambda at=topic: self.east.ask("GET", f"persistent/{at}/stats")["replication"])
+            wait_until("it is replicated", lambda at=topic: self.replicators(at))
             self.publish(self.east, b"new", topic)
         wait_until("they have arrived", lambda: self.status(self.east)["loss"]["messages"] == 0)
         with self.separated():
@@ -512,6 +515,21 @@ class StandbyTest(unittest.TestCase):
         self.run_in(self.east, "switch", "--to", "west")
         unsent = self.subscribe(self.east, f"{self.topic}-unsent", "unsent").receive(PATIENCE_MS)
         self.assertEqual((unsent.data(), unsent.properties()["ORIGIN_TRANSACTION"]), (rest, torn and torn[1]))
+
+    def test_chunked_message_that_a_promotion_has_torn_is_unsent_as_a_whole(self):
+        self.turn_on()
+        rate, value = f"namespaces/{self.space}/replicatorDispatchRate", random.randbytes(11 << 20)
+        self.east.ask("POST", rate, {"dispatchThrottlingRateInByte": 1 << 20, "ratePeriodInSecond": 3600})
+        self.keep_for_kafka()
+        self.client(self.east).create_producer(self.topic, chunking_enabled=True).send(value)
+        wait_until("the first chunk has arrived", lambda: self.replicators(self.topic)["west"]["msgOutCount"])
+        self.run_in(self.west, "promote", "--force")
+        self.east.ask("DELETE", rate)
+        self.east.ask("PUT", f"persistent/{self.topic}/unload")
+        wait_until("it is set aside", lambda: f"persistent://{self.topic}-unsent" in self.east.ask(
+            "GET", f"persistent/{self.space}"))
+        unsent = self.subscribe(self.east, f"{self.topic}-unsent", "unsent")
+        self.assertTrue(unsent.receive(PATIENCE_MS).data() == value)
 
     def test_unsent_messages_count_until_they_are_copied_and_no_shadow_shows_them(self):
         self.turn_on()
