@@ -313,6 +313,10 @@ uint64_t replicated_subscriptions_own_ordinal(struct replicated_subscriptions *s
     const struct managed_ledger *log = self->topic->log;
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
     const struct broker_ledger_span *span = broker_ledger_list_find(spans, position.ledger);
+    const char *refilled;
+    // The messages of a later refill lie behind that snapshot there, and in front of it here.
+    const struct proto_ml_position end = replication_refill_find(self->topic, &refilled).end;
+    if (refilled && broker_position_compare(position, end) <= 0) return 0;
     if (span && position.entry < (int64_t)span->entries &&
         (!ledger_ms || ledger_ms == managed_ledger_date_of(log, position.ledger)))
         return broker_ordinal_upto(spans, position);

@@ -129,16 +129,20 @@ static const struct act wait_act = {.name = "wait", .run = nothing_do};
 #define PROMOTE_IN_OUTAGE step_of("promote the standby during an outage", EAST, USUAL, RETURN_MS)
 
 // Returns the number of unsent messages.
+static unsigned plan_run(struct plan *plan) {
+    struct verdict verdict = plan_judge(plan, 0, true);
+    if (verdict.rule[0]) plan_report_failure(plan, &verdict);
+    cr_assert_not(verdict.rule[0]);
+    return verdict.standby_reached[STANDBY_UNSENT];
+}
+
 static unsigned plan_check(uint64_t seed, const struct step *steps, unsigned count) {
     struct plan plan = {.seed = seed,
                         .features = STANDBY_FEATURES | WITH(DEDUPLICATION) | WITH(GLOBAL_POLICIES),
                         .traits = STANDBY,
                         .step_count = count};
     memcpy(plan.steps, steps, count * sizeof(*steps));
-    struct verdict verdict = plan_judge(&plan, 0, true);
-    if (verdict.rule[0]) plan_report_failure(&plan, &verdict);
-    cr_assert_not(verdict.rule[0]);
-    return verdict.standby_reached[STANDBY_UNSENT];
+    return plan_run(&plan);
 }
 
 // A RESTORED STANDBY IS PROMOTED
@@ -257,4 +261,21 @@ Test(sim_system, forks_subscriptions_of_one_name_stay_separate_after_an_early_pr
                                  WAIT(REFILL_MS),
                                  OWN(separation_act, 0)};
     plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps));
+}
+
+// Restored west makes a snapshot while east's promotion waits for a metadata server. The jobs that
+// it has lost then arrive behind that snapshot.
+Test(sim_system, forks_snapshot_from_before_a_refill_acknowledges_nothing) {
+    const struct act *publish = standby_act_find("publish, mostly in the active region");
+    struct plan plan = {
+        .seed = 45,
+        .features = WITH(REPLICATION) | WITH(REPLICATED_SUBSCRIPTIONS) | WITH(TWO_BROKERS),
+        .traits = STANDBY | PRODUCTION,
+        .step_count = 5,
+        .steps = {{publish, EAST, 1, 901, .pause_ms = 30},
+                  {publish, WEST, .number = 413},
+                  step_of("promote the standby during an outage", EAST, 948, 100),
+                  {standby_act_find("kill a metadata server"), EAST, 0, 475, .duration_ms = 8000},
+                  step_of("lose the active region, and restore it", EAST, 431, 0)}};
+    plan_run(&plan);
 }
