@@ -19,6 +19,7 @@
 #define STATE "geminga.refill.state"
 #define END "geminga.refill.end"
 #define SOURCE "geminga.refill.source"
+#define OWED "geminga.refill.owed"
 #define CHECKED "geminga.refill.checked"
 
 // Replicators know the two refusals by these texts.
@@ -189,6 +190,18 @@ struct broker_dedup_last replication_last_copy_of(const struct broker_subscripti
     return last;
 }
 
+void replication_compacted_owe(struct broker_subscription *cursor,
+                               struct proto_ml_position position) {
+    replication_cursor_position_set(cursor->cursor, OWED, position);
+    replication_cursor_flush(cursor->cursor);
+}
+
+bool replication_compacted_is_owed(const struct broker_subscription *cursor) {
+    struct proto_ml_position confirmed = none;
+    replication_confirmed_load(cursor->cursor, &confirmed);
+    return is_before(confirmed, replication_cursor_position(cursor->cursor, OWED));
+}
+
 // Returns the adoption that has the last copy, or NULL.
 static const struct replication_adoption *adoption_of(const struct replication_refill *refill,
                                                       struct broker_dedup_last copy) {
@@ -216,6 +229,8 @@ static struct claim claim_of(const struct broker_subscription *cursor,
     const struct replication_adoption *adoption = adoption_of(&refill, copy);
     if (confirmed.ledger < 0 && refill.state != REFILL_WHOLE && replication_leads(cursor))
         confirmed = replication_lacks_older(cursor);
+    const struct proto_ml_position owed = replication_cursor_position(cursor->cursor, OWED);
+    if (is_before(confirmed, owed) && replication_leads(cursor)) confirmed = owed;
     return (struct claim){{confirmed, adoption ? adoption->kept : copy.position, copy.ledger_ms},
                           copy.position};
 }
@@ -285,6 +300,7 @@ struct replication_refill replication_refill_begin(struct broker_subscription *c
         replication_lacks_note_lost(cursor, copy.position);
     }
     replication_cursor_position_set(cursor->cursor, END, end);
+    replication_cursor_position_set(cursor->cursor, OWED, none);
     managed_cursor_set_number(cursor->cursor, STATE, &state);
     return replication_refill_load(cursor);
 }

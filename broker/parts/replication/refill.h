@@ -87,6 +87,11 @@ bool replication_leads(const struct broker_subscription *cursor);
 // claim since; otherwise 0.
 uint64_t replication_unchecked_epoch(const struct broker_subscription *cursor);
 void replication_epoch_note_checked(struct broker_subscription *cursor, uint64_t epoch);
+// The promoted cluster has refused the compacted message at this position. Only entries of the log
+// can be set aside, so this cluster claims it when it is the active one again.
+void replication_compacted_owe(struct broker_subscription *cursor,
+                               struct proto_ml_position position);
+bool replication_compacted_is_owed(const struct broker_subscription *cursor);
 // Whether the producer, which is of the cursor's cluster, shows a loss that is not adopted.
 bool replication_loss_is_new(const struct broker_subscription *cursor,
                              const struct broker_producer *producer);

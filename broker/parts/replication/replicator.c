@@ -304,14 +304,23 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     replicator_go_on(self);
 }
 
+static void refusal_note(struct broker_replicator *self) {
+    const struct replicated_send *sent =
+        rt_container_of(self->sends.next, struct replicated_send, link);
+    self->refused = sent->ordinal;
+    if (!self->compacted.is_open) return;
+    replication_compacted_close(&self->compacted, self->cursor);
+    replication_compacted_owe(self->cursor, sent->position);
+    rt_log_warn("broker",
+                "the promoted cluster lacks compacted messages, which it gets after a switch back "
+                "topic=%s cluster=%s",
+                self->topic->full, self->cluster);
+}
+
 static void on_interrupted(struct client_producer_owner *owner, const char *why) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
     bool is_of_old_epoch = self->cursor && self->in_flight && strstr(why, REPLICATION_OLD_EPOCH);
-    if (is_of_old_epoch)
-        self->refused = rt_container_of(self->sends.next, struct replicated_send, link)->ordinal;
-    // Only entries of the log can be set aside.
-    if (is_of_old_epoch && self->compacted.is_open)
-        replication_compacted_close(&self->compacted, self->cursor);
+    if (is_of_old_epoch) refusal_note(self);
     replicator_fail(self, why);
     if (is_of_old_epoch) broker_topic_wake(self->topic);
 }

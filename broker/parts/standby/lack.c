@@ -40,9 +40,12 @@ const char *broker_standby_lack(const struct broker_topic *topic) {
 }
 
 const char *broker_standby_surplus(const struct broker_topic *topic) {
-    if (topic->settings.standby != BROKER_STANDBY_FOLLOWS ||
-        replication_lacks_backlog(topic) != REPLICATION_LACKS)
-        return NULL;
+    if (topic->settings.standby != BROKER_STANDBY_FOLLOWS) return NULL;
+    const struct broker_subscription *cursor = replication_partner_cursor(topic);
+    if (cursor && replication_compacted_is_owed(cursor))
+        return "it has compacted messages that the active cluster lacks; switch to this cluster, "
+               "and they are sent";
+    if (replication_lacks_backlog(topic) != REPLICATION_LACKS) return NULL;
     return "a subscription has a backlog that the active cluster lacks; consume it here, or switch "
            "to this cluster";
 }

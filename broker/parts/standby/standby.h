@@ -19,7 +19,7 @@ const char *broker_standby_objection(struct broker_topic *topic, enum broker_sta
 // Returns which messages the standby lacks beyond the replicator's backlog, and the remedy, for
 // operators; NULL: this cluster knows of none.
 const char *broker_standby_lack(const struct broker_topic *topic);
-// The same on a standby, for a backlog that the active cluster lacks. It holds no switch up.
+// The same on a standby, for messages that the active cluster lacks. It holds no switch up.
 const char *broker_standby_surplus(const struct broker_topic *topic);
 // Once the mode is on: returns why the other cluster has not stored the state of the subscriptions
 // yet; NULL: it has.

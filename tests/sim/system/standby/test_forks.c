@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/last_values.h"
 #include "tests/sim/system/standby/standby.h"
 
 // As the number of a step, the first chooses the active region and a backup in a bucket. With the
@@ -79,6 +80,15 @@ static void finished_check(const struct step *step) {
 }
 static const struct act finished_act = {.name = "look for jobs in the standby",
                                         .run = finished_check};
+
+// Afterwards only the compacted ledger has the values.
+static void values_trim(const struct step *step) {
+    rest_insist(step->region, "POST", NULL, LAST_VALUES_PATH "/subscription/keeper/skip_all");
+    rest_insist(step->region, "PUT", NULL, LAST_VALUES_PATH "/unload");
+    time_pass(SECONDS(2));
+    rest_insist(step->region, "POST", NULL, LAST_VALUES_PATH "/trim");
+}
+static const struct act values_act = {.name = "trim the last values", .run = values_trim};
 
 // Each region has made this subscription itself, so its settings must not travel.
 static void separation_check(const struct step *step) {
@@ -171,6 +181,20 @@ Test(sim_system, forks_promotion_during_a_refill_sets_aside_messages_before_an_e
         PUBLISH,         PROMOTE_IN_OUTAGE, SWITCH,           OWN(rate_act, 2), RESTORE,
         WAIT(REFILL_MS), PROMOTE(WEST),     OWN(rate_act, 0), PUBLISH};
     cr_expect(plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps)));
+}
+
+Test(sim_system, forks_switch_back_sends_the_compacted_values_that_the_promoted_cluster_lacks) {
+    const char *write = "write a last value, mostly in the active region";
+    struct plan plan = {.seed = WITHOUT_JOBS,
+                        .features = STANDBY_FEATURES | WITH(COMPACTION) | WITH(GLOBAL_POLICIES),
+                        .traits = STANDBY,
+                        .step_count = 9,
+                        .steps = {step_of(write, EAST, USUAL, 300), BACK_UP(WEST),
+                                  step_of(write, EAST, USUAL, 300),
+                                  step_of(write, EAST, USUAL + 1, 2000),
+                                  step_of("compact the last values", EAST, 0, 2000),
+                                  OWN(values_act, 0), RESTORE, PROMOTE(WEST), WAIT(REFILL_MS)}};
+    plan_run(&plan);
 }
 
 // A FORMER CLUSTER IS RESTORED
