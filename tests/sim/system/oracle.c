@@ -614,8 +614,11 @@ void oracle_sent_back(struct message *message, struct audience_place place) {
     fate->has_come = true;
 }
 
+// A standby is refilled with exactly what it lacks.
 static void presence_forget(struct presence *presence) {
-    *presence = (struct presence){.is_excused = true, .may_be_twice = true, .schema_version = -1};
+    *presence = (struct presence){.is_excused = true,
+                                  .may_be_twice = presence->may_be_twice || !has_trait(STANDBY),
+                                  .schema_version = -1};
 }
 
 void oracle_log_replaced(unsigned region, unsigned topic, bool drops_unsent) {
@@ -661,7 +664,7 @@ void oracle_restore(unsigned region) {
         bool is_saved = m->queued_ns < facts[region].backup_ns && !saved->is_excused;
         EACH_OTHER(r, region) {
             struct presence *other = &m->in[r];
-            other->may_be_twice |= m->region == region;
+            other->may_be_twice |= m->region == region && !has_trait(STANDBY);
             other->is_excused |= !is_saved && m->region == region && !other->position.is_known;
         }
         if (!is_saved) {
@@ -670,7 +673,7 @@ void oracle_restore(unsigned region) {
                 m->queued_ns < facts[region].backup_ns && saved->may_be_dropped;
             continue;
         }
-        presence->may_be_twice |= m->region != region;
+        presence->may_be_twice |= m->region != region && !has_trait(STANDBY);
         presence->is_dead_letter = saved->is_dead_letter;
         presence->may_die_twice = true;
         for (unsigned a = 0; a < AUDIENCES; a++) {

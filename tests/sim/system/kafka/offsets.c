@@ -93,18 +93,35 @@ static void end_raise(const struct channel *channel, int64_t end) {
     log->end_epoch = channel->leader_epoch;
 }
 
+// What either region of a standby namespace has shown, also before a restore.
+static struct log pair_logs[TOPICS][PARTITIONS_MAX];
+
 static void standby_compare(const struct channel *channel, const struct message *message,
                             int64_t offset) {
-    unsigned other = region_next(channel->process->region);
-    if (!standby_offsets_are_equal(message)) return;
-    EACH_RECORD(known, &logs[other][channel->process->topic][channel->index]) {
-        if (known->message != message) continue;
-        run.verdict->standby_reached[STANDBY_OFFSET]++;
-        if (known->offset != offset)
-            rule_broken("a standby has the same offsets", "%s has %lld in %s, and %lld in %s",
+    struct log *log = &pair_logs[channel->process->topic][channel->index];
+    bool is_once = oracle_is_stored_once(message, EAST) && oracle_is_stored_once(message, WEST);
+    if (standby_offset_may_differ(message)) return;
+    EACH_RECORD(known, log) {
+        if (standby_offset_may_differ(known->message)) continue;
+        if (known->message == message && known->offset == offset) {
+            run.verdict->standby_reached[STANDBY_OFFSET]++;
+            return;
+        }
+        if (known->message == message && is_once)
+            rule_broken("a standby has the same offsets", "%s has %lld in %s, and had %lld",
                         message_text(message), (long long)offset, log_text(channel),
-                        (long long)known->offset, region_names[other]);
+                        (long long)known->offset);
+        if (known->offset == offset)
+            rule_broken("no offset is used twice", "%lld of %s was message %d, and is %s",
+                        (long long)offset, log_text(channel), (int)(known->message - messages),
+                        message_text(message));
     }
+    assert(log->count < RECORDS_MAX);
+    log->records[log->count++] = (struct known_record){.offset = offset, .message = message};
+}
+
+void offsets_forget_pair(unsigned topic) {
+    for (unsigned p = 0; p < PARTITIONS_MAX; p++) pair_logs[topic][p].count = 0;
 }
 
 void offsets_check_record(const struct channel *channel, const struct message *message,

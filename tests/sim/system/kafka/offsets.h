@@ -37,6 +37,7 @@ void offsets_purge(const struct channel *channel, int64_t offset);
 bool offsets_may_be_purged(const struct channel *channel, int64_t first, int64_t end);
 // The topic was deleted or restored. Its offsets begin anew, and its applications use new groups.
 void offsets_forget(unsigned region, unsigned topic);
+void offsets_forget_pair(unsigned topic);  // both regions of a standby namespace have deleted it
 
 // COMMITS
 

@@ -13,9 +13,9 @@ static struct {
     bool is_late;       // it was published after the other region had been promoted
     bool is_deleted;    // with its topic, in both regions
     bool has_come;      // to a consumer of its topic
+    bool is_contested;  // unsent when its region, still deposed, was promoted again
 } notes[MESSAGES_MAX];
 static unsigned noted_count;
-static bool has_contest;  // a region was promoted before it had set its own tail aside
 
 static struct {
     bool is_deposed;  // it may still act as the active region, although the other one was promoted
@@ -144,12 +144,12 @@ void standby_note_end(void) {
 void standby_note_promotion(unsigned to) {
     standby_note_attempt(to);
     resets_note_promotion(to);
-    has_contest |= regions[to].is_deposed;
     if (!regions[!to].is_deposed) regions[!to].deposed_ns = now_ns();
     regions[!to].is_deposed = true;
     standby_doubt_acks(!to);
     for (struct message *m = messages; m < messages + message_count; m++) {
         if (m->region == to) notes[m - messages].is_late = false;
+        notes[m - messages].is_contested |= regions[to].is_deposed && !is_stored_in(m, !to);
         if (m->is_half || !is_stored_in(m, to)) unsent_allow(m);
     }
 }
@@ -160,10 +160,9 @@ void standby_note_promoted(unsigned to) {
 
 // THE RULES
 
-// After a contest the loser has used higher offsets than the winner's older messages have.
-bool standby_offsets_are_equal(const struct message *message) {
-    return !has_contest && oracle_is_stored_once(message, EAST) &&
-           oracle_is_stored_once(message, WEST);
+// The loser of a contest has used higher offsets than the winner's older messages have.
+bool standby_offset_may_differ(const struct message *message) {
+    return notes[message - messages].is_contested;
 }
 
 static bool is_read(const struct message *message, unsigned region) {

@@ -100,7 +100,7 @@ bool standby_was_deposed_since(unsigned region, uint64_t time_ns);
 bool standby_had_promotion(void);
 bool standby_may_have_lost(const struct message *message);  // with the disks that had it
 void standby_letters_read(void);  // dead letters that a promotion has set aside
-bool standby_offsets_are_equal(const struct message *message);
+bool standby_offset_may_differ(const struct message *message);
 void standby_rules_check(void);
 
 // unsent.c: reads TOPIC-unsent in the region of `place`.

@@ -1,5 +1,6 @@
 // Operators move the subscription that travels, and delete topics.
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/kafka/offsets.h"
 #include "tests/sim/system/standby/standby.h"
 
 enum { POSITIONS_TRAVEL_S = 2, RECONNECT_S = 12 };
@@ -71,10 +72,13 @@ void standby_topic_delete(const struct step *step) {
         forced.region = standby ^ i;
         act_find("delete the topic and create it again")->run(&forced);
         copies_note_deletion(forced.region, step->topic);
-        if (count == 2) standby_offsets_begin(forced.region, step->topic);
+        standby_offsets_begin(forced.region, step->topic);
     }
     standby_note_loss();
-    if (count == 2) standby_note_deletion(step->topic);
+    if (count == 2) {
+standby_note_deletion(step->topic);
+offsets_forget_pair(step->topic);
+}
     regions_separate(false);
     disturbance_note(BETWEEN_REGIONS, now_ns() + SECONDS(RECONNECT_S), true);
     run.verdict->standby_reached[STANDBY_DELETION]++;
