@@ -23,6 +23,10 @@ bool copies_exist_in(unsigned region, struct origin origin) {
     return origin.confirmed_ns && origin.confirmed_ns < holders[region].has_ns[origin.region];
 }
 
+bool copies_may_all_lack(unsigned region) {
+    return !holders[region].has_ns[!region];
+}
+
 bool copies_were_lost_since(unsigned region, uint64_t time_ns) {
     return holders[region].lost_ns > time_ns;
 }
@@ -82,7 +86,8 @@ static bool status_counts_no_loss(void) {
         const json_t *count = json_object_get(json_object_get(space, "loss"), "messages");
         if (strcmp(json_string_value(json_object_get(space, "name")), SPACE) == 0)
             return json_is_integer(count) && json_integer_value(count) == 0 &&
-                   !strstr(rest_text(), "\"mqttSessions\"");
+                   !strstr(rest_text(), "\"mqttSessions\"") &&
+                   !strstr(rest_text(), "\"definitions\"");
     }
     return false;
 }

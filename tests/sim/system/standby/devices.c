@@ -127,7 +127,7 @@ void devices_act(const struct step *step) {
 }
 
 void devices_doubt_sessions(unsigned promoted) {
-    may_lack_sessions |= !copies_exist_in(promoted, (struct origin){!promoted, .confirmed_ns = 1});
+    may_lack_sessions |= copies_may_all_lack(promoted);
 }
 
 void devices_note_promotion(void) {

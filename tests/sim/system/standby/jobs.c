@@ -8,7 +8,8 @@ enum { ACK_TRAVEL_MS = 50, SILENCE_S = 7 };
 
 static struct job jobs[JOBS_MAX];
 static unsigned job_count;
-static bool is_all_finished;  // and the standby has had the time to hear of it
+static bool may_lack_settings;  // from the promotion of a new standby until the next switch
+static bool is_all_finished;    // and the standby has had the time to hear of it
 
 static struct process {
     struct rt_sim_program program;
@@ -190,6 +191,17 @@ void jobs_stop_in(unsigned region) {
     for (unsigned i = 0; i < JOB_CLIENTS; i++) {
         if (processes[i].region == region) process_stop(&processes[i]);
     }
+}
+
+void jobs_note_promotion(unsigned to) {
+    may_lack_settings |= protocol() == &jobs_by_pulsar && copies_may_all_lack(to);
+}
+
+// A subscription without its settings drops expired jobs.
+void jobs_note_switch(void) {
+    for (struct job *job = jobs; job < jobs + job_count; job++)
+        job->may_be_lost |= job->expires && may_lack_settings;
+    may_lack_settings = false;
 }
 
 void jobs_note_loss(void) {

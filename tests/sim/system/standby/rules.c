@@ -117,6 +117,7 @@ void standby_note_switch(unsigned to) {
     standby_note_passive(!to);
     copies_note_switch();
     resets_note_switch();
+    jobs_note_switch();
 }
 
 static bool is_stored_in(const struct message *message, unsigned region) {
@@ -144,6 +145,7 @@ void standby_note_end(void) {
 void standby_note_promotion(unsigned to) {
     standby_note_attempt(to);
     resets_note_promotion(to);
+    jobs_note_promotion(to);
     if (!regions[!to].is_deposed) regions[!to].deposed_ns = now_ns();
     regions[!to].is_deposed = true;
     standby_doubt_acks(!to);

@@ -29,7 +29,8 @@ struct origin {
 };
 struct origin copies_origin_of(const struct message *message);
 bool copies_exist_in(unsigned region, struct origin origin);
-bool copies_exist(struct origin origin);  // in any region
+bool copies_exist(struct origin origin);    // in any region
+bool copies_may_all_lack(unsigned region);  // it is new, and nothing has shown that it is filled
 bool copies_were_lost_since(unsigned region, uint64_t time_ns);
 void copies_note_switch(void);
 void copies_note_backup(unsigned region);  // when it begins
@@ -67,6 +68,8 @@ void jobs_publish(const struct step *step);
 void jobs_work(const struct step *step);  // in the active region
 void jobs_stop_worker(void);
 void jobs_stop_in(unsigned region);
+void jobs_note_promotion(unsigned to);
+void jobs_note_switch(void);
 void jobs_note_loss(void);
 void jobs_prepare_anew(unsigned region);  // in a new standby
 void jobs_settle(void);                   // after standby_settle's switch

@@ -76,9 +76,9 @@ void standby_topic_delete(const struct step *step) {
     }
     standby_note_loss();
     if (count == 2) {
-standby_note_deletion(step->topic);
-offsets_forget_pair(step->topic);
-}
+        standby_note_deletion(step->topic);
+        offsets_forget_pair(step->topic);
+    }
     regions_separate(false);
     disturbance_note(BETWEEN_REGIONS, now_ns() + SECONDS(RECONNECT_S), true);
     run.verdict->standby_reached[STANDBY_DELETION]++;
