@@ -56,7 +56,7 @@ void arrival_created(const struct arrival *self, struct broker_subscription *sub
     const bool is_of_kafka =
         subscription->is_mirror ||
         rt_bytes_starts_with(self->head.bytes, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX));
-    const bool is_tentative = is_of_kafka && !self->head.subscription.is_common;
+    const bool is_tentative = is_of_kafka && self->head.subscription.kinship != REPORT_IS_COMMON;
     replication_group_flag(
         subscription,
         (is_tentative ? REPLICATION_GROUP_IS_TENTATIVE : REPLICATION_GROUP_IS_COMMON) |
@@ -117,14 +117,29 @@ static bool plain_admit(const struct arrival *self, struct broker_subscription *
     return true;
 }
 
-// A crash can take the mark from a subscription that has begun to travel in a standby namespace. If
-// a client or its dead letters then make it a replicated one, its copy follows.
+// Whether the sender says that its subscription and this one are one.
+static bool is_same(const struct arrival *self, const struct broker_subscription *subscription) {
+    const uint64_t kinship = self->head.subscription.kinship;
+    return kinship == REPORT_IS_COMMON ||
+           (kinship == REPORT_IS_OF_ACTIVE &&
+            (replication_group_load(subscription).flags & REPLICATION_GROUP_IS_OF_ACTIVE));
+}
+
+// A crash or a restore can take the mark from a subscription that has begun to travel in a standby
+// namespace. Its copy then brings the mark back. If a client or its dead letters make it a
+// replicated one first, the other one follows.
 static void class_follow(const struct arrival *self, struct broker_subscription *subscription) {
+    static const int64_t yes = 1;
     const struct rt_bytes name = rt_bytes_of(subscription->name);
+    const int64_t flags = replication_group_load(subscription).flags;
+    if (self->head.subscription.class == REPORT_OF_SHARE_GROUP &&
+        (flags & REPLICATION_GROUP_IS_OF_ACTIVE) && is_same(self, subscription) &&
+        !broker_subscription_is_replicated(subscription))
+        managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
     if (self->head.subscription.class != REPORT_OF_PULSAR ||
         positions_class_of(subscription) != REPORT_OF_SHARE_GROUP ||
         rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX)) ||
-        !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COMMON))
+        !(flags & (REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_OF_ACTIVE)))
         return;
     managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, NULL);
     (void)replicated_subscription_mark(subscription);
@@ -138,22 +153,23 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
         !queue_copies_admit_report(subscription, self->cluster,
                                    (int64_t)head->subscription.moved_ms))
         return false;
+    const bool is_common = is_same(self, subscription);
     class_follow(self, subscription);
     if (positions_class_of(subscription) != head->subscription.class) {
         replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, !self->deleted_ms);
         replication_note_conflict(subscription);
         return false;
     }
-    if (self->deleted_ms || head->subscription.is_common || !replication_is_group(subscription))
+    if (self->deleted_ms || is_common || !replication_is_group(subscription))
         replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, false);
     if (!replication_is_group(subscription)) return plain_admit(self, subscription);
     if (!replication_position_travels(subscription)) return false;
     struct replication_group group = replication_group_load(subscription);
-    if (head->subscription.is_common && (group.flags & REPLICATION_GROUP_IS_TENTATIVE)) {
+    if (is_common && (group.flags & REPLICATION_GROUP_IS_TENTATIVE)) {
         group.flags = (group.flags & ~REPLICATION_GROUP_IS_TENTATIVE) | REPLICATION_GROUP_IS_COMMON;
         replication_group_store(subscription, &group);
     }
-    if (!head->subscription.is_common &&
+    if (!is_common &&
         !(group.flags & (REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_TENTATIVE))) {
         if (subscription->topic->settings.standby && !subscription->is_mirror)
             replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, !self->deleted_ms);

@@ -45,7 +45,9 @@ static void positions_frees(struct broker_part *part, struct broker_subscription
 
 static void positions_opened(struct broker_subscription *subscription) {
     struct positions *self = positions_of(subscription->topic);
-    if (self) positions_tick_later(self);
+    if (!self) return;
+    positions_note_creation(subscription);  // a topic that loads it does not lead yet
+    positions_tick_later(self);
 }
 
 static void move_note(struct broker_subscription *subscription, bool goes_back) {

@@ -36,6 +36,9 @@ enum report_kind {
 // The numbers are stored.
 enum report_class { REPORT_OF_PULSAR, REPORT_OF_MIRROR, REPORT_OF_SHARE_GROUP };
 
+// Which subscription of the same name is the same one (group_state.h). The numbers are stored.
+enum report_kinship { REPORT_IS_OWN, REPORT_IS_COMMON, REPORT_IS_OF_ACTIVE };
+
 struct report_item {
     enum report_kind kind;
     struct entry_origin origin;  // POSITION, ACKED, PARTIAL, RETRY, START, COUNT, COUNTED
@@ -44,7 +47,7 @@ struct report_item {
     union {
         uint64_t numbers[4];
         struct {
-            uint64_t class, epoch, is_common, moved_ms;
+            uint64_t class, epoch, kinship, moved_ms;
         } subscription;
         struct {
             uint64_t failures, cause, due_ms;

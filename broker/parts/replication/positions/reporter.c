@@ -55,7 +55,9 @@ struct report_item reporter_head(const struct broker_subscription *subscription)
     const struct replication_group group = replication_group_load(subscription);
     item.subscription.epoch = (uint64_t)group.epoch;
     item.subscription.moved_ms = (uint64_t)group.moved_ms;
-    item.subscription.is_common = (group.flags & REPLICATION_GROUP_IS_COMMON) != 0;
+    if (group.flags & REPLICATION_GROUP_IS_OF_ACTIVE)
+        item.subscription.kinship = REPORT_IS_OF_ACTIVE;
+    if (group.flags & REPLICATION_GROUP_IS_COMMON) item.subscription.kinship = REPORT_IS_COMMON;
     return item;
 }
 

@@ -39,19 +39,31 @@ static void travel_begin(struct broker_subscription *subscription) {
     const struct positions_common *common = positions_common_of(subscription->topic->topics);
     size_t property_count = 0;
     managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
+    replication_cursor_flush(subscription->cursor);
     (void)managed_cursor_properties(subscription->cursor, &property_count);
     if (property_count && common && common->note) common->note(common->note_context, subscription);
+}
+
+static bool may_begin_to_travel(const struct broker_subscription *subscription) {
+    const struct rt_bytes name = rt_bytes_of(subscription->name);
+    return subscription->cursor && !subscription->is_system &&
+           !replication_is_group(subscription) && !broker_label_is_own(name) &&
+           !broker_subscription_is_replicated(subscription) &&
+           !rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX));
+}
+
+// A cluster that was promoted or restored without it may make it a second time.
+void positions_note_creation(struct broker_subscription *subscription) {
+    if (!positions_lead(subscription->topic) || !may_begin_to_travel(subscription)) return;
+    replication_group_flag(subscription, REPLICATION_GROUP_IS_OF_ACTIVE, true);
+    replication_cursor_flush(subscription->cursor);
 }
 
 // They travel as share groups do. So one that the other cluster has made itself is left alone.
 void positions_replicate_all(struct broker_topic *topic) {
     if (!positions_lead(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        const struct rt_bytes name = rt_bytes_of(at->name);
-        if (at->cursor && !at->is_system && !replication_is_group(at) &&
-            !broker_label_is_own(name) && !broker_subscription_is_replicated(at) &&
-            !rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX)))
-            travel_begin(at);
+        if (may_begin_to_travel(at)) travel_begin(at);
     }
 }
 

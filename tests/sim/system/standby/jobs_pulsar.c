@@ -133,13 +133,15 @@ static void inbox_open(struct client *client, enum job_stage stage) {
     char topic[80];
     const char *topics[] = {topic};
     snprintf(topic, sizeof(topic), "persistent://" SPACE "/%s", jobs_by_pulsar.topics[stage]);
-    const struct client_consumer_options options = {.topics = topics,
-                                                    .topic_count = 1,
-                                                    .subscription =
-                                                        jobs_by_pulsar.subscriptions[stage],
-                                                    .type = PROTO_PULSAR_SUB_SHARED,
-                                                    .queue_size = PREFETCH,
-                                                    .ack_delay_ms = 1};
+    const struct client_consumer_options options = {
+        .topics = topics,
+        .topic_count = 1,
+        .subscription = jobs_by_pulsar.subscriptions[stage],
+        .type = PROTO_PULSAR_SUB_SHARED,
+        // A new standby may be promoted without the subscription.
+        .initial = PROTO_PULSAR_INITIAL_EARLIEST,
+        .queue_size = PREFETCH,
+        .ack_delay_ms = 1};
     struct inbox *self = &inboxes[stage];
     *self = (struct inbox){
         .owner = {.opened = on_consumer, .arrived = on_arrived, .ended = on_consumer}};

@@ -303,3 +303,16 @@ Test(sim_system, forks_snapshot_from_before_a_refill_acknowledges_nothing) {
                   step_of("lose the active region, and restore it", EAST, 431, 0)}};
     plan_run(&plan);
 }
+
+// The worker makes the subscription again in west, which has not heard of it yet.
+Test(sim_system, forks_subscription_that_both_have_made_while_active_is_one) {
+    const struct step steps[] = {CUT,
+                                 step_of("install the standby anew", EAST, USUAL, 0),
+                                 step_of("promote the standby during an outage", EAST, USUAL, 0),
+                                 OWN(jobs_act, 1),
+                                 WAIT(RETURN_MS),
+                                 SWITCH,
+                                 OWN(jobs_act, 0),
+                                 WAIT(2000)};
+    plan_check(WITH_PULSAR_JOBS, steps, COUNT_OF(steps));
+}
