@@ -95,8 +95,8 @@ bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
 bool broker_compaction_replaces_log(const struct broker_topic *topic);
 
 // For a cursor that reads the compacted ledger by itself before the log: acknowledges the part of
-// the log that this ledger replaces, if any.
-void broker_compaction_pass_replaced(struct broker_subscription *subscription);
+// the log that this ledger replaces, if any, but no entry behind the ordinal `last`.
+void broker_compaction_pass_replaced(struct broker_subscription *subscription, uint64_t last);
 
 // Returns why clients and operators may neither move nor delete the subscription, or NULL.
 const char *broker_compaction_protects(const struct broker_subscription *subscription);

@@ -1,5 +1,5 @@
-// Restored clusters of a standby namespace. Each test is a script that runs in the model's regions,
-// and ends the run without its rules.
+// Restored clusters of a standby namespace. Most tests are scripts that run in the model's regions,
+// and end the run without its rules.
 #include <criterion/criterion.h>
 #include <string.h>
 #include <unistd.h>
@@ -323,4 +323,26 @@ static void subscription_created_again(void) {
 
 Test(sim_system, restores_a_subscription_does_not_get_the_position_of_its_predecessor) {
     script_check(subscription_created_again, WITHOUT_DEVICES, 0);
+}
+
+// A NEW STANDBY
+
+// Kafka's compaction has replaced a part of the log that a subscription has not consumed.
+Test(sim_system, restores_a_new_standby_gets_a_backlog_that_is_compacted) {
+    struct plan plan = {
+        .seed = 400361,
+        .features = WITH(REPLICATION) | WITH(REPLICATED_SUBSCRIPTIONS) | WITH(COMPACTION) |
+                    WITH(KAFKA) | WITH(KAFKA_COMPACTS),
+        .traits = STANDBY,
+        .steps = {{standby_act_find("reset a subscription"), WEST, 0, 711, .pause_ms = 1200},
+                  {standby_act_find("consume by Kafka"), EAST, 1, 446, .pause_ms = 1200},
+                  {standby_act_find("publish by Kafka, mostly in the active region"), EAST, 0, 186,
+                   .pause_ms = 1200},
+                  {standby_act_find("publish, mostly in the active region"), EAST, 0, 101,
+                   .pause_ms = 1200},
+                  {standby_act_find("install the standby anew"), EAST, 1, .number = 454}},
+        .step_count = 5};
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    cr_expect(verdict.standby_reached[STANDBY_NEW]);
 }
