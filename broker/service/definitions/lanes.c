@@ -476,6 +476,19 @@ void definitions_lanes_note(struct definitions_space *space, const char *kind, c
     }
 }
 
+void definitions_lanes_retry(struct definitions_space *space) {
+    rt_list_each (node, &space->lanes) {
+        struct lane *lane = rt_container_of(node, struct lane, link);
+        for (void *at = json_object_iter(lane->failed); at;
+             at = json_object_iter_next(lane->failed, at)) {
+            const char *key = json_object_iter_key(at);
+            const struct broker_definition *record =
+                definitions_find(&space->table, lane->kind->name, key);
+            if (record && record->here.is_pending) key_note(lane, key, false);
+        }
+    }
+}
+
 bool definitions_lanes_are_idle(const struct definitions_space *space) {
     rt_list_each (node, &space->lanes) {
         const struct lane *lane = rt_container_of(node, struct lane, link);

@@ -141,14 +141,19 @@ bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t tok
     return false;
 }
 
+// The topic or subscription that a definition waits for may have arrived just before the barrier.
 static void barriers_answer(struct definitions_space *self) {
     if (self->table.note_count || self->is_writing || !definitions_lanes_are_idle(self)) return;
+    const json_t *stored = definitions_json(&self->table, DEFINITIONS_BARRIERS);
     json_t *barriers = barriers_copy(self);
     for (void *at = json_object_iter(barriers); at; at = json_object_iter_next(barriers, at))
         json_object_iter_set_new(barriers, at, json_true());
-    if (json_object_size(barriers) &&
-        !json_equal(barriers, definitions_json(&self->table, DEFINITIONS_BARRIERS)))
-        return barriers_write(self, barriers);
+    if (json_object_size(barriers) && !json_equal(barriers, stored)) {
+        const int64_t digest = broker_definition_digest(stored);
+        if (self->retried != digest) definitions_lanes_retry(self);
+        self->retried = digest;
+        if (definitions_lanes_are_idle(self)) return barriers_write(self, barriers);
+    }
     json_decref(barriers);
 }
 

@@ -72,6 +72,7 @@ struct definitions_space {
     bool is_keeper;
     bool is_writing;  // the lock, barriers, or the deletion of notes
     uint64_t scanned_ns;
+    int64_t retried;  // the digest of the barriers for which waiting definitions were tried again
     struct rt_list lanes, peers;  // of the keeper
     char name[];
 };
@@ -114,6 +115,8 @@ void definitions_lanes_review(struct definitions_space *space);
 void definitions_lanes_rescan(struct definitions_space *space);
 void definitions_lanes_note(struct definitions_space *space, const char *kind, const char *key,
                             bool is_explicit);
+// Tries the definitions that have arrived and wait, without the pause.
+void definitions_lanes_retry(struct definitions_space *space);
 // Whether every change that the lanes have heard of has been tried.
 bool definitions_lanes_are_idle(const struct definitions_space *space);
 void definitions_lanes_tell(const struct definitions_space *space,
