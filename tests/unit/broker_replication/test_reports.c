@@ -5,14 +5,14 @@
 #include "broker/parts/replication/positions/report.h"
 
 static const uint8_t golden[] = {
-    1,                                                   // version
-    1,    1,   's', 1,  9,   1,  33,                     // subscription
-    0x82, 1,   'w', 1,  0,   1,                          // position
-    0x83, 1,   'e', 14, 100, 6,  2,                      // acknowledged
-    4,    10,  8,   0,  0,   0,  0,  0,  0,  0,  6,  3,  // partial
-    5,    12,  2,   1,  77,                              // retry
-    6,    7,   55,  44, 8,   42, 9,  43, 10, 16, 45, 11,
-    1,    'g', 2,   9,  12,  18, 5,  13, 18, 5,  30};  // count, counted
+    1,                                                  // version
+    1,    1,  's', 1,  9,   1,  33,                     // subscription
+    0x82, 1,  'w', 1,  0,   1,                          // position
+    0x83, 1,  'e', 14, 100, 6,  2,                      // acknowledged
+    4,    10, 8,   0,  0,   0,  0,  0,  0,  0,  6,  3,  // partial
+    5,    12, 2,   1,  77,                              // retry
+    6,    7,  55,  44, 8,   42, 9,  43, 10, 16, 45, 11, 1,
+    'g',  2,  9,   12, 18,  5,  13, 18, 5,  30, 14, 20};  // count, counted, keeps
 
 static const uint8_t words[] = {0, 0, 0, 0, 0, 0, 0, 6};
 
@@ -32,7 +32,8 @@ static size_t items_make(struct report_item *items) {
         {REPORT_START, {east, {7, 8}, 100}, .id = 45},
         {REPORT_ABSENT, .bytes = RT_BYTES_LITERAL("g"), .subscription = {REPORT_OF_SHARE_GROUP, 9}},
         {REPORT_COUNT, {east, {7, 9}, 100}, .tally = {5}},
-        {REPORT_COUNTED, {east, {7, 9}, 100}, .tally = {5, 30}}};
+        {REPORT_COUNTED, {east, {7, 9}, 100}, .tally = {5, 30}},
+        {REPORT_KEEPS, .offset = 20}};
     memcpy(items, all, sizeof(all));
     return sizeof(all) / sizeof(all[0]);
 }
@@ -75,7 +76,7 @@ Test(broker_reports, truncated_report_has_only_whole_items) {
 }
 
 Test(broker_reports, items_that_make_no_sense_are_refused) {
-    const struct rt_bytes wrong[] = {RT_BYTES_LITERAL("\1\16"),              // of no kind
+    const struct rt_bytes wrong[] = {RT_BYTES_LITERAL("\1\17"),              // of no kind
                                      RT_BYTES_LITERAL("\1\3\2\1"),           // without a cluster
                                      RT_BYTES_LITERAL("\1\x83\1e\2\0\2\0"),  // no entries
                                      RT_BYTES_LITERAL("\1\x83\1e\2\0\1\1"),  // entry -1

@@ -3,6 +3,7 @@
 // up again when they go on.
 #include <stdlib.h>
 
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/positions/arrival.h"
@@ -39,6 +40,8 @@ struct section {
     uint64_t position;              // the subscription has consumed up to this ordinal
     uint64_t at;                    // the search has looked at the entries in front of this one
     int64_t start;                  // the id, if the section tells a start
+    int64_t kept_from;              // with `keeps`: see broker_offsets_kept_from
+    bool keeps;
     unsigned waits;
     bool has_items;  // false: it only introduces the subscription
     bool is_admitted;
@@ -146,6 +149,10 @@ static void item_take(struct intake *self, const struct report_item *item) {
     case REPORT_DELETED:
         section->arrival.deleted_ms = item->deletion.time_ms;
         section->arrival.heard_ms = item->deletion.heard_ms;
+        return;
+    case REPORT_KEEPS:
+        section->kept_from = (int64_t)item->offset;
+        section->keeps = true;
         return;
     case REPORT_START: section->start = (int64_t)item->id; return item_keep(self, item);
     default: return item_keep(self, item);
@@ -441,6 +448,7 @@ static bool section_apply(struct intake *self) {
     traveller_look(self->traveller);
     self->acks = broker_subscription_acks(self->subscription);
     withheld_release(self);
+    if (self->section.keeps) broker_offsets_keep_from(self->subscription, self->section.kept_from);
     replication_hold_release(self->subscription, self->section.position);
     bool is_done = position_apply(self) && items_apply(self);
     arrival_applied(arrival, self->subscription, is_done);

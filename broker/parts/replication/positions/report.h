@@ -30,6 +30,7 @@ enum report_kind {
     REPORT_ABSENT,  // the active cluster has deleted this subscription at some time
     REPORT_COUNT,   // the standby is to count its copies of the messages up to this one
     REPORT_COUNTED,
+    REPORT_KEEPS,  // it keeps deleted records from this offset on
     REPORT_KIND_END
 };
 
@@ -58,8 +59,9 @@ struct report_item {
         struct {
             uint64_t first_ledger, count;
         } tally;
-        uint64_t count;  // ACKED: entries. PARTIAL: messages of the entry
-        uint64_t id;     // REQUEST, CONFIRMATION, START
+        uint64_t count;   // ACKED: entries. PARTIAL: messages of the entry
+        uint64_t offset;  // KEEPS
+        uint64_t id;      // REQUEST, CONFIRMATION, START
     };
 };
 

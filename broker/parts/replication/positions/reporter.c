@@ -1,5 +1,6 @@
 // Tells other clusters what the subscriptions have acknowledged since the last report. Each step
 // keeps its progress in the traveller, so a round can stop at any entry that has to be read.
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
@@ -227,6 +228,14 @@ static bool partials_tell(struct telling *self) {
     return true;
 }
 
+// The other cluster binds its copy to the present log start whenever it creates or resets it.
+static void log_start_tell(struct telling *self) {
+    const struct broker_subscription *subscription = self->traveller->subscription;
+    if (!self->traveller->repeats || !positions_lead(subscription->topic)) return;
+    const int64_t start = broker_offsets_kept_from(subscription);
+    if (start >= 0) tell(self, &(struct report_item){REPORT_KEEPS, .offset = (uint64_t)start});
+}
+
 static bool news_tell(struct telling *self) {
     struct traveller *traveller = self->traveller;
     struct broker_subscription *subscription = traveller->subscription;
@@ -242,6 +251,7 @@ static bool news_tell(struct telling *self) {
     if (!withheld_pass(traveller) && !replication_is_held(subscription) && !snapshot_tell(self))
         return false;
     if (!acks_tell(self) || !retries_tell(self) || !partials_tell(self)) return false;
+    log_start_tell(self);
     // After a reset to the start of the log there is no other item.
     bool has_resets =
         replication_is_group(subscription) || replication_group_load(subscription).epoch;
