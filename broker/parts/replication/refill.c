@@ -227,12 +227,15 @@ static struct claim claim_of(const struct broker_subscription *cursor,
     const struct replication_refill refill = replication_refill_load(cursor);
     const struct broker_dedup_last copy = replication_last_copy_of(cursor);
     const struct replication_adoption *adoption = adoption_of(&refill, copy);
+    const uint64_t date_ms =
+        confirmed.entry < 0 ? 0 : managed_ledger_date_of(cursor->topic->log, confirmed.ledger);
     if (confirmed.ledger < 0 && refill.state != REFILL_WHOLE && replication_leads(cursor))
         confirmed = replication_lacks_older(cursor);
     const struct proto_ml_position owed = replication_cursor_position(cursor->cursor, OWED);
     if (is_before(confirmed, owed) && replication_leads(cursor)) confirmed = owed;
-    return (struct claim){{confirmed, adoption ? adoption->kept : copy.position, copy.ledger_ms},
-                          copy.position};
+    return (struct claim){
+        {confirmed, adoption ? adoption->kept : copy.position, date_ms, copy.ledger_ms},
+        copy.position};
 }
 
 bool replication_has_claim(const struct broker_subscription *cursor,
@@ -253,15 +256,16 @@ static bool position_take(struct rt_bytes *text, struct proto_ml_position *posit
 static void holdings_print(const struct replication_holdings *holdings, struct rt_buf *text) {
     position_print(holdings->ours, text);
     position_print(holdings->theirs, text);
-    rt_buf_print(text, "%" PRIu64 " ", holdings->theirs_ms);
+    rt_buf_print(text, "%" PRIu64 " %" PRIu64 " ", holdings->ours_ms, holdings->theirs_ms);
 }
 
 static bool holdings_take(struct rt_bytes *text, struct replication_holdings *holdings) {
-    int64_t date_ms = 0;
-    bool is_valid = position_take(text, &holdings->ours) &&
-                    position_take(text, &holdings->theirs) &&
-                    replication_number_take(text, &date_ms);
-    holdings->theirs_ms = (uint64_t)date_ms;
+    int64_t ours_ms = 0, theirs_ms = 0;
+    bool is_valid =
+        position_take(text, &holdings->ours) && position_take(text, &holdings->theirs) &&
+        replication_number_take(text, &ours_ms) && replication_number_take(text, &theirs_ms);
+    holdings->ours_ms = (uint64_t)ours_ms;
+    holdings->theirs_ms = (uint64_t)theirs_ms;
     return is_valid;
 }
 
@@ -285,6 +289,20 @@ bool replication_holdings_read(const char *why, struct replication_holdings *hol
     return holdings_take(&text, holdings);
 }
 
+// After a snapshot of its disks this cluster uses the ids of ledgers again, but with later dates.
+struct proto_ml_position replication_last_held(const struct broker_subscription *cursor,
+                                               const struct replication_holdings *holdings) {
+    const struct managed_ledger *log = cursor->topic->log;
+    const struct broker_ledger_list *spans = managed_ledger_spans(log);
+    for (size_t i = 0; holdings->ours_ms && i < spans->count; i++) {
+        const int64_t ledger = broker_ledger_list_at(spans, i)->ledger;
+        if (ledger > holdings->ours.ledger) break;
+        if (managed_ledger_date_of(log, ledger) > holdings->ours_ms)
+            return (struct proto_ml_position){ledger, -1};
+    }
+    return holdings->ours;
+}
+
 struct replication_refill replication_refill_begin(struct broker_subscription *cursor,
                                                    const struct replication_holdings *holdings) {
     const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
@@ -305,8 +323,13 @@ struct replication_refill replication_refill_begin(struct broker_subscription *c
     return replication_refill_load(cursor);
 }
 
+// Messages of its own that the other cluster has kept were not sent, even if it has trimmed them.
 void replication_refill_end(struct broker_subscription *cursor, struct replication_refill *refill) {
+    const struct broker_dedup_last copy = replication_last_copy_of(cursor);
+    const struct replication_adoption *adoption = adoption_of(refill, copy);
     replication_lacks_note_refill(cursor, refill->state == REFILL_WHOLE, refill->source);
+    if (refill->state == REFILL_WHOLE && (adoption ? adoption->kept : copy.position).ledger < 0)
+        replication_lacks_note_all_sent(cursor->topic);
     refill->state = REFILL_OVER;
     managed_cursor_set_number(cursor->cursor, STATE, NULL);
 }
@@ -352,9 +375,11 @@ bool replication_claim_refuses(const struct broker_topic *topic,
     const struct broker_subscription *cursor = replication_cursor_of(producer);
     const struct proto_ml_position own =
         cursor && cursor->cursor ? own_last_find(cursor, &claim) : claim.holdings.theirs;
-    const struct replication_holdings held = {broker_dedup_last_of(topic, producer->name).position,
-                                              own, managed_ledger_date_of(topic->log, own.ledger)};
-    if (!is_before(held.ours, claim.holdings.ours) &&
+    const struct broker_dedup_last copy = broker_dedup_last_of(topic, producer->name);
+    const struct replication_holdings held = {copy.position, own, copy.ledger_ms,
+                                              managed_ledger_date_of(topic->log, own.ledger)};
+    const bool is_older = held.ours_ms && held.ours_ms < claim.holdings.ours_ms;
+    if (!is_older && !is_before(held.ours, claim.holdings.ours) &&
         !is_before(held.theirs, claim.holdings.theirs))
         return false;
     rt_buf_print(why, LACKS);

@@ -32,7 +32,7 @@
 // Ledger -1: none.
 struct replication_holdings {
     struct proto_ml_position ours, theirs;  // as the claiming cluster sees them
-    uint64_t theirs_ms;                     // the date of that ledger; 0: not known
+    uint64_t ours_ms, theirs_ms;            // the dates of those ledgers; 0: not known
 };
 
 // One loss of the other cluster's own messages. Their copies up to `end` here are adopted if their
@@ -104,6 +104,9 @@ void replication_claim_print(const struct broker_subscription *cursor,
 bool replication_claim_is_refused(const char *why);
 // Returns false if that reason names no holdings, because the other cluster lacks the record.
 bool replication_holdings_read(const char *why, struct replication_holdings *holdings);
+// Returns the end of the entries of this log that the holdings cover.
+struct proto_ml_position replication_last_held(const struct broker_subscription *cursor,
+                                               const struct replication_holdings *holdings);
 // Changes the numbers of the cursor. The caller moves it in the same turn.
 struct replication_refill replication_refill_begin(struct broker_subscription *cursor,
                                                    const struct replication_holdings *holdings);

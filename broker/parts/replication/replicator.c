@@ -184,7 +184,8 @@ static void refill_begin(struct broker_replicator *self,
     self->refill = replication_refill_begin(cursor, holdings);
     const struct proto_ml_position claimed =
         self->confirmed.ledger < 0 ? replication_lacks_older(cursor) : self->confirmed;
-    if (broker_position_compare(holdings->ours, claimed) < 0) self->confirmed = holdings->ours;
+    const struct proto_ml_position last = replication_last_held(cursor, holdings);
+    if (broker_position_compare(last, claimed) < 0) self->confirmed = last;
     uint64_t held = broker_ordinal_upto(spans, self->confirmed);
     broker_subscription_reset(cursor, broker_ledger_list_first(spans));
     (void)managed_cursor_ack_upto(cursor->cursor, held < done ? held : done);

@@ -11,6 +11,7 @@ import unittest
 import urllib.error
 
 import confluent_kafka
+import confluent_kafka.admin
 import kafka
 import pulsar
 from kazoo.client import KazooClient
@@ -474,6 +475,37 @@ class StandbyTest(unittest.TestCase):
         self.run_in(self.east, "switch", "--to", "west")
         self.assertEqual(self.records(self.west), [(0, b"old")])
         self.assertEqual(named(self.east) + named(self.west), [])
+
+    def test_own_backlog_that_the_standby_had_trimmed_is_still_missing_after_its_restore(self):
+        replicate(self.regions, self.space)
+        self.east.ask("PUT", f"persistent/{self.topic}/subscription/s")
+        self.publish(self.west, b"old")
+        self.trim_in_west()
+        self.turn_on()
+        self.restart_west(lambda data: shutil.copytree(data, f"{data}.older"))
+        self.publish(self.east, b"new")
+        wait_until("it has arrived", lambda: not self.replicators(self.topic)["west"]["replicationBacklog"])
+        self.restart_west(lambda data: (shutil.rmtree(data), shutil.move(f"{data}.older", data)))
+        self.addCleanup(self.west.ask, "POST", "restore/adopt")
+        refilled = f"all messages again topic=persistent://{self.topic}"
+        wait_until("it is refilled", lambda: refilled in self.east.whole_log())
+        wait_until("it is named", lambda: "a backlog that the standby lacks" in str(self.status(self.east)))
+
+    def test_backlog_of_deleted_records_outlasts_a_refill_and_a_promotion(self):
+        self.turn_on()
+        self.keep_for_kafka()
+        self.subscribe(self.east, self.topic).close()
+        for value in (b"deleted", b"kept"):
+            self.publish(self.east, value)
+        admin = confluent_kafka.admin.AdminClient({"bootstrap.servers": f"127.0.0.1:{self.east.kafka_port}"})
+        for answer in admin.delete_records([confluent_kafka.TopicPartition(self.topic, 0, 1)]).values():
+            answer.result()
+        self.west.ask("DELETE", f"persistent/{self.topic}?force=true")
+        self.run_in(self.east, "switch", "--to", "west")
+        self.assertEqual(self.records(self.west), [(1, b"kept")])
+        self.run_in(self.east, "promote", "--force")
+        self.run_in(self.east, "switch", "--to", "west")
+        self.assertEqual(self.subscribe(self.west, self.topic).receive(PATIENCE_MS).data(), b"deleted")
 
     def test_pause_of_the_replication_is_filled(self):
         self.keep_for_kafka()

@@ -150,9 +150,12 @@ void replication_lacks_note_refill(struct broker_subscription *cursor, bool is_w
     if (!is_whole) return;
     replication_cursor_position_set(cursor->cursor, REFILLED, end_of(cursor->topic));
     replication_cursor_position_set(cursor->cursor, UNSENT, none);
-    for (struct broker_subscription *at = cursor->topic->subscriptions; at; at = at->hh.next) {
+}
+
+void replication_lacks_note_all_sent(const struct broker_topic *topic) {
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!at->cursor || !ordinal_of(at, MISSED)) continue;
-        replication_cursor_position_set(at->cursor, MISSED, none);
+        replication_cursor_position_set(at->cursor, MISSED, (struct proto_ml_position){-1, -1});
         replication_cursor_flush(at->cursor);
     }
 }

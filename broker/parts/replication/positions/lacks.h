@@ -55,6 +55,8 @@ void replication_lacks_note_lost(struct broker_subscription *cursor, struct prot
 // with `is_whole` also those from before the replication.
 void replication_lacks_note_refill(struct broker_subscription *cursor, bool is_whole,
                                    struct proto_ml_position adopted);
+// A refill has brought the other cluster the messages of both, so its subscriptions miss none.
+void replication_lacks_note_all_sent(const struct broker_topic *topic);
 // Another cluster has just created the subscription.
 void replication_lacks_note_birth(struct broker_subscription *subscription);
 // Another cluster has just put the subscription at the start of the log.

@@ -9,14 +9,17 @@ static struct step step_of(const char *act, unsigned region, unsigned number, un
     return (struct step){standby_act_find(act), region, 1, number, .pause_ms = pause_ms};
 }
 
+static void plan_expect(const struct plan *plan) {
+    const struct verdict verdict = plan_judge(plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    cr_expect(verdict.standby_reached[STANDBY_PROMOTION]);
+}
+
 static void plan_check(uint64_t seed, const struct step *steps, unsigned count) {
     struct plan plan = {
         .seed = seed, .features = STANDBY_FEATURES, .traits = STANDBY, .step_count = count};
     memcpy(plan.steps, steps, count * sizeof(*steps));
-    const struct verdict verdict = plan_judge(&plan, 0, true);
-    cr_expect_not(verdict.rule[0], "seed %llu: %s: %s", (unsigned long long)seed, verdict.rule,
-                  verdict.text);
-    cr_expect(verdict.standby_reached[STANDBY_PROMOTION]);
+    plan_expect(&plan);
 }
 
 // The promotion undoes an acknowledgement in east, and more entries than that are set aside there.
@@ -41,4 +44,22 @@ Test(sim_system, backlogs_hold_no_switch_up_for_lost_messages_that_are_consumed)
                                  step_of("publish, mostly in the active region", WEST, 847, 3500),
                                  step_of("promote the standby during an outage", EAST, 862, 0)};
     plan_check(WITH_AMQP, steps, COUNT_OF(steps));
+}
+
+// East uses the ids of ledgers again. West's backup has higher positions of east's former log.
+Test(sim_system, backlogs_are_refilled_from_where_a_restored_log_has_diverged) {
+    static char text[] =
+        "seed 500025:\n"
+        "  features: a standby, transactions, retention, replication, replicated subscriptions\n"
+        "   1. west: lose the active region, and restore it (orders, number 616)\n"
+        "   2. west: lose the active region, and restore it (orders, number 771), wait 1200 ms\n"
+        "   3. east: lose the active region, and restore it (orders, number 350)\n"
+        "   4. east: transact, mostly in the active region (orders, number 838), wait 3500 ms\n"
+        "   5. west: promote the region (orders-eu, number 956)\n"
+        "   6. east: lose the active region, and restore it (orders-eu, number 900)\n";
+    FILE *file = fmemopen(text, strlen(text), "r");
+    struct plan plan;
+    standby_plan_read(&plan, file);
+    fclose(file);
+    plan_expect(&plan);
 }
