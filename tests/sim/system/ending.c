@@ -112,12 +112,21 @@ static void deliveries_await(bool of_readers) {
 // backlog until a consumer gives them up.
 static json_int_t waiting_chunks_max(unsigned region, unsigned topic, enum audience audience) {
     json_int_t count = 0;
+    uint64_t first_ns = UINT64_MAX;
     for (const struct message *m = messages; m < messages + message_count; m++) {
         const struct fate *fate = &m->in[region].fates[audience];
         bool may_be_thinned =
             !uses(RETENTION) && (fate->is_excused || (fate->is_done && !fate->stored.is_known));
         if (m->topic == topic && m->sent_ns && (!oracle_must_have(m, region) || may_be_thinned))
             count += (m->size - 1) / CHUNK_SIZE * uses(CHUNKS);
+        if (count && first_ns == UINT64_MAX) first_ns = m->queued_ns;
+    }
+    // What a compaction has removed behind such chunks counts as acknowledged only with them.
+    for (const struct message *m = messages; audience == TABLE && m < messages + message_count;
+         m++) {
+        if (m->topic == topic && m->is_replaced && m->sent_ns >= first_ns &&
+            !m->in[region].fates[TABLE].has_come)
+            count += 1 + (m->size - 1) / CHUNK_SIZE;
     }
     return count;
 }

@@ -125,9 +125,13 @@ static bool is_stored_in(const struct message *message, unsigned region) {
            copies_exist_in(region, copies_origin_of(message));
 }
 
+// A switch does not wait for what a time to live or a quota has taken from the replicator.
 void standby_note_loss(void) {
-    for (const struct message *m = messages; m < messages + message_count; m++)
-        notes[m - messages].may_be_lost |= !is_stored_in(m, EAST) && !is_stored_in(m, WEST);
+    for (const struct message *m = messages; m < messages + message_count; m++) {
+        bool is_seen = m->in[EAST].position.is_known || m->in[WEST].position.is_known;
+        notes[m - messages].may_be_lost |=
+            !is_seen && (m->may_have_been_dropped || !copies_exist(copies_origin_of(m)));
+    }
     halves_doubt_verdicts();
 }
 
