@@ -251,5 +251,6 @@ void ending_run(void) {
         all_backlogs_await(r);
     }
     unsent_readers_stop();
+    neighbour_delete();
     (uses(TOGETHER) ? together_finish : everything_delete)();
 }

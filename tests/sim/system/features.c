@@ -271,14 +271,18 @@ static void rights_give(unsigned region) {
                     SPACE_PATH "/permissions/application");
 }
 
+void cluster_name(unsigned region, unsigned other) {
+    char body[200];
+    snprintf(body, sizeof(body),
+             "{\"serviceUrl\":\"http://x1.%s:8080\",\"brokerServiceUrl\":\"%s\"}",
+             region_names[other], region_service_url(other));
+    rest_insist(region, "PUT", body, "/admin/v2/clusters/%s", region_names[other]);
+}
+
 void space_prepare(unsigned region) {
     char body[200];
-    for (unsigned other = region_next(region); other != region; other = region_next(other)) {
-        snprintf(body, sizeof(body),
-                 "{\"serviceUrl\":\"http://x1.%s:8080\",\"brokerServiceUrl\":\"%s\"}",
-                 region_names[other], region_service_url(other));
-        rest_insist(region, "PUT", body, "/admin/v2/clusters/%s", region_names[other]);
-    }
+    for (unsigned other = region_next(region); other != region; other = region_next(other))
+        cluster_name(region, other);
     // Clients of Kafka and AMQP also create and change topics, which only an administrator may.
     bool administers =
         has_trait(AUTHORIZATION) && (uses(KAFKA) || uses(AMQP) || standby_has_amqp());
@@ -294,6 +298,7 @@ void space_prepare(unsigned region) {
         if (uses((enum feature)f) && feature_rows[f].prepare_space)
             feature_rows[f].prepare_space(region);
     }
+    neighbour_prepare_space(region);
 }
 
 void topic_prepare(unsigned region, unsigned topic) {

@@ -77,7 +77,7 @@ void request_withdraw(struct request *request) {
 // THE ROW
 
 static struct listener_loop *loop_of(const struct broker_service *service) {
-    for (unsigned i = 0; i < run.regions * BROKERS_MAX; i++) {
+    for (unsigned i = 0; i < REGIONS * BROKERS_MAX; i++) {
         unsigned region = i / BROKERS_MAX, broker = i % BROKERS_MAX;
         if (strcmp(service->host, rt_sim_node_name(region_broker(region, broker))) == 0)
             return &loops[region][broker][service->index];

@@ -99,7 +99,7 @@ void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_feature
 
 unsigned plan_regions(const struct plan *plan) {
     if (!(plan->features & WITH(REPLICATION))) return 1;
-    return plan->traits & THIRD_REGION ? 3 : 2;
+    return plan->traits & THIRD_REGION && !(plan->traits & STANDBY) ? 3 : 2;
 }
 
 void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_count) {

@@ -88,7 +88,7 @@ enum trait {
     PRODUCTION = 1 << 0,  // three metadata servers, three bookies, two replicas, two brokers
     THREE_REPLICAS = 1 << 1,
     AUTHORIZATION = 1 << 2,
-    THIRD_REGION = 1 << 3,  // takes effect with replication
+    THIRD_REGION = 1 << 3,  // with replication; beside a standby it has another namespace
     STANDBY = 1 << 4,       // never drawn: one test gives it to all its seeds
     TRAIT_COUNT = 5
 };
@@ -228,6 +228,7 @@ enum standby_reached {
     STANDBY_LOST_ACTIVE,
     STANDBY_SAFE_STATUS,
     STANDBY_NEW,
+    STANDBY_BULLETIN,
     STANDBY_RESET,
     STANDBY_DELETION,
     STANDBY_REACHED_KINDS

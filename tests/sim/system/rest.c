@@ -116,7 +116,7 @@ int rest(unsigned region, const char *method, const char *body, const char *form
 // 503 asks for another try. Brokers read a shared configuration store from a copy, which may lag.
 static bool refusal_has_reason(int status, uint64_t asked_ns) {
     if (status == 503 || (uses(OTHER_STORES) && (status == 404 || status == 412))) return true;
-    for (unsigned r = 0; r < run.regions; r++) {
+    for (unsigned r = 0; r < REGIONS; r++) {
         if (!region_was_calm(r, asked_ns, now_ns()) || region_moved_bundle(r, asked_ns, now_ns()))
             return true;
     }

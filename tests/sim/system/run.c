@@ -150,6 +150,7 @@ static void system_build(void) {
     store_open();
     for (unsigned r = 0; r < run.regions; r++) region_create(r);
     for (unsigned r = 0; r < run.regions; r++) region_found(r);
+    neighbour_found();
     for (unsigned r = 0; r < run.regions; r++) space_prepare(r);
     if (uses(AMQP) && !uses(TOGETHER)) return amqp_prepare();
     if (uses(MQTT) && !uses(TOGETHER)) return mqtt_prepare();

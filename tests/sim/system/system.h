@@ -97,6 +97,7 @@ struct feature_row {
     void (*check_end)(unsigned region);  // its own rule, after all messages were consumed
 };
 extern const struct feature_row feature_rows[FEATURES];
+void cluster_name(unsigned region, unsigned other);   // tells the region the other one's addresses
 void space_prepare(unsigned region);                  // tenant, namespace and policies
 void topic_prepare(unsigned region, unsigned topic);  // with its subscriptions and policies
 void store_choose(unsigned region, unsigned store);

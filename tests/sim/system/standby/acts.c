@@ -127,6 +127,7 @@ static void in_active(const struct step *step, const char *name) {
     roles_learn();
     if (step->number % 5) moved.region = standby_active();
     devices_act(step);
+    neighbour_publish(step->number % REGIONS);
     if (step->number % 2) jobs_publish(&moved);
     if (step->number % 3 == 0) jobs_work(step);
     act_find(name)->run(&moved);
@@ -291,14 +292,13 @@ const struct act *standby_act_find(const char *name) {
     return act_find(name);
 }
 
-// A standby namespace has exactly two clusters.
 void standby_plan_draw(struct plan *plan, uint64_t seed) {
     const uint64_t third[] = {0, WITH(QUEUES) | WITH(HALVES), WITH(KAFKA)};
     // Retention is left to chance with Kafka, whose compaction and DeleteRecords exclude it.
     const uint64_t drawn = seed % 3 == 2 || seed % 5 == 0 ? WITH(RETENTION) : 0;
     plan_draw_features(
         plan, seed, (STANDBY_FEATURES & ~drawn) | third[seed % 3] | (seed % 4 ? 0 : WITH(QUEUES)));
-    plan->traits = (plan->traits & ~(unsigned)THIRD_REGION) | STANDBY;
+    plan->traits |= STANDBY;
     plan_draw_steps(plan, rows, COUNT_OF(rows));
 }
 
@@ -358,6 +358,7 @@ void standby_settle(void) {
     lack_await(receipt_lack_find);
     devices_settle();
     jobs_settle();
+    neighbour_settle();
     standby_letters_read();
 }
 

@@ -45,6 +45,13 @@ void resets_note_switch(void);
 void resets_note_promotion(unsigned to);
 void standby_topic_delete(const struct step *step);
 
+// neighbour.c: in seeds with a third region. The functions do nothing in the rest.
+void neighbour_found(void);
+void neighbour_prepare_space(unsigned region);
+void neighbour_publish(unsigned region);
+void neighbour_settle(void);
+void neighbour_delete(void);
+
 // losses.c
 void standby_restore(const struct step *step);
 void active_restore(const struct step *step);
@@ -109,6 +116,8 @@ void standby_rules_check(void);
 // unsent.c: reads TOPIC-unsent in the region of `place`.
 typedef void unsent_take_fn(struct audience_place place, struct rt_bytes data);
 void unsent_reader_start(struct audience_place place, const char *topic, unsent_take_fn *take);
-void unsent_readers_stop(void);
+void reader_start(struct audience_place place, const char *full_topic, const char *subscription,
+                  unsent_take_fn *take);
+void unsent_readers_stop(void);  // all
 
 #endif

@@ -12,7 +12,7 @@ enum { SEEDS = 20, TOUR = 1 };
 // In the place of the first seed, this plan reaches the situations that few seeds have.
 static char tour[] =
     "seed 4:\n"
-    "  features: a standby, transactions, retention, replication, replicated "
+    "  features: a third region, a standby, transactions, retention, replication, replicated "
     "subscriptions\n"
     "1. east: publish, mostly in the active region (orders, number 11), wait 100\n"
     "2. east: switch the namespace (orders, number 191)\n"
@@ -41,7 +41,7 @@ static bool is_wanted(const struct plan *plan) {
     for (unsigned f = 0; text && f < FEATURES; f++) {
         if (plan->features & WITH(f) && strstr(feature_rows[f].name, text)) return true;
     }
-    return !text;
+    return !text || (plan->traits & THIRD_REGION && strstr("a third region", text));
 }
 
 Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout = 100000,
@@ -63,6 +63,7 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         [STANDBY_NEW] = "standbys that were installed anew",
         [STANDBY_RESET] = "resets of the subscription that travels",
         [STANDBY_DELETION] = "deleted topics",
+        [STANDBY_BULLETIN] = "deliveries in the namespace of three regions",
         [STANDBY_HALF] = "delivered half messages",
         [STANDBY_OFFSET] = "offsets that were seen in both regions"};
     unsigned long long reached[STANDBY_REACHED_KINDS] = {0}, failures = 0;

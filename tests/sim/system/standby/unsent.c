@@ -8,10 +8,11 @@ static struct reader {
     struct rt_sim_node *node;
     struct audience_place place;
     char topic[96];
+    const char *subscription;
     unsent_take_fn *take;
     struct client_consumer *consumer;
     struct client_consumer_owner owner;
-} readers[4 * TOPICS + 2];
+} readers[4 * TOPICS + 2 + REGIONS];
 static unsigned reader_count;
 
 static void on_arrived(struct client_consumer_owner *owner) {
@@ -33,7 +34,7 @@ static void reader_boot(struct rt_sim_program *program, struct rt_machine *machi
     const char *topics[] = {self->topic};
     const struct client_consumer_options options = {.topics = topics,
                                                     .topic_count = 1,
-                                                    .subscription = "unsent",
+                                                    .subscription = self->subscription,
                                                     .type = PROTO_PULSAR_SUB_FAILOVER};
     self->owner = (struct client_consumer_owner){
         .opened = on_opened, .arrived = on_arrived, .ended = on_opened};
@@ -42,15 +43,23 @@ static void reader_boot(struct rt_sim_program *program, struct rt_machine *machi
         &self->owner);
 }
 
-void unsent_reader_start(struct audience_place place, const char *topic, unsent_take_fn *take) {
+void reader_start(struct audience_place place, const char *full_topic, const char *subscription,
+                  unsent_take_fn *take) {
     char name[24];
     assert(reader_count < COUNT_OF(readers));
     struct reader *self = &readers[reader_count++];
-    *self = (struct reader){.program.boot = reader_boot, .place = place, .take = take};
-    snprintf(self->topic, sizeof(self->topic), "persistent://" SPACE "/%s-unsent", topic);
+    *self = (struct reader){
+        .program.boot = reader_boot, .place = place, .subscription = subscription, .take = take};
+    snprintf(self->topic, sizeof(self->topic), "%s", full_topic);
     snprintf(name, sizeof(name), "unsent%u.%s", reader_count, region_names[place.region]);
     self->node = rt_sim_node_add(run.sim, name, 1, &self->program);
     rt_sim_start(self->node);
+}
+
+void unsent_reader_start(struct audience_place place, const char *topic, unsent_take_fn *take) {
+    char name[sizeof(readers->topic)];
+    snprintf(name, sizeof(name), "persistent://" SPACE "/%s-unsent", topic);
+    reader_start(place, name, "unsent", take);
 }
 
 void unsent_readers_stop(void) {
