@@ -618,6 +618,7 @@ void oracle_sent_back(struct message *message, struct audience_place place) {
 static void presence_forget(struct presence *presence) {
     *presence = (struct presence){.is_excused = true,
                                   .may_be_twice = presence->may_be_twice || !has_trait(STANDBY),
+                                  .may_die_twice = true,
                                   .schema_version = -1};
 }
 
