@@ -14,10 +14,12 @@
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/pulsar_form.h"
 
+// A refill restores the log, whose expired messages readers and reset subscriptions still get.
 static bool is_expired(const struct broker_replicator *self,
                        const struct broker_entry_facts *facts) {
     uint64_t ttl_ms = self->topic->settings.ttl_s * UINT64_C(1000);
-    return ttl_ms && facts->publish_ms + ttl_ms < broker_stats_now_ms(self->topic->topics);
+    return ttl_ms && self->refill.state == REFILL_OVER &&
+           facts->publish_ms + ttl_ms < broker_stats_now_ms(self->topic->topics);
 }
 
 enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };

@@ -346,3 +346,27 @@ Test(sim_system, restores_a_new_standby_gets_a_backlog_that_is_compacted) {
     cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
     cr_expect(verdict.standby_reached[STANDBY_NEW]);
 }
+
+// The time to live is removed after the reset, so the subscription keeps those messages.
+Test(sim_system, restores_a_new_standby_gets_expired_messages_that_a_reset_brings_back) {
+    struct plan plan = {
+        .seed = 400595,
+        .features =
+            WITH(REPLICATION) | WITH(REPLICATED_SUBSCRIPTIONS) | WITH(TIME_TO_LIVE) | WITH(KAFKA),
+        .traits = STANDBY,
+        .steps = {{standby_act_find("set a time to live"), WEST, 1, .number = 948},
+                  {standby_act_find("publish, mostly in the active region"), WEST, 0,
+                   .number = 863},
+                  {standby_act_find("switch the namespace"), WEST, 1, .number = 111},
+                  {standby_act_find("switch the namespace"), WEST, 0, .number = 109},
+                  {standby_act_find("switch the namespace"), WEST, 0, .number = 894},
+                  {standby_act_find("install the standby anew"), EAST, 0, .number = 310},
+                  {standby_act_find("publish by Kafka, mostly in the active region"), EAST, 0,
+                   .number = 113},
+                  {standby_act_find("reset the subscription that travels"), WEST, 0,
+                   .number = 554}},
+        .step_count = 8};
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    cr_expect(verdict.standby_reached[STANDBY_NEW]);
+}
