@@ -1,11 +1,13 @@
 #include "broker/topic/trimming.h"
 
 #include "broker/own_names.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/events.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/queue_topic.h"
+#include "broker/topic/refill_mark.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -215,15 +217,20 @@ void broker_subscription_expire(struct broker_subscription *subscription, uint64
 }
 
 static void all_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal,
-                       bool spares_feeds) {
+                       bool is_by_ttl) {
     struct broker_subscription *subscription = topic->subscriptions;
     for (; subscription; subscription = subscription->hh.next) {
-        if (spares_feeds && broker_subscription_feeds_queue(subscription)) continue;
+        if (is_by_ttl && broker_subscription_feeds_queue(subscription)) continue;
         if (subscription->cursor && !subscription->is_system)
             broker_subscription_expire(subscription, from, ordinal);
     }
-    for (subscription = topic->cursors; subscription; subscription = subscription->hh.next)
+    for (subscription = topic->cursors; subscription; subscription = subscription->hh.next) {
+        int64_t state;
+        if (is_by_ttl && subscription->cursor &&
+            managed_cursor_number(subscription->cursor, BROKER_CURSOR_REFILLS, &state))
+            continue;
         broker_subscription_expire(subscription, from, ordinal);
+    }
 }
 
 void broker_topic_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal) {

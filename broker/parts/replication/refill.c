@@ -15,8 +15,9 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
+#include "broker/topic/refill_mark.h"
 
-#define STATE "geminga.refill.state"
+#define STATE BROKER_CURSOR_REFILLS
 #define END "geminga.refill.end"
 #define SOURCE "geminga.refill.source"
 #define OWED "geminga.refill.owed"
