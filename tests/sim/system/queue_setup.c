@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tests/sim/system/queues.h"
+#include "tests/sim/system/standby/standby.h"
 
 #define COLOUR(name) (1U << (name))
 enum { ALL_COLOURS = COLOUR(COLOURS) - 1, HOUR_MS = 3600000 };
@@ -236,7 +237,7 @@ void queue_consumer_options_fill(struct audience_place place, bool is_second,
     const struct filter filter = filter_of(place, is_second);
     if (is_prioritized(place)) options->queue_size = 1;
     // A new standby may be promoted before the roaming subscription has reached it.
-    if (place.audience == DEAD_LETTERS || (place.audience == ROAMING && has_trait(STANDBY)))
+    if (place.audience == DEAD_LETTERS || (place.audience == ROAMING && copies_began_anew()))
         options->initial = PROTO_PULSAR_INITIAL_EARLIEST;
     if (!filter.key || !filter.is_of_consumer) return;
     options->properties = list;

@@ -12,6 +12,7 @@ static struct holder {
 } holders[2];
 
 static uint64_t deleted_ns[2][TOPICS];
+static bool has_begun_anew;
 
 // When a message with a transaction or a row was first seen to be owed; 0: not yet.
 static uint64_t owed_ns[MESSAGES_MAX];
@@ -25,6 +26,10 @@ bool copies_exist_in(unsigned region, struct origin origin) {
 
 bool copies_may_all_lack(unsigned region) {
     return !holders[region].has_ns[!region];
+}
+
+bool copies_began_anew(void) {
+    return has_begun_anew;
 }
 
 bool copies_were_lost_since(unsigned region, uint64_t time_ns) {
@@ -73,10 +78,12 @@ void copies_note_loss(unsigned region, bool has_backup) {
     for (unsigned r = 0; r < 2; r++) self->has_ns[r] = has_backup ? self->saved_ns[r] : 0;
     self->switched_ns = has_backup ? self->saved_switch_ns : 0;
     self->lost_ns = now_ns();
+    has_begun_anew |= !has_backup;
 }
 
 void copies_note_deletion(unsigned region, unsigned topic) {
     deleted_ns[region][topic] = now_ns();
+    has_begun_anew = true;
 }
 
 static bool status_counts_no_loss(void) {

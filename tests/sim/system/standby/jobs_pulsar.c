@@ -139,7 +139,8 @@ static void inbox_open(struct client *client, enum job_stage stage) {
         .subscription = jobs_by_pulsar.subscriptions[stage],
         .type = PROTO_PULSAR_SUB_SHARED,
         // A new standby may be promoted without the subscription.
-        .initial = PROTO_PULSAR_INITIAL_EARLIEST,
+        .initial =
+            copies_began_anew() ? PROTO_PULSAR_INITIAL_EARLIEST : PROTO_PULSAR_INITIAL_LATEST,
         .queue_size = PREFETCH,
         .ack_delay_ms = 1};
     struct inbox *self = &inboxes[stage];

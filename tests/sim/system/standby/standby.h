@@ -31,6 +31,7 @@ struct origin copies_origin_of(const struct message *message);
 bool copies_exist_in(unsigned region, struct origin origin);
 bool copies_exist(struct origin origin);    // in any region
 bool copies_may_all_lack(unsigned region);  // it is new, and nothing has shown that it is filled
+bool copies_began_anew(void);               // a region or one of its topics has
 bool copies_were_lost_since(unsigned region, uint64_t time_ns);
 void copies_note_switch(void);
 void copies_note_backup(unsigned region);  // when it begins

@@ -1,9 +1,13 @@
 // Operators move the subscription that travels, and delete topics.
+#include <string.h>
+
+#include "proto/kafka/topics.h"
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/kafka/acts.h"
 #include "tests/sim/system/kafka/offsets.h"
 #include "tests/sim/system/standby/standby.h"
 
-enum { POSITIONS_TRAVEL_S = 2, RECONNECT_S = 12 };
+enum { POSITIONS_TRAVEL_S = 2, RECONNECT_S = 12, DELETION_TIMEOUT_MS = 5000 };
 
 // Messages that a reset has brought back. The standby may not know of it before the next switch.
 static bool is_brought_back[MESSAGES_MAX];
@@ -57,6 +61,72 @@ void resets_note_promotion(unsigned to) {
         messages[i].in[to].fates[ROAMING].is_excused |= is_brought_back[i];
 }
 
+// KAFKA'S DELETETOPICS
+
+static struct {
+    struct kafka_host host;
+    struct kafka_process process;
+    bool is_done;
+} admin;
+
+static void on_deleted(struct channel *channel, const void *answer) {
+    const struct proto_kafka_delete_topics_response *response = answer;
+    const int error = response->responses->error_code;
+    bool is_repeated =
+        error == PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION && channel->process->has_lost_request;
+    admin.is_done = is_repeated || channel_accepts(channel, error);
+}
+
+// Without a transactional id, that channel goes to any broker.
+static void deletion_send(struct kafka_process *process) {
+    struct rt_bytes name = rt_bytes_of(topic_names[process->topic]);
+    const struct proto_kafka_delete_topics_request request = {
+        .topic_names = &name, .topic_names_count = 1, .timeout_ms = DELETION_TIMEOUT_MS};
+    struct channel *channel = &process->channels[TXN_CHANNEL];
+    if (!admin.is_done && channel_is_ready(channel, 1))
+        channel_send(channel, &proto_kafka_delete_topics_api, 5, &request, on_deleted);
+}
+
+static void listing_check(struct lack *lack, unsigned region, bool is_wanted, const char *rule) {
+    char name[64];
+    int status = rest(region, "GET", NULL, "/admin/v2/persistent/" SPACE);
+    for (unsigned p = 0; p < partition_count(admin.process.topic); p++) {
+        snprintf(name, sizeof(name), "/%s\"", partition_name(admin.process.topic, p));
+        if (status != 200 || (strstr(rest_text(), name) != NULL) != is_wanted)
+            lack_note(lack, rule, "%s has %.300s", region_names[region], rest_text());
+    }
+}
+
+static void copy_lack_find(struct lack *lack) {
+    listing_check(lack, !admin.process.region, true, "a deleted copy comes back");
+}
+
+static void deletion_lack_find(struct lack *lack) {
+    if (!admin.is_done)
+        return lack_note(lack, "Kafka's clients can go on", "%s", admin.process.trouble);
+    for (unsigned r = 0; r < 2; r++) listing_check(lack, r, false, "a deletion travels");
+}
+
+// A deletion spares a young topic that the other cluster has made itself, so the standby first gets
+// a copy. A half message that is committed meanwhile would create the topic again.
+static void delete_by_kafka(unsigned topic) {
+    if (!kafka_is_on() || !settings_travel() || uses(OTHER_STORES) || uses(HALVES)) return;
+    time_pass_until(regions_outage_end());
+    for (unsigned r = 0; r < 2; r++) {
+        time_pass_until(oracle_calm_ns(r));
+        clients_stop(r, topic);
+    }
+    for (unsigned r = 0; r < 2; r++) clients_disturb(r);
+    admin.is_done = false;
+    admin.process = (struct kafka_process){standby_active(), topic, .advance = deletion_send};
+    rest_insist(!standby_active(), "DELETE", NULL, TOPIC_PATH "%s?force=true", topic_names[topic],
+                run.partitions[topic] ? "/partitions" : "");
+    lack_await(copy_lack_find);
+    process_start(&admin.host, &admin.process);
+    lack_await(deletion_lack_find);
+    process_kill(&admin.host);
+}
+
 // In the standby, which is then filled again, or in both regions. They are apart meanwhile, so that
 // each makes its own subscriptions before those of the other one arrive.
 void standby_topic_delete(const struct step *step) {
@@ -65,6 +135,7 @@ void standby_topic_delete(const struct step *step) {
     if (!standby_is_passive_since(standby, now_ns()) || !is_active_for_certain()) return;
     if (audience_exists((struct audience_place){EAST, step->topic, SHADOWING})) return;
     for (unsigned r = 0; r < 2; r++) faults_await_repair(r);
+    if (count == 2 && step->number % 4) delete_by_kafka(step->topic);
     regions_separate(true);
     disturbance_note(BETWEEN_REGIONS, now_ns() + SECONDS(RECONNECT_S), true);
     forced.number |= 1;
