@@ -174,6 +174,11 @@ void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns) {
 
 // STANDBYS
 
+// Whether the other cluster will store what it has lost. A promoted one does so in TOPIC-unsent.
+static bool refill_is_taken(const struct broker_replicator *self) {
+    return self->leads || !self->topic->settings.standby;
+}
+
 // Everything is stored with the cursor at once. The compacted messages follow only a cursor that is
 // reset to the start.
 static void refill_begin(struct broker_replicator *self,
@@ -193,7 +198,7 @@ static void refill_begin(struct broker_replicator *self,
     replication_doubt_store(cursor->cursor, self->doubts_copies, self->confirmed);
     replication_positions_store_loss(cursor);
     self->passed = broker_ledger_list_last(spans);
-    if (self->leads)
+    if (refill_is_taken(self))
         replication_positions_start_over(self->topic);
     else
         broker_replication_note_hidden(self->topic);
@@ -203,8 +208,9 @@ static void claim_refused(struct broker_replicator *self, const char *why) {
     struct replication_holdings holdings;
     if (!broker_replicator_claims(self) || !replication_holdings_read(why, &holdings))
         return replicator_fail(self, why);
-    why = self->leads ? "the standby lacks messages, which are sent again"
-                      : "the promoted cluster lacks messages, which count as unsent";
+    why = self->leads             ? "the standby lacks messages, which are sent again"
+          : refill_is_taken(self) ? "the promoted cluster lacks messages, which are sent again"
+                                  : "the promoted cluster lacks messages, which count as unsent";
     replicator_fail(self, why);
     refill_begin(self, &holdings);
     rt_log_warn("broker", "%s topic=%s cluster=%s", why, self->topic->full, self->cluster);
@@ -299,7 +305,8 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     self->is_from_start = self->cursor && self->cursor->cursor &&
                           broker_subscription_acks(self->cursor)->done <=
                               broker_ledger_list_first(managed_ledger_spans(self->topic->log));
-    if (self->leads && broker_replicator_has_additions(self))
+    const bool refills = self->refill.state != REFILL_OVER && refill_is_taken(self);
+    if ((self->leads || refills) && broker_replicator_has_additions(self))
         result = replicator_subscriptions_send(self);
     if (result) return replicator_fail(self, client_result_text(result));
     replicator_go_on(self);

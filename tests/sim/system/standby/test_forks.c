@@ -316,3 +316,11 @@ Test(sim_system, forks_subscription_that_both_have_made_while_active_is_one) {
                                  WAIT(2000)};
     plan_check(WITH_PULSAR_JOBS, steps, COUNT_OF(steps));
 }
+
+// No retention keeps the messages of TOPIC-unsent, so west needs its subscription first.
+Test(sim_system, forks_new_standby_that_is_promoted_at_once_gets_earlier_unsent_messages) {
+    const struct step steps[] = {
+        PROMOTE_IN_OUTAGE, SWITCH, CUT, step_of("install the standby anew", EAST, USUAL, 0),
+        step_of("promote the standby during an outage", EAST, USUAL, RETURN_MS)};
+    cr_expect(plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps)));
+}
