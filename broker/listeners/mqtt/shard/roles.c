@@ -231,10 +231,15 @@ static void follow(struct mqtt_role *self, const struct broker_region *region) {
         // Devices send these messages again in the other cluster.
         mqtt_publisher_refuse_all(mqtt_publisher_of(self->engine->shard, self->space->name),
                                   PROTO_MQTT_UNSPECIFIED_ERROR);
-        const bool has_handed_over = standing->duty == MQTT_DUTY_LEADS && !region->is_forced;
+        // A restored shard may have led in a much earlier epoch, or before the end of the last one.
+        const bool has_led = standing->duty == MQTT_DUTY_LEADS;
+        const bool has_handed_over = has_led && !region->is_forced && standing->final_series &&
+                                     standing->epoch + 1 == region->epoch;
         mqtt_standing_fini(standing);
-        *standing = (struct mqtt_standing){
-            .duty = MQTT_DUTY_FOLLOWS, .epoch = region->epoch, .is_forced = region->is_forced};
+        *standing =
+            (struct mqtt_standing){.duty = MQTT_DUTY_FOLLOWS,
+                                   .epoch = region->epoch,
+                                   .is_forced = region->is_forced || (has_led && !has_handed_over)};
         if (!has_handed_over) standing->retained_ms = mqtt_engine_wall_ms(self->engine);
         standing_store(self);
     }

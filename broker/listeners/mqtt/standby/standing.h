@@ -35,7 +35,8 @@ struct mqtt_standing {
     // Of a follower: when it began, which names its request for the retained messages. These
     // outlast their data topics. 0: it has handed the namespace over, and needs none.
     uint64_t retained_ms;
-    bool is_forced;  // the epoch: retained messages that only it has may be from unsent messages
+    // It has not handed over: retained messages that only it has may be unsent, or deleted since.
+    bool is_forced;
     bool mirrors_retained;           // it has applied some
     struct proto_ml_position after;  // in the journal; only with sources
     uint32_t shards;                 // of the other cluster; 0: not known

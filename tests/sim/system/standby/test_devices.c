@@ -65,3 +65,21 @@ Test(sim_system, devices_have_equal_retained_messages_after_a_late_refill) {
     steps[1].pause_ms = 15000;
     plan_check(6, steps, COUNT_OF(steps));
 }
+
+// A refill cannot bring what the data topic no longer has.
+static void news_trim(const struct step *step) {
+    rest_insist(step->region, "DELETE", NULL, TOPIC_PATH "/truncate", "mqtt-partition-0");
+}
+static const struct act news_trim_act = {.name = "truncate the data topic", .run = news_trim};
+
+// East's backup is of a leader, although a switch has long since made it the standby.
+Test(sim_system, devices_have_equal_retained_messages_after_a_former_leader_is_restored) {
+    struct step steps[] = {step_of("publish, mostly in the active region", EAST, AWAITS_TRAVEL),
+                           step_of("back up the running region", EAST, 1),
+                           step_of("switch the namespace", EAST, PUBLISHES),
+                           step_of("publish, mostly in the active region", EAST, AWAITS_TRAVEL),
+                           {&news_trim_act, WEST, .pause_ms = 100},
+                           step_of("back up the standby, and restore it", EAST, PUBLISHES_ONE)};
+    steps[3].pause_ms = 8000;
+    plan_check(6, steps, COUNT_OF(steps));
+}
