@@ -148,6 +148,27 @@ class StandbyTest(unittest.TestCase):
         self.assertNotIn("could skip", self.turn_on())
         self.assertEqual(self.west.ask("GET", f"persistent/{self.topic}/subscriptions"), ["s"])
 
+    def test_namesake_in_a_promoted_cluster_acknowledges_no_backlog_that_it_never_had(self):
+        trimmed, retained = self.topic, f"{self.space}/retained"
+        self.turn_on()
+        forever = {"retentionTimeInMinutes": -1, "retentionSizeInMB": -1}
+        self.east.ask("POST", f"namespaces/{self.space}/retention", forever)
+        self.west.ask("PUT", f"persistent/{retained}/subscription/keeper")
+        for topic in (trimmed, retained):
+            self.publish(self.east, b"waiting", topic)
+        self.trim_in_west()
+        with self.separated():
+            for topic in (trimmed, retained):
+                self.subscribe(self.east, topic).close()
+            self.run_in(self.west, "promote")
+            consumers = [self.client(self.west).subscribe(topic, "s") for topic in (trimmed, retained)]
+        self.consume_past_a_snapshot(consumers[0])
+        self.run_in(self.west, "switch", "--to", "east")
+        for topic in (trimmed, retained):
+            self.publish(self.east, b"later", topic)
+        firsts = [self.subscribe(self.east, topic).receive(PATIENCE_MS).data() for topic in (trimmed, retained)]
+        self.assertEqual(firsts, [b"waiting"] * 2)
+
     def test_name_like_a_system_topic_keeps_no_subscription_from_travelling(self):
         self.topic = f"{self.space}/__heartbeat"
         self.turn_on()
@@ -417,6 +438,17 @@ class StandbyTest(unittest.TestCase):
         self.run_in(self.east, "switch", "--to", "west")
         self.assertEqual(self.records(self.west), [(0, b"new")])
 
+    def consume_past_a_snapshot(self, consumer):
+        """West publishes and consumes until east has got a position for the subscription `s`."""
+        def acknowledged():
+            cursor = self.east.ask("GET", f"persistent/{self.topic}/internalStats")["cursors"]["s"]
+            return cursor["markDeletePosition"], cursor["individuallyDeletedMessages"]
+        for _ in range(4):  # each report takes a tick, so a snapshot is among them
+            self.publish(self.west, b"new")
+            before = acknowledged()
+            consumer.acknowledge(consumer.receive(PATIENCE_MS))
+            wait_until("a report has arrived", lambda former=before: acknowledged() != former)
+
     def trim_in_west(self):
         for region in self.regions:
             wait_until("they have arrived", lambda at=region: self.status(at)["loss"]["messages"] == 0)
@@ -448,15 +480,7 @@ class StandbyTest(unittest.TestCase):
         self.run_in(self.west, "promote", "--force")
         wait_until("it is named", lambda: "a backlog that the active cluster lacks" in str(self.status(self.east)))
         consumer = self.client(self.west).subscribe(self.topic, "s")
-
-        def acknowledged():
-            cursor = self.east.ask("GET", f"persistent/{self.topic}/internalStats")["cursors"]["s"]
-            return cursor["markDeletePosition"], cursor["individuallyDeletedMessages"]
-        for _ in range(4):  # each report takes a tick, so a snapshot is among them
-            self.publish(self.west, b"new")
-            before = acknowledged()
-            consumer.acknowledge(consumer.receive(PATIENCE_MS))
-            wait_until("a report has arrived", lambda former=before: acknowledged() != former)
+        self.consume_past_a_snapshot(consumer)
         consumer.close()
         self.run_in(self.west, "switch", "--to", "east")
         self.assertEqual(self.client(self.east).subscribe(self.topic, "s").receive(PATIENCE_MS).data(), b"old")

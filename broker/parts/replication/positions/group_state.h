@@ -36,7 +36,9 @@ enum replication_group_flag {
     // Of any subscription: another cluster has reported one of its name that it has made
     // itself. They do not share settings.
     REPLICATION_GROUP_IS_SEPARATE = 1 << 12,
-    // It was created in the active cluster of a standby namespace. Two such of one name are one.
+    // It was created at the start of the log, in the active cluster of a standby namespace. Two
+    // such
+    // of one name are one.
     REPLICATION_GROUP_IS_OF_ACTIVE = 1 << 13,
 };
 

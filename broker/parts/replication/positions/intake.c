@@ -378,8 +378,11 @@ static bool start_apply(struct intake *self) {
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic_of(self)->log));
     struct origin_run run;
     int64_t seen = 0;
-    if (!subscription || !replication_position_travels(subscription) ||
-        positions_class_of(subscription) != section->arrival.head.subscription.class)
+    if (!subscription || !subscription->cursor) return true;
+    // One that was made in an active cluster may begin to travel with the next section.
+    if (!(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_OF_ACTIVE) &&
+        (!replication_position_travels(subscription) ||
+         positions_class_of(subscription) != section->arrival.head.subscription.class))
         return true;
     if (managed_cursor_number(subscription->cursor, START_SEEN, &seen) && seen == section->start)
         return true;

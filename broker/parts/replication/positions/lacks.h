@@ -59,7 +59,7 @@ void replication_lacks_note_refill(struct broker_subscription *cursor, bool is_w
 void replication_lacks_note_all_sent(const struct broker_topic *topic);
 // Another cluster has just created the subscription.
 void replication_lacks_note_birth(struct broker_subscription *subscription);
-// Another cluster has just put the subscription at the start of the log.
+// Another cluster has just put the subscription at the start of the log, or may have a namesake.
 void replication_start_note(struct broker_subscription *subscription);
 // The subscription's copy in the other cluster never had this entry.
 void replication_lacks_note_missed(struct broker_subscription *subscription, uint64_t ordinal);

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/catalog/policies/standby.h"
 #include "broker/gaps.h"
 #include "broker/mirror_names.h"
 #include "broker/parts/replication/markers.h"
@@ -43,10 +44,22 @@ static void positions_frees(struct broker_part *part, struct broker_subscription
     rt_free(self);
 }
 
+// Whether the former active cluster may have subscriptions that have not arrived, and messages for
+// them that were trimmed here.
+static bool may_lack_namesakes(const struct broker_topic *topic) {
+    const struct broker_standby *record =
+        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const struct broker_subscription *partner = replication_partner_cursor(topic);
+    return partner && record->is_peer_away && record->forced_epoch == record->epoch &&
+           replication_last_copy_of(partner).position.ledger >= 0;
+}
+
 static void positions_opened(struct broker_subscription *subscription) {
     struct positions *self = positions_of(subscription->topic);
     if (!self) return;
-    positions_note_creation(subscription);  // a topic that loads it does not lead yet
+    // A topic that loads it does not lead yet.
+    if (positions_note_creation(subscription) && may_lack_namesakes(subscription->topic))
+        replication_start_note(subscription);
     positions_tick_later(self);
 }
 

@@ -130,7 +130,8 @@ enum report_class positions_class_of(const struct broker_subscription *subscript
 // deletions. Returns whether this topic is such a one. Each cluster checks half messages itself.
 bool positions_lead(const struct broker_topic *topic);
 void positions_replicate_all(struct broker_topic *topic);  // if it is
-void positions_note_creation(struct broker_subscription *subscription);
+// Returns whether it is made in the active cluster, and will travel.
+bool positions_note_creation(struct broker_subscription *subscription);
 // Returns the lowest epoch of subscriptions that counts. A forced promotion raises it above all
 // earlier ones. So what the former active cluster has acknowledged since is ignored, and undone
 // there.

@@ -52,11 +52,16 @@ static bool may_begin_to_travel(const struct broker_subscription *subscription) 
            !rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX));
 }
 
-// A cluster that was promoted or restored without it may make it a second time.
-void positions_note_creation(struct broker_subscription *subscription) {
-    if (!positions_lead(subscription->topic) || !may_begin_to_travel(subscription)) return;
-    replication_group_flag(subscription, REPLICATION_GROUP_IS_OF_ACTIVE, true);
-    replication_cursor_flush(subscription->cursor);
+// A cluster that was promoted or restored without it may make it a second time. One that begins
+// behind some entries would then acknowledge them for the first one, whose backlog they may be.
+bool positions_note_creation(struct broker_subscription *subscription) {
+    if (!positions_lead(subscription->topic) || !may_begin_to_travel(subscription)) return false;
+    if (broker_subscription_acks(subscription)->done <=
+        broker_ledger_list_first(managed_ledger_spans(subscription->topic->log))) {
+        replication_group_flag(subscription, REPLICATION_GROUP_IS_OF_ACTIVE, true);
+        replication_cursor_flush(subscription->cursor);
+    }
+    return true;
 }
 
 // They travel as share groups do. So one that the other cluster has made itself is left alone.
