@@ -38,7 +38,7 @@ void broker_offsets_bind_to_start(struct broker_subscription *subscription);
 // Returns the log start that a durable subscription is bound to, if that lies below the present
 // one; otherwise -1.
 int64_t broker_offsets_kept_from(const struct broker_subscription *subscription);
-// Binds it to this log start, if that is lower than its own.
+// Binds it to this log start, if that is lower than its own, and not -1.
 void broker_offsets_keep_from(struct broker_subscription *subscription, int64_t start);
 
 // Call it when ledgers were offloaded. Their offsets are recorded, so that the next owner need not

@@ -3,6 +3,7 @@
 
 #include "broker/auth/grants.h"
 #include "broker/own_names.h"
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/removals.h"
 #include "broker/parts/replication/queue_copies.h"
@@ -74,12 +75,14 @@ static void group_restart(struct broker_subscription *subscription, struct repli
     group->flags |= REPLICATION_GROUP_IS_COPY | (subscription->is_mirror ? pending : 0);
     replication_group_store(subscription, group);
     // The epoch of a promotion only undoes what was consumed here.
-    if (group->epoch > positions_epoch_min(subscription->topic))
-        replication_start_note(subscription);
+    const bool is_reset = group->epoch > positions_epoch_min(subscription->topic);
+    const int64_t kept_from = broker_offsets_kept_from(subscription);
+    if (is_reset) replication_start_note(subscription);
     positions_of(subscription->topic)->is_resetting = true;
     broker_subscription_reset(
         subscription, broker_ledger_list_first(managed_ledger_spans(subscription->topic->log)));
     positions_of(subscription->topic)->is_resetting = false;
+    if (!is_reset) broker_offsets_keep_from(subscription, kept_from);
     replication_mirror_trust(subscription);
     replication_cursor_flush(subscription->cursor);
 }

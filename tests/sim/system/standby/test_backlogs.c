@@ -22,6 +22,14 @@ static void plan_check(uint64_t seed, const struct step *steps, unsigned count) 
     plan_expect(&plan);
 }
 
+static void text_check(char *text) {
+    FILE *file = fmemopen(text, strlen(text), "r");
+    struct plan plan;
+    standby_plan_read(&plan, file);
+    fclose(file);
+    plan_expect(&plan);
+}
+
 // The promotion undoes an acknowledgement in east, and more entries than that are set aside there.
 Test(sim_system, backlogs_mark_a_job_that_a_promotion_brings_back) {
     const struct step steps[] = {step_of("publish, mostly in the active region", EAST, 460, 1),
@@ -57,9 +65,27 @@ Test(sim_system, backlogs_are_refilled_from_where_a_restored_log_has_diverged) {
         "   4. east: transact, mostly in the active region (orders, number 838), wait 3500 ms\n"
         "   5. west: promote the region (orders-eu, number 956)\n"
         "   6. east: lose the active region, and restore it (orders-eu, number 900)\n";
-    FILE *file = fmemopen(text, strlen(text), "r");
-    struct plan plan;
-    standby_plan_read(&plan, file);
-    fclose(file);
-    plan_expect(&plan);
+    text_check(text);
+}
+
+// Kafka's group deletes records in east, the former region, before the promotion's epoch arrives.
+Test(sim_system, backlogs_outlast_records_that_a_former_region_has_deleted) {
+    static char text[] =
+        "seed 400988:\n"
+        "  features: production's shape, authorization, a standby, partitions, chunks, "
+        "deduplication, schemas, replication, replicated subscriptions, two brokers, two loops, "
+        "direct writes of all entries, a proxy, Kafka, Kafka's transactions, deletion of records, "
+        "queues, filters, half messages, trace\n"
+        "   1. east: publish by Kafka, mostly in the active region (orders, number 162), wait 1 "
+        "ms\n"
+        "   2. east: publish by Kafka, mostly in the active region (orders, number 421), wait 1 "
+        "ms\n"
+        "   3. west: back up the running region (orders, number 459), wait 3500 ms\n"
+        "   4. east: trace a message (orders, number 892), wait 100 ms\n"
+        "   5. west: trace a message (orders, number 455), wait 30 ms\n"
+        "   6. west: promote the standby during an outage (orders, number 763), wait 3500 ms\n"
+        "   7. east: publish, mostly in the active region (orders, number 593)\n"
+        "   8. east: consume (orders, number 99)\n"
+        "   9. east: consume by Kafka (orders, number 497)\n";
+    text_check(text);
 }
