@@ -315,9 +315,9 @@ void halves_doubt_verdicts(void) {
 
 static bool is_unsettled(const struct message *message) {
     if (!message->is_half || halves[message - messages].is_decided) return false;
-    if (has_trait(STANDBY))
-        return message->state == CONFIRMED && message->txn->state == TXN_COMMITTED &&
-               !standby_may_have_lost(message);
+    if (has_trait(STANDBY) && message->state == CONFIRMED && message->txn->state == TXN_COMMITTED &&
+        !standby_may_have_lost(message))
+        return true;
     for (unsigned r = 0; r < run.regions; r++) {
         if (oracle_must_have(message, r)) return true;
     }
