@@ -24,15 +24,19 @@ static const struct check {
     enum broker_standby_check of_topic;
     bool wants_no_halves;  // open half messages do not survive turning the mode on or off
     bool wants_no_lack;
+    // Also before positions are handed over: a subscription without its settings takes no retries.
+    bool wants_definitions;
     bool lists_ends, tells_subscriptions;  // in place of a check
-} checks[] = {{"open", .of_topic = BROKER_STANDBY_OPEN},
-              {"near", .of_topic = BROKER_STANDBY_NEAR, .wants_no_lack = true},
-              {"sent", .of_topic = BROKER_STANDBY_SENT, .wants_no_lack = true},
-              {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true},
-              {"settled", .of_topic = BROKER_STANDBY_SETTLED, .wants_no_lack = true},
-              {"ends", .lists_ends = true},
-              {"told", .tells_subscriptions = true},
-              {"whole", .of_topic = BROKER_STANDBY_OPEN, .wants_no_lack = true}};
+} checks[] = {
+    {"open", .of_topic = BROKER_STANDBY_OPEN},
+    {"near", .of_topic = BROKER_STANDBY_NEAR, .wants_no_lack = true, .wants_definitions = true},
+    {"sent", .of_topic = BROKER_STANDBY_SENT, .wants_no_lack = true, .wants_definitions = true},
+    {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true},
+    {"settled", .of_topic = BROKER_STANDBY_SETTLED, .wants_no_lack = true,
+     .wants_definitions = true},
+    {"ends", .lists_ends = true},
+    {"told", .tells_subscriptions = true},
+    {"whole", .of_topic = BROKER_STANDBY_OPEN, .wants_no_lack = true}};
 
 struct check_call {
     struct topic_call topic;  // its `result` has the findings
@@ -205,10 +209,9 @@ static void definitions_check(struct check_call *self) {
                                        admin_param(call, "namespace"));
     const char *text = admin_query(call, "barrier");
     int64_t barrier = 0;
-    if (self->check->of_topic != BROKER_STANDBY_SETTLED || !peer) return;
     if (text) (void)proto_decimal_read(rt_bytes_of(text), &barrier);
-    if ((barrier &&
-         !broker_definitions_pass_barrier(call->site->service, space, (uint64_t)barrier)) ||
+    if (!self->check->wants_definitions || !peer || !barrier) return;
+    if (!broker_definitions_pass_barrier(call->site->service, space, (uint64_t)barrier) ||
         !broker_definitions_are_drained(call->site->service, space, peer))
         objection_note(self, space, "its definitions have not all arrived");
 }

@@ -1,6 +1,7 @@
 // A planned switch. It runs in the cluster that gives the namespace up:
 //
-//   1. It waits, while producers go on, until replication has nearly caught up.
+//   1. It waits, while producers go on, until replication has nearly caught up and definitions
+//      have arrived.
 //   2. It stores that it drains. Producers are closed, and open transactions are aborted.
 //   3. It waits until messages, positions, definitions and sessions have arrived and were applied.
 //   4. It stores that the other cluster is active, in the next epoch, and tells it so.
@@ -55,6 +56,7 @@ static uint64_t ms_since(const struct standby_job *job, uint64_t since_ns) {
 }
 
 static void barrier_renew(struct switch_call *self) {
+    if (self->enables) return;  // definitions may not travel before the mode is on
     self->base.barrier = rt_random_u64(rt_loop_random(self->base.call.site->topics->loop)) >> 1 | 1;
     self->has_asked_peer = false;
 }
@@ -210,6 +212,7 @@ static void on_drained(struct standby_job *job) {
 
 static void on_stopped(struct standby_job *job) {
     if (job->is_stored) switch_of(job)->epoch = job->wanted.epoch;
+    barrier_renew(switch_of(job));
     round_begin(job);
 }
 

@@ -370,3 +370,30 @@ Test(sim_system, restores_a_new_standby_gets_expired_messages_that_a_reset_bring
     cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
     cr_expect(verdict.standby_reached[STANDBY_NEW]);
 }
+
+// The switch follows the refill at once, and the settings of the jobs wait for their subscription.
+Test(sim_system, restores_a_new_standby_gets_retry_counts_after_their_settings) {
+    static char text[] =
+        "seed 400909:\n"
+        "  features: a standby, partitions, retention, replication, replicated subscriptions, "
+        "spare bookies, nng, queues, half messages\n"
+        "   1. west: switch the namespace (orders-eu, number 715)\n"
+        "   2. east: prepare, mostly in the active region (orders, number 910), wait 3500 ms\n"
+        "   3. east: consume (orders, number 573), wait 3500 ms\n"
+        "   4. east: the metadata lose power (for 30000 ms, number 403)\n"
+        "   5. east: install the standby anew (orders, number 456), wait 3500 ms\n"
+        "   6. east: switch the namespace (orders, number 956)\n"
+        "   7. west: consume all on every subscription (orders, number 857)\n"
+        "   8. east: publish, mostly in the active region (orders-eu, number 121), wait 3500 ms\n"
+        "   9. west: publish, mostly in the active region (orders-eu, number 192), wait 30 ms\n"
+        "  10. east: drain a bookie and switch it off (orders, number 676)\n"
+        "  11. west: install the standby anew (orders, number 542)\n"
+        "  12. west: publish, mostly in the active region (orders, number 693)\n";
+    struct plan plan;
+    FILE *file = fmemopen(text, strlen(text), "r");
+    standby_plan_read(&plan, file);
+    fclose(file);
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    cr_expect(verdict.standby_reached[STANDBY_RETRY]);
+}
