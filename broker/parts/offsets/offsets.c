@@ -447,19 +447,21 @@ int64_t broker_offsets_stamp_marker(struct broker_topic *topic, struct rt_buf *e
     struct broker_offsets *self = broker_offsets_of(topic);
     struct rt_buf stamped = {0};
     if (!self || !self->is_known) return -1;
-    struct broker_offset_stamp stamp = stamp_take(self, 1, false);
+    // The next offset of a standby belongs to the active cluster's next message.
+    const uint32_t count = topic->settings.standby != BROKER_STANDBY_FOLLOWS;
+    struct broker_offset_stamp stamp = stamp_take(self, count, false);
     broker_offset_stamp_insert(&stamp, rt_buf_bytes(entry), &stamped);
     rt_buf_fini(entry);
     *entry = stamped;
-    return stamp.offset;
+    return stamp.offset + count;
 }
 
-void broker_offsets_marker_stored(struct broker_topic *topic, int64_t offset, uint64_t ordinal) {
+void broker_offsets_marker_stored(struct broker_topic *topic, int64_t end, uint64_t ordinal) {
     struct broker_offsets *self = broker_offsets_of(topic);
-    if (!self || offset < 0) return;
+    if (!self || end < 0) return;
     int64_t ledger = broker_position_of(broker_offsets_spans(self), ordinal).ledger;
     entry_stored(self, (struct broker_segment){
-                           .ledger = ledger, .end = {ordinal, offset + 1}, .timestamp_bound = -1});
+                           .ledger = ledger, .end = {ordinal, end}, .timestamp_bound = -1});
 }
 
 // TRIMMING

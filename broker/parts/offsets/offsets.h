@@ -66,9 +66,9 @@ void broker_offsets_ask(struct broker_topic *topic, struct broker_offset_query *
 int64_t broker_offsets_count_entry(const struct broker_topic *topic, uint64_t ordinal,
                                    const struct broker_entry_facts *facts, int64_t *next);
 
-// For a marker that a feature appends to the log itself. Gives an offset to the encoded entry, if
-// the topic has offsets, and returns it; else -1. The second call follows when it is stored.
+// For a marker that a feature appends to the log itself. Stamps the encoded entry, if the topic has
+// offsets, and returns the offset behind it; else -1. The second call follows when it is stored.
 int64_t broker_offsets_stamp_marker(struct broker_topic *topic, struct rt_buf *entry);
-void broker_offsets_marker_stored(struct broker_topic *topic, int64_t offset, uint64_t ordinal);
+void broker_offsets_marker_stored(struct broker_topic *topic, int64_t end, uint64_t ordinal);
 
 #endif

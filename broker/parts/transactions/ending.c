@@ -16,7 +16,7 @@ struct broker_txn_marker {
     char key[80];
     struct broker_txn_buffer *buffer;
     struct broker_txn *txn;
-    int64_t offset;  // -1: it has none
+    int64_t end_offset;  // -1: the topic has no offsets
     bool commits;
     struct rt_list ends;  // struct broker_txn_end
 };
@@ -56,7 +56,7 @@ static void stored(struct broker_txn_marker *marker, uint64_t ordinal, rt_err er
 static void on_added(struct managed_add *add, rt_err err) {
     struct broker_txn_marker *marker = rt_container_of(add, struct broker_txn_marker, add);
     if (!err)
-        broker_offsets_marker_stored(marker->buffer->part.topic, marker->offset, add->ordinal);
+        broker_offsets_marker_stored(marker->buffer->part.topic, marker->end_offset, add->ordinal);
     stored(marker, add->ordinal, err);
 }
 
@@ -99,7 +99,7 @@ static rt_err marker_store(struct broker_txn_marker *marker) {
         return RT_OK;
     }
     broker_txn_marker_encode(&txn->id, marker->commits, broker_stats_now_ms(topic->topics), &bytes);
-    marker->offset = broker_offsets_stamp_marker(topic, &bytes);
+    marker->end_offset = broker_offsets_stamp_marker(topic, &bytes);
     struct rt_slice entry = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(&bytes));
     rt_buf_fini(&bytes);
     rt_err err = managed_ledger_append(topic->log, &marker->add, entry, on_added);

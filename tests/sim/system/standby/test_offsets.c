@@ -37,3 +37,20 @@ Test(sim_system, offsets_of_a_promotion_during_a_refill_lie_behind_earlier_leaps
     steps[2].topic = 1;
     plan_check(400175, 0, steps, COUNT_OF(steps));
 }
+
+// East's open transaction times out when east is the standby, between two of west's messages.
+Test(sim_system, offsets_stay_equal_when_a_transaction_ends_in_the_standby) {
+    const struct act *publish = standby_act_find("publish by Kafka, mostly in the active region");
+    struct plan plan = {
+        .seed = 8,
+        .features = STANDBY_FEATURES | WITH(DEDUPLICATION) | WITH(TRANSACTIONS) | WITH(KAFKA),
+        .traits = STANDBY,
+        .steps = {{standby_act_find("transact, mostly in the active region"), EAST, .number = 1},
+                  {standby_act_find("promote the region"), WEST, .number = 1},
+                  {publish, WEST, .number = 248, .pause_ms = 6000},
+                  {publish, WEST, .number = 248, .pause_ms = 300}},
+        .step_count = 4};
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    cr_expect(verdict.standby_reached[STANDBY_OFFSET]);
+}
