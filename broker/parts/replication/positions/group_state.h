@@ -37,8 +37,7 @@ enum replication_group_flag {
     // itself. They do not share settings.
     REPLICATION_GROUP_IS_SEPARATE = 1 << 12,
     // It was created at the start of the log, in the active cluster of a standby namespace. Two
-    // such
-    // of one name are one.
+    // such of one name are one.
     REPLICATION_GROUP_IS_OF_ACTIVE = 1 << 13,
 };
 
