@@ -28,7 +28,7 @@ static void script_check(void (*chosen)(void), uint64_t seed, uint64_t features)
     const struct plan plan = {.seed = seed,
                               .features = WITH(REPLICATION) | WITH(RETENTION) | features,
                               .traits = STANDBY | PRODUCTION,
-                              .steps = {{&act}},
+                              .steps = {{.act = &act}},
                               .step_count = 1};
     script = chosen;
     const struct verdict verdict = plan_judge(&plan, 0, true);
