@@ -616,10 +616,13 @@ void oracle_sent_back(struct message *message, struct audience_place place) {
 
 // A standby is refilled with exactly what it lacks.
 static void presence_forget(struct presence *presence) {
+    const struct presence former = *presence;
     *presence = (struct presence){.is_excused = true,
-                                  .may_be_twice = presence->may_be_twice || !has_trait(STANDBY),
+                                  .awaits_refill = former.awaits_refill || !former.is_excused,
+                                  .may_be_twice = former.may_be_twice || !has_trait(STANDBY),
                                   .may_die_twice = true,
                                   .schema_version = -1};
+    standby_excuse_consumed(presence, &former);
 }
 
 void oracle_log_replaced(unsigned region, unsigned topic, bool drops_unsent) {
@@ -670,6 +673,7 @@ void oracle_restore(unsigned region) {
         }
         if (!is_saved) {
             presence_forget(presence);
+            standby_excuse_consumed(presence, saved);
             presence->may_be_dropped =
                 m->queued_ns < facts[region].backup_ns && saved->may_be_dropped;
             continue;

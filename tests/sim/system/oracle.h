@@ -89,7 +89,8 @@ struct letter_copy {
 
 // A message in the log of one region.
 struct presence {
-    bool is_excused;  // the log need not have it
+    bool is_excused;     // the log need not have it
+    bool awaits_refill;  // only the loss of a standby's disks or topic excuses it
     bool may_be_twice;
     struct position position;
     int64_t schema_version;        // as delivered; -1: none

@@ -103,6 +103,16 @@ void standby_doubt_acks(unsigned region) {
     }
 }
 
+// Without retention a refill brings only what the subscription that travels keeps.
+void standby_excuse_consumed(struct presence *presence, const struct presence *former) {
+    for (unsigned a = 0; a < AUDIENCES && has_trait(STANDBY); a++) {
+        const struct fate *fate = &former->fates[a];
+        presence->fates[a].is_excused |= fate->is_excused || fate->has_come || fate->txn ||
+                                         former->is_dead_letter ||
+                                         (a != ROAMING && !uses(RETENTION));
+    }
+}
+
 void standby_note_passive(unsigned region) {
     oracle_limits_apply();
     if (!regions[region].passive_ns) regions[region].passive_ns = now_ns();
@@ -116,6 +126,14 @@ void standby_note_switch(unsigned to) {
     }
     standby_note_passive(!to);
     copies_note_switch();
+    for (struct message *m = messages; m < messages + message_count; m++) {
+        bool may_be_gone = notes[m - messages].may_be_unsent || notes[m - messages].may_be_lost;
+        if (may_be_gone || m->may_have_been_dropped || m->is_half) continue;
+        for (struct presence *presence = m->in; presence < m->in + 2; presence++) {
+            presence->is_excused &= !presence->awaits_refill;
+            presence->awaits_refill = false;
+        }
+    }
     resets_note_switch();
     jobs_note_switch();
 }

@@ -104,7 +104,9 @@ void standby_note_passive(unsigned region);  // it refuses producers until the n
 void standby_note_loss(void);                // of a region's disks, after copies_note_loss
 void standby_note_deletion(unsigned topic);  // in both regions
 void standby_doubt_acks(unsigned region);    // that a promotion may have undone
-void standby_note_end(void);                 // before the mode is turned off
+// For a message that a region has lost: it need not come again where it had come.
+void standby_excuse_consumed(struct presence *presence, const struct presence *former);
+void standby_note_end(void);                                       // before the mode is turned off
 bool standby_is_passive_since(unsigned region, uint64_t time_ns);  // for certain, until now
 // From the promotion of the other region until the next switch.
 bool standby_was_deposed_since(unsigned region, uint64_t time_ns);
