@@ -181,6 +181,8 @@ static void letter_check_once(struct message *message, struct audience_place pla
         if (rt_bytes_equal(delivered->properties[i].key, RT_BYTES_LITERAL("ORIGIN_MESSAGE_ID")))
             origin = rt_crc32c(0, delivered->properties[i].value);
     }
+    // Each region sends its own letter back, and the two may name the same id.
+    if (is_sent_back) origin = rt_crc32c(origin, delivered->replicated_from);
     bool is_excused =
         presence->may_die_twice || presence->may_be_twice || oracle_is_lenient(message, place);
     if (last->position.is_known && last->origin == origin && !position_is_at(last->position, id) &&
