@@ -159,6 +159,8 @@ void plan_print(const struct plan *plan, FILE *out) {
         else
             fprintf(out, "%s", act_listener(step->act) ? "mqtt" : topic_names[step->topic]);
         fprintf(out, ", number %u)", step->number);
+        // Some acts of a standby begin a fault.
+        if (step->act->traits & STANDBY) fprintf(out, ", faults for %u ms", step->duration_ms);
         if (step->pause_ms) fprintf(out, ", wait %u ms", step->pause_ms);
         fputc('\n', out);
     }

@@ -293,14 +293,17 @@ void commit_fetch(struct kafka_process *process, unsigned partition, channel_ans
 }
 
 // After a switch the region may have made the commit anew: without its metadata, and at the first
-// record that was not consumed. Returns the commit that it stands for, or NULL.
+// record that was neither consumed nor deleted. Returns the commit that it stands for, or NULL.
 static const struct commit *commit_find_travelled(const struct kafka_process *process,
                                                   unsigned partition, int64_t offset) {
     for (const struct commit *c = commits + commit_count; c-- > commits;) {
         if (c->partition != partition || strcmp(c->group, process->group) != 0 ||
             c->offset > offset || (c->txn && c->txn->state == TXN_ABORTED))
             continue;
-        offsets_check_gap(&process->channels[partition], c->offset, offset);
+        const struct channel *channel = &process->channels[partition];
+        const int64_t purged = log_of(channel)->purged;
+        if (!offsets_may_be_purged(channel, c->offset, offset))
+            offsets_check_gap(channel, c->offset > purged ? c->offset : purged, offset);
         return c;
     }
     return NULL;

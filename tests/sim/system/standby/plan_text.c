@@ -31,13 +31,13 @@ static void step_read(struct plan *plan, const char *line) {
     if (sscanf(line, " %*[0-9]. %15[a-z]: %95[^(](%31[^,]", region, act, topic) != 3) return;
     act[strlen(act) - 1] = '\0';
     assert(plan->step_count < STEPS_MAX);
-    plan->steps[plan->step_count++] =
-        (struct step){.act = standby_act_find(act),
-                      .region = index_of(region, region_names, REGIONS),
-                      .topic = index_of(topic, topic_names, TOPICS) % TOPICS,
-                      .number = number_behind(line, ", number "),
-                      .duration_ms = number_behind(line, "(for "),
-                      .pause_ms = number_behind(line, ", wait ")};
+    plan->steps[plan->step_count++] = (struct step){
+        .act = standby_act_find(act),
+        .region = index_of(region, region_names, REGIONS),
+        .topic = index_of(topic, topic_names, TOPICS) % TOPICS,
+        .number = number_behind(line, ", number "),
+        .duration_ms = number_behind(line, "(for ") + number_behind(line, ", faults for "),
+        .pause_ms = number_behind(line, ", wait ")};
 }
 
 void standby_plan_read(struct plan *plan, FILE *text) {
