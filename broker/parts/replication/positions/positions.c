@@ -50,7 +50,7 @@ static bool may_lack_namesakes(const struct broker_topic *topic) {
     const struct broker_standby *record =
         broker_namespace_standby(&topic->topics->spaces, &topic->name);
     const struct broker_subscription *partner = replication_partner_cursor(topic);
-    return partner && record->is_peer_away && record->forced_epoch == record->epoch &&
+    return partner && record->forced_epoch == record->epoch &&
            replication_last_copy_of(partner).position.ledger >= 0;
 }
 
