@@ -12,6 +12,7 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
+#include "broker/topic/mirror.h"
 #include "proto/decimal.h"
 #include "runtime/log.h"
 
@@ -283,7 +284,8 @@ enum replication_lack replication_lacks_backlog(const struct broker_topic *topic
     if (positions) positions->seeks_lack = false;
     if (!cursor) return worst;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (!at->cursor || !replication_position_travels(at)) continue;
+        if (!at->cursor || !replication_position_travels(at) || broker_mirror_is_of_log_start(at))
+            continue;
         const enum replication_lack lack =
             subscription_lack(positions, at, rt_bytes_of(broker_replication_cluster(cursor)));
         if (lack > worst) worst = lack;
