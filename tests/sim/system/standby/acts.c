@@ -327,12 +327,32 @@ static void disagreement_find(struct lack *lack) {
         lack_note(lack, "the regions agree on the active one", "one has %.200s", rest_text());
 }
 
+// Such a region does not know that it had sent the other one its lost messages again. Operators do
+// what the refusal says.
+static void doubted_topic_refill(unsigned region) {
+    char name[64];
+    if (!copies_loss_is_forgotten(region) ||
+        !strstr(rest_text(), "a backlog that the standby lacks"))
+        return;
+    for (unsigned i = 0; i < TOPICS * PARTITIONS_MAX; i++) {
+        const struct step step = {.region = region, .topic = i % TOPICS, .number = 1};
+        if (i / TOPICS >= partition_count(step.topic)) continue;
+        snprintf(name, sizeof(name), "/%s:", partition_name(step.topic, i / TOPICS));
+        if (!strstr(rest_text(), name)) continue;
+        standby_note_passive(!region);
+        roles_learn();
+        time_pass(SECONDS(1));  // until no broker drains any more
+        return standby_topic_delete(&step);
+    }
+}
+
 static void switch_lack_find(struct lack *lack) {
     static unsigned to = REGIONS;
     if (to == REGIONS) to = !standby_active();
     (void)switch_request(!to, to);
-    if (standby_active() != to)
-        lack_note(lack, "a switch succeeds without faults", "%.300s", rest_text());
+    if (standby_active() == to) return;
+    lack_note(lack, "a switch succeeds without faults", "%.300s", rest_text());
+    doubted_topic_refill(!to);
 }
 
 static void receipt_lack_find(struct lack *lack) {

@@ -9,6 +9,8 @@ static struct holder {
     uint64_t saved_ns[2];                   // the same for its backup
     uint64_t lost_ns;                       // when it last lost its disks
     uint64_t switched_ns, saved_switch_ns;  // it has been refilled with topics deleted before
+    uint64_t backup_ns;
+    bool has_forgotten_loss;  // it was restored to a time before the other region lost its disks
 } holders[2];
 
 static uint64_t deleted_ns[2][TOPICS];
@@ -71,6 +73,7 @@ void copies_note_backup(unsigned region) {
     memcpy(self->saved_ns, self->has_ns, sizeof(self->saved_ns));
     if (!may_lack_own(region)) self->saved_ns[region] = now_ns();
     self->saved_switch_ns = self->switched_ns;
+    self->backup_ns = now_ns();
 }
 
 void copies_note_loss(unsigned region, bool has_backup) {
@@ -78,7 +81,12 @@ void copies_note_loss(unsigned region, bool has_backup) {
     for (unsigned r = 0; r < 2; r++) self->has_ns[r] = has_backup ? self->saved_ns[r] : 0;
     self->switched_ns = has_backup ? self->saved_switch_ns : 0;
     self->lost_ns = now_ns();
+    self->has_forgotten_loss = has_backup && self->backup_ns < holders[!region].lost_ns;
     has_begun_anew |= !has_backup;
+}
+
+bool copies_loss_is_forgotten(unsigned region) {
+    return holders[region].has_forgotten_loss;
 }
 
 void copies_note_deletion(unsigned region, unsigned topic) {

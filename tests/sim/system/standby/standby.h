@@ -33,6 +33,8 @@ bool copies_exist(struct origin origin);    // in any region
 bool copies_may_all_lack(unsigned region);  // it is new, and nothing has shown that it is filled
 bool copies_began_anew(void);               // a region or one of its topics has
 bool copies_were_lost_since(unsigned region, uint64_t time_ns);
+// Whether it was restored to a time before the other region lost its disks.
+bool copies_loss_is_forgotten(unsigned region);
 void copies_note_switch(void);
 void copies_note_backup(unsigned region);  // when it begins
 void copies_note_loss(unsigned region, bool has_backup);
