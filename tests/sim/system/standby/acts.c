@@ -327,18 +327,17 @@ static void disagreement_find(struct lack *lack) {
         lack_note(lack, "the regions agree on the active one", "one has %.200s", rest_text());
 }
 
-// Such a region does not know that it had sent the other one its lost messages again. Operators do
-// what the refusal says.
+// Operators do what the refusal says, if the standby may have trimmed what a reset has brought
+// back, or if a restore has made the active region forget that it had refilled the other one.
 static void doubted_topic_refill(unsigned region) {
     char name[64];
-    if (!copies_loss_is_forgotten(region) ||
-        !strstr(rest_text(), "a backlog that the standby lacks"))
-        return;
+    if (!strstr(rest_text(), "a backlog that the standby lacks")) return;
     for (unsigned i = 0; i < TOPICS * PARTITIONS_MAX; i++) {
         const struct step step = {.region = region, .topic = i % TOPICS, .number = 1};
         if (i / TOPICS >= partition_count(step.topic)) continue;
         snprintf(name, sizeof(name), "/%s:", partition_name(step.topic, i / TOPICS));
         if (!strstr(rest_text(), name)) continue;
+        if (!copies_loss_is_forgotten(region) && !resets_may_reach_trimmed(step.topic)) return;
         standby_note_passive(!region);
         roles_learn();
         time_pass(SECONDS(1));  // until no broker drains any more

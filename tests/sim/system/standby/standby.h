@@ -44,6 +44,9 @@ void copies_ask_status(unsigned region);  // of the active region
 // topics.c
 void roamer_reset(const struct step *step);
 void roamer_skip(const struct step *step);
+// Whether a reset since the last switch has brought back messages that the standby may have
+// trimmed.
+bool resets_may_reach_trimmed(unsigned topic);
 void resets_note_switch(void);
 void resets_note_promotion(unsigned to);
 void standby_topic_delete(const struct step *step);

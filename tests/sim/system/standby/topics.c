@@ -52,6 +52,13 @@ void roamer_skip(const struct step *step) {
     oracle_skip(roamer_place(step->topic), asked_ns, is_confirmed);
 }
 
+bool resets_may_reach_trimmed(unsigned topic) {
+    for (unsigned i = 0; i < message_count && !uses(RETENTION); i++) {
+        if (is_brought_back[i] && messages[i].topic == topic) return true;
+    }
+    return false;
+}
+
 void resets_note_switch(void) {
     for (unsigned i = 0; i < message_count; i++) is_brought_back[i] = false;
 }
