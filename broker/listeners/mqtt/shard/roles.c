@@ -219,6 +219,15 @@ static void following_stop(struct mqtt_role *self) {
     self->follower = NULL;
 }
 
+// A shard that starts may have been restored. The other cluster may have trimmed the messages that
+// it has lost, although the journal has no gap.
+static void retained_doubt(struct mqtt_role *self) {
+    struct mqtt_standing *standing = &self->standing;
+    if (!standing->source_count) return;
+    standing->retained_ms = mqtt_engine_wall_ms(self->engine);
+    for (uint32_t i = 0; i < standing->source_count; i++) standing->sources[i].has_retained = false;
+}
+
 // THE ROLE
 
 // In another epoch this cluster may have been active, although the shard has not seen that.
@@ -242,6 +251,8 @@ static void follow(struct mqtt_role *self, const struct broker_region *region) {
                                    .is_forced = region->is_forced || (has_led && !has_handed_over)};
         if (!has_handed_over) standing->retained_ms = mqtt_engine_wall_ms(self->engine);
         standing_store(self);
+    } else if (!self->follower) {
+        retained_doubt(self);
     }
     if (self->follower && mqtt_follower_is_finishing(self->follower)) following_stop(self);
     follower_start(self);

@@ -324,3 +324,29 @@ Test(sim_system, forks_new_standby_that_is_promoted_at_once_gets_earlier_unsent_
         step_of("promote the standby during an outage", EAST, USUAL, RETURN_MS)};
     cr_expect(plan_check(WITHOUT_JOBS, steps, COUNT_OF(steps)));
 }
+
+// The restore takes messages from east that west has trimmed, but no entry of the sessions'
+// journal.
+Test(sim_system, forks_restored_standby_asks_for_retained_messages_without_a_gap) {
+    const struct act *publish = standby_act_find("publish, mostly in the active region");
+    const struct act *restoring = standby_act_find("back up the standby, and restore it");
+    struct plan plan = {
+        .seed = 401430,
+        .features = WITH(REPLICATION) | WITH(REPLICATED_SUBSCRIPTIONS),
+        .traits = STANDBY,
+        .step_count = 13,
+        .steps = {{publish, EAST, 0, 299, .pause_ms = 300},
+                  step_of("consume", EAST, 936, 3),
+                  {publish, WEST, 0, 243, .pause_ms = 300},
+                  {publish, EAST, 1, 748, .pause_ms = 3},
+                  {standby_act_find("cut the regions apart"), EAST, 0, 63, 1000, 1},
+                  {restoring, EAST, 1, 126, .pause_ms = 30},
+                  {publish, EAST, .number = 243},
+                  step_of("unload", EAST, 864, 0),
+                  {publish, EAST, 0, 849, .pause_ms = 1200},
+                  {standby_act_find("switch the namespace"), EAST, 1, .number = 935},
+                  {standby_act_find("the metadata lose power"), EAST, 0, 872, .duration_ms = 100},
+                  {restoring, EAST, 0, 990, .pause_ms = 100},
+                  {publish, WEST, 1, .number = 419}}};
+    plan_run(&plan);
+}
