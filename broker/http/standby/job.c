@@ -95,9 +95,22 @@ static void on_stored(struct broker_steps *steps, rt_err err) {
     standby_pause(job, 0, load_again);
 }
 
+// Returns whether only the beat has risen since the load. The wanted record then keeps it.
+static bool beat_follow(struct standby_job *job, const json_t *record) {
+    struct broker_standby stored, loaded = job->record;
+    if (broker_standby_from_json(record, &stored) || stored.beat <= loaded.beat) return false;
+    loaded.beat = stored.beat;
+    json_t *expected = broker_standby_to_json(&loaded);
+    const bool is_same = json_equal(expected, record);
+    json_decref(expected);
+    if (is_same && job->wanted.epoch == stored.epoch) job->wanted.beat = stored.beat;
+    return is_same;
+}
+
 static bool record_replace(struct broker_steps *steps, json_t *record) {
     struct standby_job *job = job_of(steps);
-    if ((json_object_size(record) ? steps->record.version : -1) != job->version) {
+    if ((json_object_size(record) ? steps->record.version : -1) != job->version &&
+        !(job->ignores_beats && beat_follow(job, record))) {
         standby_pause(job, 0, load_again);
         return false;
     }
@@ -118,8 +131,8 @@ static bool space_share(struct broker_steps *steps, json_t *record) {
     return true;
 }
 
-void standby_store(struct standby_job *job, const struct broker_standby *wanted,
-                   standby_step *next) {
+static void store_begin(struct standby_job *job, const struct broker_standby *wanted,
+                        standby_step *next) {
     job->wanted = *wanted;
     job->stored = next;
     job->is_stored = false;
@@ -128,6 +141,18 @@ void standby_store(struct standby_job *job, const struct broker_standby *wanted,
     if (!job->is_inherited || !wanted->active[0]) return record_write(&job->steps, RT_OK);
     if (broker_steps_path(&job->steps, "/admin/policies/%s", job->space))
         broker_steps_update(&job->steps, space_share, false, record_write);
+}
+
+void standby_store(struct standby_job *job, const struct broker_standby *wanted,
+                   standby_step *next) {
+    job->ignores_beats = false;
+    store_begin(job, wanted, next);
+}
+
+void standby_store_after_checks(struct standby_job *job, const struct broker_standby *wanted,
+                                standby_step *next) {
+    job->ignores_beats = true;
+    store_begin(job, wanted, next);
 }
 
 void standby_adopt(struct standby_job *job, const struct broker_standby *later,

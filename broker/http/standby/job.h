@@ -45,7 +45,7 @@ struct standby_job {
     const char *method, *path, *body;
     struct rt_timer timer;
     unsigned tries;
-    bool is_requesting, has_told;
+    bool is_requesting, has_told, ignores_beats;
 };
 
 // The caller has set `space` and `failed`.
@@ -59,7 +59,11 @@ void standby_load(struct standby_job *job, standby_step *next);
 // Writes the record unless it has changed since it was loaded, and then loads it again.
 void standby_store(struct standby_job *job, const struct broker_standby *wanted,
                    standby_step *next);
-// The same for a record of the other cluster that is ahead.
+// The same, but a higher beat is no change. It is for the end of checks that may take longer than
+// the time between two beats.
+void standby_store_after_checks(struct standby_job *job, const struct broker_standby *wanted,
+                                standby_step *next);
+// As standby_store, for a record of the other cluster that is ahead.
 void standby_adopt(struct standby_job *job, const struct broker_standby *later, standby_step *next);
 // Sends a request to the other cluster. `suffix` follows the path of the namespace's record.
 void standby_ask(struct standby_job *job, const char *method, const char *suffix, const char *body,

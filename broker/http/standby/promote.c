@@ -152,7 +152,7 @@ static void on_alone(struct standby_job *job) {
     const struct broker_standby wanted = {.epoch = job->record.epoch + 1,
                                           .forced_epoch = job->record.forced_epoch,
                                           .is_peer_away = true};
-    if (!self->base.objection) return standby_store(job, &wanted, on_disabled);
+    if (!self->base.objection) return standby_store_after_checks(job, &wanted, on_disabled);
     if (++self->tries < ALONE_TRIES && !job->trouble[0])
         return standby_pause(job, PAUSE_MS, disable);
     standby_refuse(job, 409, "%s. --force turns standby mode off all the same",

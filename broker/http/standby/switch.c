@@ -222,7 +222,7 @@ static void on_ready(struct standby_job *job) {
     if (standby_call_of(job)->objection) return round_fail(job);
     wanted.is_draining = true;
     if (!wanted.epoch) wanted.epoch = 1;
-    standby_store(job, &wanted, on_stopped);
+    standby_store_after_checks(job, &wanted, on_stopped);
 }
 
 static void on_peer_sent(struct standby_job *job) {
