@@ -33,6 +33,7 @@ static void on_checked(struct broker_peer_request *request) {
         (void)broker_peer_refusal(request, &why);
     else if (!broker_json_parse(request->body, &findings, NULL))
         why = json_string_value(json_object_get(findings, "objection"));
+    if (!why && self->lacks_partitions) why = "the partitions of a topic cannot be created";
     self->done(self, why);
     json_decref(findings);
 }
@@ -42,12 +43,10 @@ static void topic_next(struct standby_loading *self);
 // A topic that is being deleted is refused.
 static void on_created(struct broker_peer_request *request) {
     struct standby_loading *self = rt_container_of(request, struct standby_loading, request);
-    const char *why = NULL;
     self->is_requesting = false;
-    if (broker_peer_is_ok(request) || request->status == 404 || request->status == 409)
-        return topic_next(self);
-    (void)broker_peer_refusal(request, &why);
-    self->done(self, why);
+    self->lacks_partitions |=
+        !broker_peer_is_ok(request) && request->status != 404 && request->status != 409;
+    topic_next(self);
 }
 
 // A check loads each topic that it asks.

@@ -18,7 +18,8 @@ struct standby_loading {
     struct broker_steps steps;
     struct broker_peer_request request;
     bool is_requesting;
-    json_t *bare;  // the encoded names of partitioned topics without partitions, as keys
+    bool lacks_partitions;  // some topic has refused to create them
+    json_t *bare;           // the encoded names of partitioned topics without partitions, as keys
     struct rt_arena arena;
 };
 
