@@ -122,6 +122,10 @@ void tombstone_apply(struct broker_topic *topic, const struct report_item *item)
         return;
     struct broker_subscription *subscription = subscription_of(topic, item);
     if (subscription && subscription->is_fenced) return;
+    // A restored cluster names tombstones whose subscriptions have a successor here.
+    if (subscription &&
+        replication_group_load(subscription).epoch > (int64_t)item->subscription.epoch)
+        return;
     tombstone_note(topic, item);
     if (subscription && !subscription->consumer_count && !subscription->is_system &&
         !broker_label_is_own(item->bytes) && replication_position_travels(subscription) &&

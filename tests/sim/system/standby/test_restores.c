@@ -300,6 +300,25 @@ Test(sim_system, restores_a_deleted_subscription_does_not_return_with_the_standb
     script_check(subscriptions_deleted_before_a_switch, WITHOUT_DEVICES, 0);
 }
 
+// The snapshot has the tombstone of the first subscription, and west has the backlog of the second.
+static void snapshot_with_an_old_tombstone(void) {
+    subscriptions_prepare();
+    unsubscribe(EAST, "gone-plain");
+    snapshot_take(EAST);
+    subscribe(EAST, "gone-plain", "");
+    CHECK(takes_message(EAST));
+    reconnect(EAST);
+    CHECK(has_subscription(WEST, "gone-plain"));
+    snapshot_start(EAST);
+    CHECK(roles_request(EAST, "promote") == 200);
+    reconnect(EAST);
+    CHECK(has_subscription(WEST, "gone-plain"));
+}
+
+Test(sim_system, restores_an_old_tombstone_deletes_no_later_subscription) {
+    script_check(snapshot_with_an_old_tombstone, WITHOUT_DEVICES, 0);
+}
+
 // Returns the first entry of the backlog, or NULL. Markers count, so its size says little.
 static json_t *backlog_start(unsigned region, const char *name) {
     CHECK(rest(region, "GET", NULL, SUBSCRIPTION_PATH "/analyzeBacklog", "orders", name) == 200);
