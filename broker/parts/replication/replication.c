@@ -196,11 +196,16 @@ bool broker_replication_view(const struct broker_subscription *cursor,
 
 // REPLICATED SUBSCRIPTIONS
 
+static void hold_consider(const struct replication *self,
+                          const struct broker_replicator *replicator) {
+    if (!broker_replicator_has_additions(replicator) && replication_hold_begin(replicator->cursor))
+        replicated_subscriptions_void_snapshot(self->subscriptions);
+}
+
 static void on_marker(struct broker_replicator *replicator, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts) {
     const struct replication *self = replication_of(replicator->topic);
-    if (!broker_replicator_has_additions(replicator) && replication_hold_begin(replicator->cursor))
-        replicated_subscriptions_void_snapshot(self->subscriptions);
+    hold_consider(self, replicator);
     replicated_subscriptions_marker(self->subscriptions, replicator->cluster, entry, facts);
 }
 
@@ -241,6 +246,8 @@ static void subscriptions_fire(struct rt_timer *timer) {
         const struct broker_replicator *replicator =
             rt_container_of(node, struct broker_replicator, link);
         is_connected &= replicator->state == REPLICATOR_STARTED || replicator->is_idle;
+        // A snapshot from before the adoption must not be told either.
+        if (replicator->state == REPLICATOR_STARTED) hold_consider(self, replicator);
     }
     if (replicated_subscriptions_tick(self->subscriptions, clusters, count, is_connected))
         subscriptions_later(self);
