@@ -13,7 +13,7 @@ struct torn_txns {
     struct rt_buf items;  // oldest first
 };
 
-void torn_txns_begin(struct torn_txns *self, struct broker_txn_id id);  // forgets old ones
+void torn_txns_begin(struct torn_txns *self, struct broker_txn_id id);  // keeps the last 64
 // The transaction stays until `write`, which stores its end, has succeeded. NULL: that is stored.
 void torn_txns_end(struct torn_txns *self, struct broker_txn_id id, const void *write);
 void torn_txns_written(struct torn_txns *self, const void *write, bool has_arrived);

@@ -57,7 +57,7 @@ static bool may_lack_namesakes(const struct broker_topic *topic) {
 static void positions_opened(struct broker_subscription *subscription) {
     struct positions *self = positions_of(subscription->topic);
     if (!self) return;
-    // A topic that loads it does not lead yet.
+    // Only new subscriptions count: a topic that is loading does not lead yet.
     if (positions_note_creation(subscription) && may_lack_namesakes(subscription->topic))
         replication_start_note(subscription);
     positions_tick_later(self);

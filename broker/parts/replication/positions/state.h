@@ -127,7 +127,7 @@ static inline struct traveller *traveller_find(const struct broker_subscription 
 struct traveller *traveller_get(struct broker_subscription *subscription);
 enum report_class positions_class_of(const struct broker_subscription *subscription);
 // In a standby namespace the active cluster replicates all subscriptions, with their resets and
-// deletions. Returns whether this topic is such a one. Each cluster checks half messages itself.
+// deletions. Returns whether this topic is such a one. Companions of half messages are not.
 bool positions_lead(const struct broker_topic *topic);
 void positions_replicate_all(struct broker_topic *topic);  // if it is
 // Returns whether it is made in the active cluster, and will travel.
