@@ -30,8 +30,9 @@ static size_t items_make(struct report_item *items) {
         {REPORT_REQUEST, .id = 42},
         {REPORT_CONFIRMATION, .id = 43},
         {REPORT_START, {east, {7, 8}, 100}, .id = 45},
-        {REPORT_ABSENT, .bytes = RT_BYTES_LITERAL("g"), .subscription = {REPORT_OF_SHARE_GROUP, 9}},
-        {REPORT_COUNT, {east, {7, 9}, 100}, .tally = {5}},
+        {REPORT_ABSENT, .bytes = RT_BYTES_LITERAL("g"),
+         .subscription = {.class = REPORT_OF_SHARE_GROUP, .epoch = 9}},
+        {REPORT_COUNT, {east, {7, 9}, 100}, .tally = {5, 0}},
         {REPORT_COUNTED, {east, {7, 9}, 100}, .tally = {5, 30}},
         {REPORT_KEEPS, .offset = 20}};
     memcpy(items, all, sizeof(all));
