@@ -52,7 +52,7 @@ static struct managed_cursor *cursor_of(const struct broker_topic *topic) {
 
 // Numbers are kept in the order in which they were set.
 static void oldest_drop(struct managed_cursor *cursor) {
-    struct report_item item, oldest = {0};
+    struct report_item item, oldest = {.kind = REPORT_ABSENT};
     struct rt_buf name = {0};
     size_t count, found = 0;
     const struct proto_ml_number *numbers = managed_cursor_position_properties(cursor, &count);
