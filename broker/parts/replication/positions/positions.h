@@ -58,8 +58,8 @@ void replication_positions_repeat(struct broker_topic *topic);
 void replication_positions_start_over(struct broker_topic *topic);
 // Stores the cursor of a replicator. Replicators of other clusters are admitted only afterwards.
 void replication_positions_store_loss(struct broker_subscription *cursor);
-// Appends the entry of a report that names the subscriptions which keep messages, and those that
-// were deleted, but no positions. Appends nothing if there are none.
+// Appends the entry of a report that names the subscriptions which keep messages and the deleted
+// subscriptions, but no positions. Appends nothing if there are none.
 void replication_positions_introduce(struct broker_topic *topic, struct rt_buf *entry);
 // Whether a group needs snapshots, and a cluster takes its position.
 bool replication_positions_need_snapshots(const struct broker_topic *topic);

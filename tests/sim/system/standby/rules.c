@@ -8,7 +8,7 @@ enum { ACK_TRAVEL_S = 2 };
 
 static struct {
     bool may_be_unsent;
-    bool may_be_lost;   // no other disks had it than those that were lost
+    bool may_be_lost;   // only the lost disks had the message
     bool is_unsent[2];  // TOPIC-unsent of that region has it
     bool is_late;       // it was published after the other region had been promoted
     bool is_deleted;    // with its topic, in both regions
