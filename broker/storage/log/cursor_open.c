@@ -224,8 +224,7 @@ static void on_created(struct meta_record_op *op, rt_err err) {
     }
     cursor->version = op->version;
     cursor->made_zxid = op->made_zxid;
-    cursor->made_ms =
-        (int64_t)(rt_machine_wall_ns(rt_loop_machine(cursor->context->loop)) / RT_NS_PER_MS);
+    cursor->made_ms = (int64_t)managed_now_ms(cursor->ledger);
     opened(cursor, err);
 }
 

@@ -56,7 +56,8 @@ uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id)
     return item ? managed_ledger_date(item) : 0;
 }
 
-// The time of a record is by the clock of a metadata server.
+// The time of a record is by the clock of a metadata server, or of the broker that has just
+// created the cursor.
 int64_t managed_cursor_made_ms(const struct managed_cursor *cursor) {
     return cursor->made_ms;
 }
