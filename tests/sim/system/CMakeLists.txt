@@ -16,7 +16,7 @@ gem_sim_test(system
         standby/roles.c standby/rules.c standby/test_standby.c standby/unsent.c
         standby/test_backlogs.c
         standby/test_devices.c standby/test_offsets.c standby/test_restores.c
-        standby/copies.c standby/losses.c standby/neighbour.c standby/plan_text.c standby/topics.c
+        standby/copies.c standby/losses.c standby/neighbour.c standby/plan_text.c standby/script.c standby/topics.c
         standby/test_forks.c
         together/amqp_guest.c together/mqtt_guest.c together/search.c together/setup.c together/test_together.c
         together/test_bugs.c together/trends.c

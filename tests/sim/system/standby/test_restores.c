@@ -1,94 +1,10 @@
-// Restored clusters of a standby namespace. Most tests are scripts that run in the model's regions,
-// and end the run without its rules.
+// Restored clusters of a standby namespace. Most tests are scripts (script.h).
 #include <criterion/criterion.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "tests/sim/mqtt/device.h"
 #include "tests/sim/system/clients.h"
-#include "tests/sim/system/standby/standby.h"
-
-#define STATUS_PATH "/admin/v2/region/status"
-#define SUBSCRIPTION_PATH TOPIC_PATH "/subscription/%s"
-#define CHECK(condition) \
-    ((condition) ? (void)0 : rule_broken("the script", "%s; %.400s", #condition, rest_text()))
-
-enum { RECOVERY_S = 30, WITH_DEVICES = 3, WITHOUT_DEVICES = 1 };
-
-static void (*script)(void);
-
-static void script_run(const struct step *step) {
-    (void)step;
-    script();
-    _exit(0);
-}
-
-static void script_check(void (*chosen)(void), uint64_t seed, uint64_t features) {
-    static const struct act act = {.name = "run a script", .run = script_run};
-    const struct plan plan = {.seed = seed,
-                              .features = WITH(REPLICATION) | WITH(RETENTION) | features,
-                              .traits = STANDBY | PRODUCTION,
-                              .steps = {{.act = &act}},
-                              .step_count = 1};
-    script = chosen;
-    const struct verdict verdict = plan_judge(&plan, 0, true);
-    cr_expect_not(verdict.rule[0], "seed %llu: %s: %s", (unsigned long long)seed, verdict.rule,
-                  verdict.text);
-}
-
-// OPERATORS
-
-static void halt(unsigned region, enum disk_job job) {
-    clients_stop(region, 0);
-    oracle_fault(region, SECONDS(3), now_ns() + SECONDS(RECOVERY_S));
-    run.has_lost_server = true;
-    region_disks(region, job);
-}
-
-static void start(unsigned region) {
-    region_start(region);
-    time_pass(SECONDS(RECOVERY_S));
-}
-
-static void adopt(unsigned region) {
-    CHECK(rest(region, "POST", NULL, "/admin/v2/restore/adopt?force=true") / 100 == 2);
-    time_pass(SECONDS(10));
-}
-
-static void snapshot_take(unsigned region) {
-    halt(region, DISKS_BACK_UP);
-    start(region);
-}
-
-static void snapshot_start(unsigned region) {
-    halt(region, DISKS_RESTORE);
-    start(region);
-    adopt(region);
-}
-
-static void backup_start(unsigned region) {
-    halt(region, DISKS_ERASE);
-    store_disown();
-    backup_restore(region, 1);
-    start(region);
-}
-
-static void switch_to(unsigned region) {
-    CHECK(rest(region, "POST", NULL, STANDBY_PATH "/switch?to=%s", region_names[region]) == 200);
-}
-
-static bool shows(unsigned region, const char *path, const char *text) {
-    CHECK(rest(region, "GET", NULL, "%s", path) == 200);
-    return strstr(rest_text(), text) != NULL;
-}
-
-static bool takes_message(unsigned region) {
-    producer_publish(region, 0, 1, false);
-    standby_note_messages();
-    time_pass(SECONDS(3));
-    producer_stop(region, 0);
-    return messages[message_count - 1].state == CONFIRMED;
-}
+#include "tests/sim/system/standby/script.h"
 
 // THE ACTIVE CLUSTER
 
@@ -237,13 +153,6 @@ static void topics_during_an_outage(void) {
 Test(sim_system, restores_a_standby_gets_the_topics_that_no_client_has_used) {
     script_check(topics_since_the_snapshot, WITHOUT_DEVICES, WITH(TWO_BROKERS));
     script_check(topics_during_an_outage, WITHOUT_DEVICES, 0);
-}
-
-static void subscribe(unsigned region, const char *name, const char *query) {
-    CHECK(rest(region, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", SUBSCRIPTION_PATH "%s", "orders",
-               name, query) /
-              100 ==
-          2);
 }
 
 static void unsubscribe(unsigned region, const char *name) {

@@ -1,0 +1,89 @@
+#include "tests/sim/system/standby/script.h"
+
+#include <criterion/criterion.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tests/sim/system/clients.h"
+
+static void (*script)(void);
+
+static void script_run(const struct step *step) {
+    (void)step;
+    script();
+    _exit(0);
+}
+
+void script_check(void (*chosen)(void), uint64_t seed, uint64_t features) {
+    static const struct act act = {.name = "run a script", .run = script_run};
+    const struct plan plan = {.seed = seed,
+                              .features = WITH(REPLICATION) | WITH(RETENTION) | features,
+                              .traits = STANDBY | PRODUCTION,
+                              .steps = {{.act = &act}},
+                              .step_count = 1};
+    script = chosen;
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "seed %llu: %s: %s", (unsigned long long)seed, verdict.rule,
+                  verdict.text);
+}
+
+// OPERATORS
+
+void halt(unsigned region, enum disk_job job) {
+    clients_stop(region, 0);
+    oracle_fault(region, SECONDS(3), now_ns() + SECONDS(RECOVERY_S));
+    run.has_lost_server = true;
+    region_disks(region, job);
+}
+
+void start(unsigned region) {
+    region_start(region);
+    time_pass(SECONDS(RECOVERY_S));
+}
+
+void adopt(unsigned region) {
+    CHECK(rest(region, "POST", NULL, "/admin/v2/restore/adopt?force=true") / 100 == 2);
+    time_pass(SECONDS(10));
+}
+
+void snapshot_take(unsigned region) {
+    halt(region, DISKS_BACK_UP);
+    start(region);
+}
+
+void snapshot_start(unsigned region) {
+    halt(region, DISKS_RESTORE);
+    start(region);
+    adopt(region);
+}
+
+void backup_start(unsigned region) {
+    halt(region, DISKS_ERASE);
+    store_disown();
+    backup_restore(region, 1);
+    start(region);
+}
+
+void switch_to(unsigned region) {
+    CHECK(rest(region, "POST", NULL, STANDBY_PATH "/switch?to=%s", region_names[region]) == 200);
+}
+
+bool shows(unsigned region, const char *path, const char *text) {
+    CHECK(rest(region, "GET", NULL, "%s", path) == 200);
+    return strstr(rest_text(), text) != NULL;
+}
+
+bool takes_message(unsigned region) {
+    producer_publish(region, 0, 1, false);
+    standby_note_messages();
+    time_pass(SECONDS(3));
+    producer_stop(region, 0);
+    return messages[message_count - 1].state == CONFIRMED;
+}
+
+void subscribe(unsigned region, const char *name, const char *query) {
+    CHECK(rest(region, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", SUBSCRIPTION_PATH "%s", "orders",
+               name, query) /
+              100 ==
+          2);
+}
