@@ -98,6 +98,8 @@ rt_err broker_definition_read(const json_t *json, bool is_stored, struct broker_
         return RT_EINVAL;
     }
     self->digest = broker_definition_digest(self->value);
+    for (size_t i = 0; i < BROKER_DEFINITION_FORMER_MAX; i++)
+        self->former[i] = json_integer_value(json_array_get(json_object_get(json, "former"), i));
     if (!is_stored) return RT_OK;
     self->here = here_read(json_object_get(json, "here"));
     self->local_ms = number_of(json_object_get(json, "here"), "ms");
@@ -110,6 +112,9 @@ json_t *broker_definition_json(const struct broker_definition *self, bool is_sto
                              "key", self->key, "form", forms[self->form], "value", self->value,
                              "version", (json_int_t)self->version, "origin", self->origin, "ms",
                              (json_int_t)self->changed_ms, "first", (json_int_t)self->first);
+    if (self->former[0]) json_object_set_new(json, "former", json_array());
+    for (size_t i = 0; i < BROKER_DEFINITION_FORMER_MAX && self->former[i]; i++)
+        json_array_append_new(json_object_get(json, "former"), json_integer(self->former[i]));
     if (is_stored)
         json_object_set_new(
             json, "here",
@@ -152,7 +157,13 @@ bool broker_definition_is_newer(const struct broker_definition *a,
 void broker_definition_change(struct broker_definition *self, enum broker_definition_form form,
                               json_t *value, const char *cluster, int64_t now_ms) {
     bool is_weak = form == BROKER_DEFINITION_FOUND || form == BROKER_DEFINITION_MISSING;
-    if (!self->value) self->first = 0;
+    if (self->value) {
+        memmove(self->former + 1, self->former, sizeof(self->former) - sizeof(*self->former));
+        self->former[0] = self->digest;
+    } else {
+        self->first = 0;
+        memset(self->former, 0, sizeof(self->former));
+    }
     json_incref(value);
     json_decref(self->value);
     rt_free(self->origin);

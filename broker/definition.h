@@ -20,6 +20,7 @@ enum {
     BROKER_DEFINITION_KEY_MAX = 2048,
     BROKER_DEFINITION_BYTES_MAX = 320 << 10,
     BROKER_DEFINITION_NAME_SIZE = 32,
+    BROKER_DEFINITION_FORMER_MAX = 8,
     BROKER_DIGEST_ABSENT = 1  // the digest of no value; no digest is 0
 };
 
@@ -58,6 +59,8 @@ struct broker_definition {
     int64_t local_ms;
     int64_t digest;  // of the value
     int64_t first;   // the digest of the value that the changes began with; 0: not known
+    // The digests of the values that the last changes have replaced, latest first; 0: no more.
+    int64_t former[BROKER_DEFINITION_FORMER_MAX];
     struct broker_definition_here here;
 };
 

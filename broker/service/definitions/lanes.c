@@ -244,6 +244,7 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
         self->kind->has_messages ? definitions_period_ms(self->space, true) : 0;
     const bool is_first = former.period_ms != period_ms;
     const bool is_reported = self->is_noted && self->noted_ms >= period_ms;
+    const bool is_recent = self->record.local_ms >= definitions_period_ms(self->space, false);
     const struct definition_sight sight = {.value = value,
                                            .made_ms = self->face.made_ms,
                                            .lacks_subject = lacks_subject,
@@ -255,6 +256,7 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
                                            .overrules = overrules(self),
                                            .publishes = json_array_size(self->face.clusters) > 0,
                                            .is_late = is_late(self, &self->record),
+                                           .is_recent = is_recent,
                                            .may_be_old =
                                                is_first && (!is_reported || former.is_pending),
                                            .cluster = definitions_cluster(self->space),

@@ -59,8 +59,12 @@ static enum definition_step agree(const struct comparison *c) {
 }
 
 // Whether the local value may be replaced: it is one that the changes began with or went through.
+// A change may overtake the first comparison, which would have found the values equal.
 static bool follows(const struct comparison *c) {
     const struct broker_definition *record = c->record;
+    for (size_t i = 0; i < BROKER_DEFINITION_FORMER_MAX && c->sight->is_recent; i++) {
+        if (record->former[i] == c->local) return true;
+    }
     return record->here.is_shared || c->sight->is_copy || c->sight->overwrites || !record->first ||
            record->first == c->local;
 }

@@ -16,6 +16,7 @@ struct definition_sight {
     bool overrules;      // this is the active cluster of a standby namespace
     bool publishes;      // the namespace lists other clusters
     bool is_late;     // the record is from before the clusters shared it, and must remove nothing
+    bool is_recent;   // the record's change was made while the clusters shared it
     bool may_be_old;  // a change of the local value may be from that time
     const char *cluster;
     int64_t now_ms;

@@ -8,7 +8,8 @@
 static const char golden[] =
     "{\"format\":1,\"kind\":\"topics\",\"key\":\"orders\",\"form\":\"set\",\"value\":{\"kafka."
     "retention.ms\":\"-1\"},\"version\":1700000000000,\"origin\":\"east\",\"ms\":1699999999000,"
-    "\"first\":7,\"here\":{\"base\":5,\"next\":6,\"madeMs\":9,\"pending\":true,\"shared\":false,"
+    "\"first\":7,\"former\":[8,7],\"here\":{\"base\":5,\"next\":6,\"madeMs\":9,\"pending\":true,"
+    "\"shared\":false,"
     "\"own\":true,\"periodMs\":3,\"original\":true,\"ms\":4}}";
 
 static json_t *parsed(const char *text) {

@@ -43,6 +43,7 @@ static bool step(int at, bool is_explicit) {
                                            .overrules = self->is_active,
                                            .publishes = !self->lists_nobody,
                                            .is_late = self->record.local_ms < self->period_ms,
+                                           .is_recent = self->record.local_ms >= self->period_ms,
                                            .cluster = names[at],
                                            .now_ms = ++now_ms + self->clock_ms};
     bool applies = definition_settle(&self->record, &sight) == DEFINITION_APPLY;
@@ -131,6 +132,19 @@ Test(definition_settle, cluster_that_is_upgraded_late_keeps_its_own_value) {
     settle(EAST);
     set(EAST, 3);
     values_are(3, 2, 3);
+}
+
+Test(definition_settle, value_that_was_equal_when_its_cluster_joined_follows_later_changes) {
+    for (int i = 0; i < CLUSTERS; i++) clusters[i].made_ms = 1;
+    clusters[EAST].value = 1;
+    settle(EAST);
+    set(EAST, 2);
+    clusters[WEST].value = clusters[NORTH].value = 2;
+    clusters[WEST].period_ms = ++now_ms;
+    set(EAST, 3);
+    set(EAST, 4);
+    clusters[NORTH].period_ms = ++now_ms;
+    values_are(4, 4, 2);
 }
 
 Test(definition_settle, receiver_of_one_way_replication_follows_until_it_sets_its_own) {
