@@ -103,7 +103,8 @@ void broker_definitions_note(struct broker_service *service, struct rt_bytes spa
                              const char *kind, const char *key, bool is_explicit);
 
 // Whether the keeper has read or applied all that had changed here before the first call with this
-// token, which is not 0. That call asks it, and a later one gets the answer. Any broker.
+// token, which is not 0, and has compared with the other clusters since. That call asks it, and a
+// later one gets the answer. Any broker.
 bool broker_definitions_pass_barrier(const struct broker_service *service, const char *space,
                                      uint64_t token);
 // Whether `cluster` has stored every definition of the namespace that this broker knows of, and

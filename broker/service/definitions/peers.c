@@ -30,6 +30,7 @@ struct peer {
     struct rt_task closed;
     bool is_requesting, is_confirming;
     bool is_compared;  // since the last failure
+    bool is_doubted;   // the next request has to compare
     unsigned failures;
     char trouble[DEFINITIONS_WHY_SIZE];  // of the last request; "": none
     bool lacks_route;
@@ -90,6 +91,8 @@ static void on_timer(struct rt_timer *timer) {
     if (custody != OFFLOAD_CUSTODY_HELD)
         return failure_note(self, "this cluster may be a copy, and has not been adopted");
     if (!self->cluster.web_url) return failure_note(self, self->flaw.text);
+    self->is_compared &= !self->is_doubted;
+    self->is_doubted = false;
     json_t *records = self->is_compared ? batch_take(self) : json_array();
     bool has_records = json_array_size(records) > 0;
     if (has_records) broker_json_print(records, &body);
@@ -158,8 +161,8 @@ static void answer_take(struct peer *self, const json_t *answer) {
         self->failures = 0;
         self->trouble[0] = '\0';
     }
-    rt_timer_after(&self->timer, has_more ? 0 : pause_ms(self) * RT_NS_PER_MS);
-    definitions_peers_confirm(self->space);
+    rt_timer_after(&self->timer, has_more || self->is_doubted ? 0 : pause_ms(self) * RT_NS_PER_MS);
+    rt_flush_later(self->service->loop, &self->space->review);
 }
 
 static void refusal_take(struct peer *self, const json_t *answer) {
@@ -288,6 +291,26 @@ void definitions_peers_send(struct definitions_space *space, const char *name) {
     }
 }
 
+void definitions_peers_compare(struct definitions_space *space) {
+    rt_list_each (node, &space->peers) {
+        struct peer *peer = rt_container_of(node, struct peer, link);
+        peer->is_doubted = true;
+        if (!peer->is_requesting) rt_timer_after(&peer->timer, 0);
+    }
+}
+
+static bool has_all(const struct peer *self) {
+    return self->is_compared && !self->is_doubted && !json_object_size(self->unsent) &&
+           !json_object_size(self->flying);
+}
+
+bool definitions_peers_have_all(const struct definitions_space *space) {
+    rt_list_each (node, &space->peers) {
+        if (!has_all(rt_container_of(node, struct peer, link))) return false;
+    }
+    return true;
+}
+
 static void on_confirmed(void *owner, rt_err err) {
     struct peer *self = owner;
     self->is_confirming = false;
@@ -314,9 +337,7 @@ void definitions_peers_confirm(struct definitions_space *space) {
     if (!definitions_lanes_are_idle(space)) return;
     rt_list_each (node, &space->peers) {
         struct peer *peer = rt_container_of(node, struct peer, link);
-        if (peer->is_compared && !peer->is_confirming && !json_object_size(peer->unsent) &&
-            !json_object_size(peer->flying))
-            peer_confirm(peer);
+        if (has_all(peer) && !peer->is_confirming) peer_confirm(peer);
     }
 }
 

@@ -142,6 +142,7 @@ bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t tok
 }
 
 // The topic or subscription that a definition waits for may have arrived just before the barrier.
+// The other cluster may have been restored or installed anew since the last comparison.
 static void barriers_answer(struct definitions_space *self) {
     if (self->table.note_count || self->is_writing || !definitions_lanes_are_idle(self)) return;
     const json_t *stored = definitions_json(&self->table, DEFINITIONS_BARRIERS);
@@ -150,9 +151,13 @@ static void barriers_answer(struct definitions_space *self) {
         json_object_iter_set_new(barriers, at, json_true());
     if (json_object_size(barriers) && !json_equal(barriers, stored)) {
         const int64_t digest = broker_definition_digest(stored);
-        if (self->retried != digest) definitions_lanes_retry(self);
+        if (self->retried != digest) {
+            definitions_lanes_retry(self);
+            definitions_peers_compare(self);
+        }
         self->retried = digest;
-        if (definitions_lanes_are_idle(self)) return barriers_write(self, barriers);
+        if (definitions_lanes_are_idle(self) && definitions_peers_have_all(self))
+            return barriers_write(self, barriers);
     }
     json_decref(barriers);
 }

@@ -127,6 +127,9 @@ void definitions_lanes_tell(const struct definitions_space *space,
 // Opens and closes peers, so that a keeper has one for each other cluster.
 void definitions_peers_review(struct definitions_space *space);
 void definitions_peers_send(struct definitions_space *space, const char *name);
+// Compares with each peer at once. Until then none counts as having every record.
+void definitions_peers_compare(struct definitions_space *space);
+bool definitions_peers_have_all(const struct definitions_space *space);
 // Stores, for each peer that has every record, the digest of the table.
 void definitions_peers_confirm(struct definitions_space *space);
 void definitions_peers_tell(const struct definitions_space *space,
