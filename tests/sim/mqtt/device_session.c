@@ -190,10 +190,12 @@ static void check_repetition(struct device *device, const struct device_inbound 
 static void handle_publish(struct device *device, const struct proto_mqtt_packet *packet) {
     const struct device_delivery delivery = {message_of(packet), packet->id, packet->dup};
     struct device_inbound *inbound = find_inbound(device, packet->id);
-    if (inbound)
-        check_repetition(device, inbound, packet);
-    else if (device->events->received)
-        device->events->received(device, &delivery);
+    if (inbound) check_repetition(device, inbound, packet);
+    // Only at QoS 2 does a real device drop a message because of its id.
+    const bool is_new =
+        !inbound || (packet->publish.qos < 2 &&
+                     strcmp(inbound->delivery.message.text, delivery.message.text) != 0);
+    if (is_new && device->events->received) device->events->received(device, &delivery);
     if (!packet->publish.qos) return;
     assert(device->inbound_count < DEVICE_INBOUND_MAX);
     if (inbound) remove_inbound(device, inbound);

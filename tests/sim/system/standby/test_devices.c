@@ -1,6 +1,7 @@
 // Fixed plans for the devices of devices.c, which take part in each third seed.
 #include <criterion/criterion.h>
 
+#include "tests/sim/mqtt/device_session.h"
 #include "tests/sim/system/standby/standby.h"
 
 // As the number of a step, these let twelve messages be published. With the second the subscriber
@@ -82,4 +83,33 @@ Test(sim_system, devices_have_equal_retained_messages_after_a_former_leader_is_r
                            step_of("back up the standby, and restore it", EAST, PUBLISHES_ONE)};
     steps[3].pause_ms = 8000;
     plan_check(6, steps, COUNT_OF(steps));
+}
+
+static unsigned receptions, violations;
+
+static void reception_count(struct device *device, const struct device_delivery *delivery) {
+    (void)device;
+    (void)delivery;
+    receptions++;
+}
+
+static void violation_count(struct device *device, const char *rule, const char *detail) {
+    (void)device;
+    (void)rule;
+    (void)detail;
+    violations++;
+}
+
+// A region that is restored and promoted may use an id that a device has not acknowledged.
+Test(sim_system, devices_take_another_message_of_qos_1_with_an_id_in_flight) {
+    static const struct device_events events = {.violated = violation_count,
+                                                .received = reception_count};
+    static struct device_connection connection;
+    static struct device device = {.events = &events, .connection = &connection};
+    struct proto_mqtt_packet packet = {
+        PROTO_MQTT_PUBLISH, .id = 7, .publish = {rt_bytes_of("news"), rt_bytes_of("1"), 1, false}};
+    device_session_handle(&device, &packet);
+    packet.publish.payload = rt_bytes_of("2");
+    device_session_handle(&device, &packet);
+    cr_expect(receptions == 2 && violations == 1);
 }
