@@ -15,6 +15,7 @@ gem_sim_test(system
         standby/acts.c standby/devices.c standby/jobs.c standby/jobs_amqp.c standby/jobs_pulsar.c
         standby/roles.c standby/rules.c standby/test_standby.c standby/unsent.c
         standby/test_backlogs.c
+        standby/test_jobs.c
         standby/test_devices.c standby/test_offsets.c standby/test_restores.c
         standby/copies.c standby/losses.c standby/neighbour.c standby/plan_text.c standby/script.c standby/topics.c
         standby/test_forks.c

@@ -8,8 +8,8 @@ enum { ACK_TRAVEL_MS = 50, SILENCE_S = 7 };
 
 static struct job jobs[JOBS_MAX];
 static unsigned job_count;
-static bool may_lack_settings;  // from the promotion of a new standby until the next switch
-static bool is_all_finished;    // and the standby has had the time to hear of it
+static bool may_lack_definitions[2];
+static bool is_all_finished;  // and the standby has had the time to hear of it
 
 static struct process {
     struct rt_sim_program program;
@@ -33,6 +33,10 @@ bool standby_has_jobs(void) {
 
 bool standby_has_amqp(void) {
     return protocol() == &jobs_by_amqp;
+}
+
+bool job_may_lack_definitions(unsigned region) {
+    return may_lack_definitions[region];
 }
 
 // PUBLISHING
@@ -66,6 +70,13 @@ void job_answered(struct job *job, const char *refusal) {
     if (refusal && was_calm(job->region, job->sent_ns) &&
         !standby_may_refuse(job->region, job->sent_ns))
         rule_broken("nothing is refused without a reason", "job %u: %s", job->number, refusal);
+}
+
+void job_client_miss_queue(enum job_client client, const char *why) {
+    if (!may_lack_definitions[processes[client].region])
+        rule_broken("a stored queue is never missing", "%s", why);
+    trace("%s misses the queue: %s", rt_sim_node_name(processes[client].node), why);
+    processes[client].has_ended = true;
 }
 
 // A client needs some seconds to notice a silent broker.
@@ -194,14 +205,16 @@ void jobs_stop_in(unsigned region) {
 }
 
 void jobs_note_promotion(unsigned to) {
-    may_lack_settings |= protocol() == &jobs_by_pulsar && copies_may_all_lack(to);
+    may_lack_definitions[to] |= copies_may_all_lack(to);
 }
 
 // A subscription without its settings drops expired jobs.
 void jobs_note_switch(void) {
+    const bool may_lack_settings =
+        protocol() == &jobs_by_pulsar && (may_lack_definitions[EAST] || may_lack_definitions[WEST]);
     for (struct job *job = jobs; job < jobs + job_count; job++)
         job->may_be_lost |= job->expires && may_lack_settings;
-    may_lack_settings = false;
+    may_lack_definitions[EAST] = may_lack_definitions[WEST] = false;
 }
 
 void jobs_note_loss(void) {

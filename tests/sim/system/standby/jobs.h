@@ -18,7 +18,7 @@ struct job {
     uint64_t sent_ns, confirmed_ns;
 
     bool is_confirmed, is_finished, is_unsent;
-    bool may_be_lost;  // with the disks of a region
+    bool may_be_lost;  // with the disks of a region, or it was returned
     bool is_in_doubt;  // it was delivered in a region that may not have been the active one
     unsigned rejections;
     uint64_t rejected_ns;
@@ -37,6 +37,11 @@ extern const struct job_protocol jobs_by_amqp, jobs_by_pulsar;
 struct job *job_send_next(void);                          // NULL: the publisher has none
 void job_answered(struct job *job, const char *refusal);  // NULL: it is confirmed
 void job_client_ended(enum job_client client, const char *why);
+void job_client_miss_queue(enum job_client client, const char *why);
+
+// Whether it was promoted as a new standby that may not have been filled, and no switch has
+// followed.
+bool job_may_lack_definitions(unsigned region);
 
 bool job_may_take(void);
 struct job *job_identify(struct rt_bytes data);

@@ -31,8 +31,10 @@ static void on_answer(struct connection *connection, const struct arrival *arriv
     const struct proto_amqp_method *method = &arrival->method;
     const uint64_t tag = method->delivery_tag;
     (void)connection;
-    if (method->id == PROTO_AMQP_BASIC_RETURN)
-        rule_broken("a stored queue is never missing", "a job is returned");
+    if (method->id == PROTO_AMQP_BASIC_RETURN) {
+        job_client_miss_queue(JOB_PUBLISHER, "a job is returned");
+        job_identify(arrival->body)->may_be_lost = true;
+    }
     if (method->id != PROTO_AMQP_BASIC_ACK && method->id != PROTO_AMQP_BASIC_NACK) return;
     if (!tag || tag > publisher.count || !publisher.unanswered[tag - 1])
         rule_broken("each publish gets one confirm", "the publisher of jobs got one too many");
@@ -105,9 +107,9 @@ static void queues_declare(struct connection *connection) {
 // CONNECTIONS
 
 static void on_ended(struct connection *connection, const char *why) {
-    if (connection->channel_code == PROTO_AMQP_NOT_FOUND)
-        rule_broken("a stored queue is never missing", "%s", why);
-    job_client_ended(connection == &worker.connection ? JOB_WORKER : JOB_PUBLISHER, why);
+    const enum job_client client = connection == &worker.connection ? JOB_WORKER : JOB_PUBLISHER;
+    if (connection->channel_code == PROTO_AMQP_NOT_FOUND) return job_client_miss_queue(client, why);
+    job_client_ended(client, why);
 }
 
 // Only the first worker declares, so the other region depends on the definitions that travel.

@@ -89,9 +89,13 @@ static void on_producer(struct client_producer_owner *owner, client_result resul
 
 // THE WORKER
 
-// A promotion may repeat the last attempt, whose failure has arrived without its dead letter.
+// After a promotion the worker may be on a standby, which repeats the last attempt if its failure
+// has arrived without its dead letter. A region without the settings knows no limit.
 static void retry_check(const struct job *job, uint32_t count) {
-    if ((count > RETRIES_MAX && !job_has_seen_promotion(job)) || count > job->rejections)
+    const bool may_exceed = job_has_seen_promotion(job) &&
+                            (job->is_in_doubt || standby_may_refuse(worker_region, now_ns()) ||
+                             job_may_lack_definitions(worker_region));
+    if ((count > RETRIES_MAX && !may_exceed) || count > job->rejections)
         rule_broken("retries have a limit", "job %u has the count %u after %u rejections",
                     job->number, count, job->rejections);
     if (!job->rejections || !job_is_undisturbed(job) || standby_may_refuse(worker_region, now_ns()))

@@ -1,0 +1,90 @@
+// Fixed plans for definitions, and for the jobs of jobs.c.
+#include <criterion/criterion.h>
+
+#include "tests/sim/system/standby/standby.h"
+
+enum { WITH_AMQP = 1, WITH_RETRIES = 4, WITHOUT_JOBS = 7 };  // seeds
+
+static struct step step_of(const char *act, unsigned region, unsigned number, unsigned pause_ms) {
+    return (struct step){standby_act_find(act), region, 0, number, 1000, pause_ms};
+}
+
+static void plan_check(uint64_t seed, uint64_t features, const struct step *steps, unsigned count) {
+    struct plan plan = {.seed = seed,
+                        .features = STANDBY_FEATURES | features,
+                        .traits = STANDBY,
+                        .step_count = count};
+    memcpy(plan.steps, steps, count * sizeof(*steps));
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+}
+
+// A NEW STANDBY
+
+// The jobs that east has confirmed are unsent, and the queue arrives after the promotion.
+Test(sim_system, jobs_get_their_queue_in_a_new_standby_that_is_promoted_at_once) {
+    const struct step steps[] = {step_of("install the standby anew", WEST, 583, 0),
+                                 step_of("promote the region", WEST, 0, 0),
+                                 step_of("publish, mostly in the active region", WEST, 621, 0)};
+    plan_check(WITH_AMQP, 0, steps, COUNT_OF(steps));
+}
+
+static void setting_put(const struct step *step) {
+    rest_insist(step->region, "PUT", NULL, SPACE_PATH "/property/queue.half.checkInterval/7s");
+}
+
+static void setting_expect_after_switch(const struct step *step) {
+    standby_note_attempt(step->region);
+    if (roles_request(EAST, "switch?to=west") != 200)
+        rule_broken("a switch succeeds without faults", "%.300s", rest_text());
+    standby_note_switch(step->region);
+    rest_insist(step->region, "GET", NULL, SPACE_PATH "/properties");
+    if (!rest_json("queue.half.checkInterval", NULL))
+        rule_broken("settings travel", "the new active region has %.200s", rest_text());
+}
+
+// East has last compared its definitions with the former west.
+Test(sim_system, jobs_have_their_settings_after_a_switch_to_a_new_standby) {
+    static const struct act put = {.name = "set a setting", .run = setting_put};
+    static const struct act expect = {.name = "switch, and read the setting",
+                                      .run = setting_expect_after_switch};
+    const struct step steps[] = {{&put, EAST, .pause_ms = 100},
+                                 step_of("install the standby anew", WEST, 2, 0),
+                                 {&expect, WEST, .pause_ms = 0}};
+    plan_check(WITHOUT_JOBS, 0, steps, COUNT_OF(steps));
+}
+
+// The new standby has the value of the first change, and the second one arrives before that.
+Test(sim_system, jobs_follow_a_change_of_settings_right_after_a_new_standby) {
+    const char *change = "switch trace and index in the active region";
+    const struct step steps[] = {step_of(change, EAST, 0, 100),
+                                 step_of("install the standby anew", WEST, 2, 0),
+                                 step_of(change, EAST, 0, 0)};
+    plan_check(WITHOUT_JOBS, WITH(QUEUES) | WITH(QUEUES_BY_NAMESPACE) | WITH(TRACE) | WITH(CHANGES),
+               steps, COUNT_OF(steps));
+}
+
+// DEAD LETTERS
+
+static void letters_limit(const struct step *step) {
+    rest_insist(step->region, step->number ? "POST" : "DELETE", step->number ? "1" : NULL,
+                TOPIC_PATH "/maxMessageSize", "jobs-work-DLQ");
+}
+
+// East cannot store the letters of the jobs that have used up their retries.
+Test(sim_system, jobs_become_dead_letters_in_the_region_that_takes_over) {
+    static const struct act limit = {.name = "limit the dead letters", .run = letters_limit};
+    const char *publish = "publish, mostly in the active region";
+    const struct step steps[] = {{&limit, EAST, .number = 1, .pause_ms = 100},
+                                 step_of(publish, EAST, 191, 100),
+                                 step_of(publish, EAST, 191, 100),
+                                 step_of(publish, EAST, 186, 300),
+                                 step_of(publish, EAST, 186, 1200),
+                                 step_of(publish, EAST, 186, 1200),
+                                 step_of(publish, EAST, 186, 1200),
+                                 step_of(publish, EAST, 186, 3500),
+                                 step_of("switch the namespace", WEST, 186, 1200),
+                                 step_of(publish, WEST, 186, 1200),
+                                 {&limit, EAST, .number = 0}};
+    plan_check(WITH_RETRIES, 0, steps, COUNT_OF(steps));
+}
