@@ -48,6 +48,9 @@ void arrival_created(const struct arrival *self, struct broker_subscription *sub
     if (!subscription->cursor || positions_class_of(subscription) != self->head.subscription.class)
         return;
     (void)tombstone_take(subscription);
+    struct replication_group group = replication_group_load(subscription);
+    group.epoch = 0;  // it takes that of the sender, also below the floor of the tombstones
+    replication_group_store(subscription, &group);
     // Another cluster must not delete messages that it never had.
     if (!broker_mirror_is_of_log_start(subscription)) replication_lacks_note_birth(subscription);
     if (!replication_is_group(subscription)) {
@@ -87,10 +90,18 @@ static void group_restart(struct broker_subscription *subscription, struct repli
     replication_cursor_flush(subscription->cursor);
 }
 
+// The coordinator removes the offset, and then the mirror.
+static void mirror_delete(struct broker_subscription *mirror) {
+    struct replication_group group = replication_group_load(mirror);
+    group.epoch = 0;
+    group_restart(mirror, &group, REPLICATION_GROUP_IS_DELETED);
+    traveller_commit_later(traveller_get(mirror), REPLICATION_COMMIT_PENDING);
+}
+
 // A deletion may have waited in a cluster that was away, while the group went on here. So the
 // last move here has to be one that the sender knew of, or be older whatever the clocks say.
 static void group_delete(const struct arrival *self, struct broker_subscription *subscription,
-                         struct replication_group *group) {
+                         const struct replication_group *group) {
     uint64_t moved_ms = (uint64_t)group->moved_ms;
     bool is_known = !moved_ms || moved_ms == self->heard_ms;
     if ((!is_known && moved_ms + SKEW_MAX_MS > self->deleted_ms) || subscription->consumer_count)
@@ -100,9 +111,16 @@ static void group_delete(const struct arrival *self, struct broker_subscription 
         return;
     if (!subscription->is_mirror && positions_lead(subscription->topic)) return;
     if (!subscription->is_mirror) return broker_topic_unsubscribe(subscription, NULL);
-    group->epoch = 0;
-    group_restart(subscription, group, REPLICATION_GROUP_IS_DELETED);
-    traveller_commit_later(traveller_get(subscription), REPLICATION_COMMIT_PENDING);
+    mirror_delete(subscription);
+}
+
+void arrival_take_tombstone(struct broker_topic *topic, const struct report_item *item) {
+    struct broker_subscription *subscription = tombstone_apply(topic, item);
+    if (!subscription) return;
+    if (!subscription->is_mirror) return broker_topic_unsubscribe(subscription, NULL);
+    if (replication_group_load(subscription).flags &
+        (REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_TENTATIVE))
+        mirror_delete(subscription);
 }
 
 // Resets and deletions come from the active cluster of a standby namespace.

@@ -16,6 +16,7 @@ struct arrival {
 
 bool arrival_may_create(const struct arrival *self, const struct broker_topic *topic);
 void arrival_note_deletion(const struct arrival *self, struct broker_topic *topic);
+void arrival_take_tombstone(struct broker_topic *topic, const struct report_item *item);
 const char *arrival_mark(const struct arrival *self);  // for struct broker_wait
 void arrival_created(const struct arrival *self, struct broker_subscription *subscription);
 // Returns whether the acknowledgements of the section count. It may be called again.

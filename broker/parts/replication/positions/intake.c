@@ -446,6 +446,8 @@ static bool section_apply(struct intake *self) {
     if (self->section.start) return start_apply(self);
     if (!self->subscription) return subscription_create(self);
     if (self->subscription->is_fenced) return !pause_begin(self);
+    if (traveller_find(self->subscription))
+        traveller_find(self->subscription)->may_be_deleted = false;
     if (!section_admit(self)) return true;
     self->traveller = traveller_get(self->subscription);
     traveller_look(self->traveller);
@@ -483,7 +485,7 @@ static void item_next(struct intake *self) {
     }
     if (err) return report_end(self);
     if (item.kind == REPORT_SUBSCRIPTION) section_read(self, &item);
-    if (item.kind == REPORT_ABSENT) tombstone_apply(topic_of(self), &item);
+    if (item.kind == REPORT_ABSENT) arrival_take_tombstone(topic_of(self), &item);
     if (item.kind == REPORT_COUNT || item.kind == REPORT_COUNTED) tally_take(positions, &item);
     if (item.kind == REPORT_REQUEST) handover_confirm(positions, item.id);
     if (item.kind == REPORT_CONFIRMATION && positions->handover == HANDOVER_WAITS &&

@@ -58,6 +58,7 @@ static void positions_opened(struct broker_subscription *subscription) {
     struct positions *self = positions_of(subscription->topic);
     if (!self) return;
     // Only new subscriptions count: a topic that is loading does not lead yet.
+    if (positions_lead(subscription->topic)) tombstones_note_creation(subscription);
     if (positions_note_creation(subscription) && may_lack_namesakes(subscription->topic))
         replication_start_note(subscription);
     positions_tick_later(self);
@@ -382,10 +383,17 @@ static void topic_gaps_tell(const struct broker_topic *topic, struct broker_gap_
                              .count = 1};
     if (replication_lacks_offsets(topic)) report->add(report, &gap);
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (!traveller_find(at) || !traveller_find(at)->is_in_conflict) continue;
+        const struct traveller *traveller = traveller_find(at);
+        if (!traveller || !(traveller->is_in_conflict || traveller->may_be_deleted)) continue;
+        struct rt_buf subject = {0};
+        rt_buf_print(&subject, "%s", at->name);
+        if (!traveller->is_in_conflict)
+            rt_buf_print(&subject, " of %s, which the active cluster may have deleted",
+                         topic->full);
         gap.kind = BROKER_GAP_CONFLICT;
-        gap.subject = rt_bytes_of(at->name);
+        gap.subject = rt_buf_bytes(&subject);
         report->add(report, &gap);
+        rt_buf_fini(&subject);
     }
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         const struct broker_replicator *replicator = broker_replicator_of(at);

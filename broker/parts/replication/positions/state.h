@@ -45,6 +45,7 @@ struct traveller {
         uint64_t passed, own, copies;
     } lack;
     bool is_in_conflict;
+    bool may_be_deleted;  // the active cluster has dropped tombstones, and has not named it since
     bool needs_commit, is_committing;  // of a mirror
     enum replication_commit commit;
 };
@@ -167,8 +168,11 @@ void tombstone_note(struct broker_topic *topic, const struct report_item *item);
 // A new subscription has the name of a tombstone, if there is one. Returns the epoch that it has
 // to exceed, or -1.
 int64_t tombstone_take(const struct broker_subscription *subscription);
+void tombstones_note_creation(struct broker_subscription *subscription);  // in the active cluster
 void tombstones_tell(struct broker_topic *topic, struct report_writer *report);
-void tombstone_apply(struct broker_topic *topic, const struct report_item *item);
+// Returns the subscription that has to be deleted, or NULL.
+struct broker_subscription *tombstone_apply(struct broker_topic *topic,
+                                            const struct report_item *item);
 
 // tally.c
 void tally_take(struct positions *positions, const struct report_item *item);  // COUNT or COUNTED

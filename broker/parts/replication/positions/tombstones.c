@@ -4,7 +4,8 @@
 // tombstone that it lacks, so a subscription that it makes itself later stays.
 //
 // A tombstone is the number geminga.deleted.CLASS.NAME of the replicator's cursor, and its value is
-// the epoch that the subscription had.
+// the epoch that the subscription had. The floor is a tombstone without a name, which has the
+// highest epoch of those that were dropped.
 #include "broker/own_names.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
@@ -12,12 +13,12 @@
 
 #define PREFIX "geminga.deleted."
 
-enum { TOMBSTONES_MAX = 64 };
+#define FLOOR PREFIX "0."
 
-// A mirror keeps no messages, and its group expires.
+enum { TOMBSTONES_MAX = 64 };  // of mirrors, and as many of other subscriptions
+
 static bool has_tombstones(const struct report_item *item) {
-    const uint64_t class = item->subscription.class;
-    return (class == REPORT_OF_PULSAR || class == REPORT_OF_SHARE_GROUP) &&
+    return item->subscription.class <= REPORT_OF_SHARE_GROUP &&
            item->subscription.epoch < INT64_MAX - 1 && broker_subscription_is_valid(item->bytes);
 }
 
@@ -50,16 +51,32 @@ static struct managed_cursor *cursor_of(const struct broker_topic *topic) {
     return first ? first->cursor : NULL;
 }
 
+static int64_t floor_of(const struct managed_cursor *cursor) {
+    int64_t epoch = -1;
+    (void)managed_cursor_number(cursor, FLOOR, &epoch);
+    return epoch;
+}
+
+static void floor_raise(struct managed_cursor *cursor, uint64_t epoch) {
+    const int64_t number = (int64_t)epoch;
+    if (epoch < INT64_MAX - 1 && number > floor_of(cursor))
+        managed_cursor_set_number(cursor, FLOOR, &number);
+}
+
 // Numbers are kept in the order in which they were set.
-static void oldest_drop(struct managed_cursor *cursor) {
+static void oldest_drop(struct managed_cursor *cursor, bool of_mirrors) {
     struct report_item item, oldest = {.kind = REPORT_ABSENT};
     struct rt_buf name = {0};
     size_t count, found = 0;
     const struct proto_ml_number *numbers = managed_cursor_position_properties(cursor, &count);
     for (size_t i = 0; i < count; i++) {
-        if (number_read(&numbers[i], &item) && !found++) oldest = item;
+        if (number_read(&numbers[i], &item) && item.bytes.size &&
+            (item.subscription.class == REPORT_OF_MIRROR) == of_mirrors && !found++)
+            oldest = item;
     }
-    if (found > TOMBSTONES_MAX) managed_cursor_set_number(cursor, name_print(&oldest, &name), NULL);
+    if (found <= TOMBSTONES_MAX) return;
+    managed_cursor_set_number(cursor, name_print(&oldest, &name), NULL);
+    floor_raise(cursor, oldest.subscription.epoch);
     rt_buf_fini(&name);
 }
 
@@ -79,7 +96,7 @@ void tombstone_note(struct broker_topic *topic, const struct report_item *item) 
     if (!cursor || !has_tombstones(item)) return;
     managed_cursor_set_number(cursor, name_print(item, &name), &epoch);
     rt_buf_fini(&name);
-    oldest_drop(cursor);
+    oldest_drop(cursor, item->subscription.class == REPORT_OF_MIRROR);
     // A standby stores it later, so that the deletion is stored first.
     if (positions_lead(topic)) replication_cursor_flush(cursor);
 }
@@ -93,6 +110,18 @@ int64_t tombstone_take(const struct broker_subscription *subscription) {
     if (epoch >= 0) managed_cursor_set_number(cursor, name_print(&item, &name), NULL);
     rt_buf_fini(&name);
     return epoch;
+}
+
+// A restored standby may have a predecessor whose tombstone was dropped, and its position is void.
+void tombstones_note_creation(struct broker_subscription *subscription) {
+    const struct managed_cursor *cursor = cursor_of(subscription->topic);
+    if (!cursor || floor_of(cursor) < 0 || !subscription->cursor || subscription->is_system ||
+        broker_label_is_own(rt_bytes_of(subscription->name)))
+        return;
+    struct replication_group group = replication_group_load(subscription);
+    group.epoch = floor_of(cursor) + 1;
+    replication_group_store(subscription, &group);
+    replication_cursor_flush(subscription->cursor);
 }
 
 // Returns the subscription that has the name and the class of the item, or NULL.
@@ -115,20 +144,38 @@ void tombstones_tell(struct broker_topic *topic, struct report_writer *report) {
     }
 }
 
-void tombstone_apply(struct broker_topic *topic, const struct report_item *item) {
+static bool follows_deletions(const struct broker_subscription *subscription) {
+    return !subscription->consumer_count && !subscription->is_system &&
+           !broker_label_is_own(rt_bytes_of(subscription->name)) &&
+           replication_position_travels(subscription) &&
+           !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE);
+}
+
+// The rest of the report names the subscriptions of the active cluster, except mirrors. It may lack
+// one because of a promotion or a restore, too, so only an operator can delete the others.
+static void floor_apply(struct broker_topic *topic, uint64_t epoch) {
+    floor_raise(cursor_of(topic), epoch);
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!at->is_mirror && !at->is_fenced && follows_deletions(at) &&
+            (uint64_t)replication_group_load(at).epoch <= epoch)
+            traveller_get(at)->may_be_deleted = true;
+    }
+}
+
+struct broker_subscription *tombstone_apply(struct broker_topic *topic,
+                                            const struct report_item *item) {
     const struct managed_cursor *cursor = cursor_of(topic);
-    if (topic->settings.standby != BROKER_STANDBY_FOLLOWS || !cursor || !has_tombstones(item) ||
+    if (topic->settings.standby != BROKER_STANDBY_FOLLOWS || !cursor) return NULL;
+    if (!item->bytes.size) floor_apply(topic, item->subscription.epoch);
+    if (!item->bytes.size || !has_tombstones(item) ||
         epoch_of(cursor, item) >= (int64_t)item->subscription.epoch)
-        return;
+        return NULL;
     struct broker_subscription *subscription = subscription_of(topic, item);
-    if (subscription && subscription->is_fenced) return;
+    if (subscription && subscription->is_fenced) return NULL;
     // A restored cluster names tombstones whose subscriptions have a successor here.
     if (subscription &&
         replication_group_load(subscription).epoch > (int64_t)item->subscription.epoch)
-        return;
+        return NULL;
     tombstone_note(topic, item);
-    if (subscription && !subscription->consumer_count && !subscription->is_system &&
-        !broker_label_is_own(item->bytes) && replication_position_travels(subscription) &&
-        !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE))
-        broker_topic_unsubscribe(subscription, NULL);
+    return subscription && follows_deletions(subscription) ? subscription : NULL;
 }

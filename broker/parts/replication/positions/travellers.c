@@ -210,6 +210,7 @@ void traveller_look(struct traveller *self) {
     } else if (self->done != broker_subscription_acks(subscription)->done) {
         self->is_active = self->has_news = false;
     }
+    self->may_be_deleted &= !subscription->consumer_count;
     self->has_changed |= subscription->times.acked != self->acked_ms;
     self->acked_ms = subscription->times.acked;
     self->is_noted = false;

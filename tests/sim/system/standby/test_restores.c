@@ -2,8 +2,10 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
+#include "proto/kafka/groups.h"
 #include "tests/sim/mqtt/device.h"
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/kafka/process.h"
 #include "tests/sim/system/standby/script.h"
 
 // THE ACTIVE CLUSTER
@@ -234,6 +236,17 @@ static json_t *backlog_start(unsigned region, const char *name) {
     return json_incref(rest_json("firstMessageId", NULL));
 }
 
+static void tombstones_overflow(void) {
+    for (unsigned i = 0; i < 64; i++) {
+        char name[16];
+        snprintf(name, sizeof(name), "brief-%u", i);
+        subscribe(EAST, name, "?replicated=true");
+        CHECK(rest(EAST, "DELETE", NULL, SUBSCRIPTION_PATH, "orders", name) / 100 == 2);
+    }
+}
+
+static bool overflows;
+
 static void subscription_created_again(void) {
     subscriptions_prepare();
     CHECK(takes_message(EAST));
@@ -244,6 +257,7 @@ static void subscription_created_again(void) {
     time_pass(SECONDS(3));
     snapshot_take(WEST);
     unsubscribe(EAST, "gone-plain");
+    if (overflows) tombstones_overflow();
     subscribe(EAST, "gone-plain", "");
     snapshot_start(WEST);
     CHECK(json_equal(first, backlog_start(WEST, "gone-plain")));
@@ -251,6 +265,89 @@ static void subscription_created_again(void) {
 
 Test(sim_system, restores_a_subscription_does_not_get_the_position_of_its_predecessor) {
     script_check(subscription_created_again, WITHOUT_DEVICES, 0);
+    overflows = true;
+    script_check(subscription_created_again, WITHOUT_DEVICES, 0);
+}
+
+static void subscription_deleted_long_ago(void) {
+    subscriptions_prepare();
+    snapshot_take(WEST);
+    unsubscribe(EAST, "gone-plain");
+    tombstones_overflow();
+    snapshot_start(WEST);
+    CHECK(shows(WEST, STATUS_PATH, "gone-plain of persistent://" SPACE "/orders, which"));
+    CHECK(!strstr(rest_text(), "stays of") && !strstr(rest_text(), "gone-replicated of"));
+    unsubscribe(WEST, "gone-plain");
+    CHECK(!shows(WEST, STATUS_PATH, "gone-plain"));
+}
+
+Test(sim_system, restores_a_standby_names_subscriptions_whose_tombstones_are_dropped) {
+    script_check(subscription_deleted_long_ago, WITHOUT_DEVICES, 0);
+}
+
+// KAFKA'S GROUPS
+
+static struct group_tool {
+    struct kafka_process process;
+    bool deletes, is_done;
+} tool;
+
+static void on_committed(struct channel *channel, const void *answer) {
+    const struct proto_kafka_offset_commit_response *response = answer;
+    tool.is_done = channel_accepts(channel, response->topics->partitions->error_code);
+}
+
+static void on_deleted(struct channel *channel, const void *answer) {
+    const struct proto_kafka_delete_groups_response *response = answer;
+    tool.is_done = channel_accepts(channel, response->results->error_code);
+}
+
+static void tool_advance(struct kafka_process *process) {
+    struct channel *channel = &process->channels[GROUP_CHANNEL];
+    struct rt_bytes name = rt_bytes_of(process->group);
+    const struct proto_kafka_delete_groups_request deletion = {&name, 1};
+    if (tool.is_done || !channel_is_ready(channel, 1)) return;
+    if (tool.deletes)
+        return channel_send(channel, &proto_kafka_delete_groups_api, 2, &deletion, on_deleted);
+    channel_send(channel, &proto_kafka_offset_commit_api, 7,
+                 sim_kafka_offset_commit(&process->arena, process->group,
+                                         channel_partition(&process->channels[0]), 1),
+                 on_committed);
+}
+
+// Commits the first record of "orders" in east, or deletes the group there.
+static void group_change(const char *name, bool deletes) {
+    static struct kafka_host host;
+    tool = (struct group_tool){{.region = EAST, .advance = tool_advance}, .deletes = deletes};
+    snprintf(tool.process.group, sizeof(tool.process.group), "%s", name);
+    process_start(&host, &tool.process);
+    time_pass(SECONDS(10));
+    CHECK(tool.is_done);
+    process_kill(&host);
+}
+
+static bool has_group(unsigned region, const char *name) {
+    return shows(region, "/admin/v3/kafka/" SPACE "/groups", name);
+}
+
+static void group_deleted(void) {
+    CHECK(takes_message(EAST));
+    group_change("gone", false);
+    group_change("stays", false);
+    CHECK(has_group(WEST, "gone"));
+    snapshot_take(WEST);
+    group_change("gone", true);
+    CHECK(!has_group(WEST, "gone"));
+    tombstones_overflow();
+    snapshot_start(WEST);
+    CHECK(has_group(WEST, "stays") && !has_group(WEST, "gone") && !has_subscription(WEST, "gone"));
+    group_change("gone", false);
+    reconnect(EAST);
+    CHECK(has_group(WEST, "gone"));
+}
+
+Test(sim_system, restores_a_deleted_kafka_group_does_not_return_with_the_standby) {
+    script_check(group_deleted, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
 // A NEW STANDBY
