@@ -187,6 +187,25 @@ Test(sim_replication, purge_travels_that_follows_a_late_one) {
     cr_expect_eq(queue_reunite(), 3);
 }
 
+// East's word that the first purge was late is held up, and arrives behind the second purge.
+Test(sim_replication, purge_travels_that_overtakes_the_refusal_of_a_late_one) {
+    queue_build();
+    link_cut();
+    ask(WEST, "DELETE", QUEUE "/contents", "");
+    east_lists("[\"east\"]");
+    east_lists("[\"east\",\"west\"]");
+    char record[400];
+    snprintf(record, sizeof(record), "%s", ask(EAST, "GET", "/admin/v2/clusters/west", ""));
+    ask(EAST, "POST", "/admin/v2/clusters/west", "{\"brokerServiceUrl\":\"pulsar://localhost:1\"}");
+    rt_sim_heal_all(regions.sim);
+    pass_s(200);
+    queue_publish(WEST, 2);
+    ask(WEST, "DELETE", QUEUE "/contents", "");
+    pass_s(5);
+    ask(EAST, "POST", "/admin/v2/clusters/west", record);
+    cr_expect_eq(queue_reunite(), 3);
+}
+
 Test(sim_replication, purge_travels_after_a_cut_link_also_if_the_list_has_changed_before) {
     queue_build();
     ask(WEST, "DELETE", QUEUE "/contents", "");

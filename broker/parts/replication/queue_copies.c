@@ -21,7 +21,8 @@ struct copies {
     struct broker_part part;
     struct broker_producer producer;  // of markers; the topic does not know it
     json_t *senders;                  // the queue's id in each cluster whose replicator has come
-    json_t *late;  // for each cluster whose removal was late: when it was told so, in ms
+    json_t
+        *late;  // for each cluster whose removal was late: [when it was told so, its time], in ms
     struct feed_starts starts;
     struct rt_timer closing;  // of producers whose clusters have left the list
     uint64_t doubted_ns;      // when a sender was first missed; 0: never
@@ -224,7 +225,8 @@ static enum broker_turn copies_publish(struct broker_part *part, struct broker_p
     const uint8_t kind = rt_read_u8(&r);
     const uint64_t question = rt_read_be64(&r);
     if (rt_reader_failed(&r) || !origin.size) return BROKER_TURN_GOES_ON;
-    if (kind == LATE && queue_of(part->topic)) replication_removal_withhold(queue_of(part->topic));
+    if (kind == LATE && queue_of(part->topic))
+        replication_removal_withhold(queue_of(part->topic), (int64_t)question);
     if (!self->is_unused) return BROKER_TURN_GOES_ON;
     if (kind == QUESTION) marker_write(part->topic, YES, question, origin);
     if (kind == YES && question == self->question) names_add(self->agreed, origin);
@@ -242,14 +244,17 @@ bool queue_copies_admit_report(struct broker_subscription *subscription, struct 
     const json_t *told = json_object_getn(self->late, name, cluster.size);
     if (!told && replication_removal_admit(subscription, removed_ms)) return true;
     const json_int_t now_ms = (json_int_t)(rt_loop_now(topic->loop) / RT_NS_PER_MS);
-    if (told && now_ms - json_integer_value(told) < ANSWER_PATIENCE_MS) return false;
+    if (told && now_ms - json_integer_value(json_array_get(told, 0)) < ANSWER_PATIENCE_MS)
+        return false;
     if (!told)
         rt_log_warn("broker",
                     "ignored a purge that another cluster has made before a restore here, or a "
                     "change of the list of clusters topic=%s cluster=%.*s",
                     topic->full, (int)cluster.size, name);
-    json_object_setn_new_nocheck(self->late, name, cluster.size, json_integer(now_ms));
-    marker_write(topic, LATE, 0, cluster);
+    const json_int_t late_ms = told ? json_integer_value(json_array_get(told, 1)) : removed_ms;
+    json_object_setn_new_nocheck(self->late, name, cluster.size,
+                                 json_pack("[I, I]", now_ms, late_ms));
+    marker_write(topic, LATE, (uint64_t)late_ms, cluster);
     return false;
 }
 

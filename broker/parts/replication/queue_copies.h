@@ -10,8 +10,8 @@
 //
 // A queue deletes itself only after all its copies have said that they are unused, too. A marker of
 // the type QUEUE_MARKER asks or answers that. Its payload is a byte (0: the question, 1: yes) and
-// the number of the question (8 bytes, big-endian). With the byte 2 and the number 0 it says that a
-// removal was late.
+// the number of the question (8 bytes, big-endian). With the byte 2 it says that the removal of
+// that time was late.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_QUEUE_COPIES_H

@@ -3,7 +3,8 @@
 #include "broker/parts/replication/positions/state.h"
 #include "broker/storage/offload/custody.h"
 
-#define REMOVED "geminga.removed"  // a position: the last entry that an operator has removed
+#define REMOVED "geminga.removed"         // a position: the last entry that an operator has removed
+#define EARLIER "geminga.removedEarlier"  // the same before the time of the removals last rose
 
 bool replication_deletion_is_late(const struct broker_topic *topic, int64_t deleted_ms) {
     return deleted_ms < broker_namespace_sharing(&topic->topics->spaces, &topic->name).changed_ms ||
@@ -22,6 +23,7 @@ void replication_removal_note(struct broker_subscription *queue, uint64_t ordina
     struct replication_group group = replication_group_load(queue);
     const bool is_further = broker_position_compare(former, last) < 0;
     if (!is_told && !is_further) return;  // a step of a purge
+    if (is_told) replication_cursor_position_set(queue->cursor, EARLIER, former);
     group.moved_ms = is_told && now_ms != group.moved_ms ? now_ms : group.moved_ms - 1;
     replication_group_store(queue, &group);
     if (is_further) replication_cursor_position_set(queue->cursor, REMOVED, last);
@@ -37,17 +39,26 @@ bool replication_removal_admit(struct broker_subscription *queue, int64_t remove
     return true;
 }
 
-void replication_removal_withhold(struct broker_subscription *queue) {
-    const struct proto_ml_position last = replication_cursor_position(queue->cursor, REMOVED);
+// A later removal is judged by itself, after the report without a time.
+void replication_removal_withhold(struct broker_subscription *queue, int64_t late_ms) {
+    const struct proto_ml_position none = {-1, -1};
     struct replication_group group = replication_group_load(queue);
+    const bool has_later = group.moved_ms > late_ms;
+    const struct proto_ml_position last =
+        replication_cursor_position(queue->cursor, has_later ? EARLIER : REMOVED);
     if (last.ledger >= 0)
         replication_position_withhold(
             queue, broker_ordinal_upto(managed_ledger_spans(queue->topic->log), last));
-    replication_cursor_position_set(queue->cursor, REMOVED, (struct proto_ml_position){-1, -1});
-    group.moved_ms = 0;
-    replication_group_store(queue, &group);
+    replication_cursor_position_set(queue->cursor, EARLIER, none);
+    if (!has_later) {
+        group.moved_ms = 0;
+        replication_cursor_position_set(queue->cursor, REMOVED, none);
+        replication_group_store(queue, &group);
+    }
     if (!traveller_find(queue)) return;
     traveller_repeat(traveller_find(queue));
     // An idle queue has no other item, and the other cluster waits for a report without a removal.
-    reporter_begin(positions_of(queue->topic), queue);
+    struct report_item head = reporter_head(queue);
+    head.subscription.moved_ms = 0;
+    report_add(&positions_of(queue->topic)->report, &head);
 }

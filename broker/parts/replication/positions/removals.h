@@ -16,7 +16,7 @@ bool replication_deletion_is_late(const struct broker_topic *topic, int64_t dele
 void replication_removal_note(struct broker_subscription *queue, uint64_t ordinal);
 // Whether a report that names this time counts. If it does, the time is noted as heard.
 bool replication_removal_admit(struct broker_subscription *queue, int64_t removed_ms);
-// Another cluster has ignored reports because of the last removal.
-void replication_removal_withhold(struct broker_subscription *queue);
+// Another cluster has ignored reports because of the removal at this time.
+void replication_removal_withhold(struct broker_subscription *queue, int64_t late_ms);
 
 #endif
