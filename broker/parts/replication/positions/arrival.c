@@ -131,6 +131,8 @@ static bool plain_admit(const struct arrival *self, struct broker_subscription *
     if (self->deleted_ms && follows && !subscription->consumer_count)
         broker_topic_unsubscribe(subscription, NULL);
     if (self->deleted_ms || epoch >= INT64_MAX) return false;
+    // Without the mark it would travel as another class once this cluster is active.
+    if (subscription->topic->settings.standby) (void)replicated_subscription_mark(subscription);
     if ((int64_t)epoch <= group.epoch)
         return (int64_t)epoch == group.epoch || !subscription->topic->settings.standby;
     group.epoch = (int64_t)epoch;

@@ -252,9 +252,11 @@ static bool news_tell(struct telling *self) {
         return false;
     if (!acks_tell(self) || !retries_tell(self) || !partials_tell(self)) return false;
     log_start_tell(self);
-    // After a reset to the start of the log there is no other item.
-    bool has_resets =
-        replication_is_group(subscription) || replication_group_load(subscription).epoch;
+    // After a reset to the start of the log there is no other item. Nor is there for an unused
+    // subscription, which a standby has to know.
+    bool has_resets = replication_is_group(subscription) ||
+                      replication_group_load(subscription).epoch ||
+                      positions_lead(subscription->topic);
     if (has_resets && (traveller->is_begun || traveller->repeats))
         tell(self, &(struct report_item){.kind = REPORT_COMPLETE});
     if (traveller->is_begun || !subscription->is_mirror) traveller->told_ns = now_ns;
