@@ -67,13 +67,14 @@ static void handover_send(struct positions *self) {
 
 const char *handover_poll(struct positions *self, bool is_of_switch) {
     uint64_t now_ns = rt_loop_now(self->part.topic->loop);
-    if (self->is_of_switch != is_of_switch) self->handover = HANDOVER_NONE;
-    self->is_of_switch = is_of_switch;
+    // The handover of a switch also serves a command that turns the mode on, but not the reverse.
+    if (is_of_switch && !self->is_of_switch) self->handover = HANDOVER_NONE;
     bool is_late =
         self->handover == HANDOVER_WAITS && now_ns - self->requested_ns > REPEAT_MS * RT_NS_PER_MS;
     bool is_first =
         self->handover == HANDOVER_NONE || now_ns - self->polled_ns > POLL_GAP_MS * RT_NS_PER_MS;
     if (is_first) self->began_ns = now_ns;
+    if (is_first) self->is_of_switch = is_of_switch;
     bool chases = now_ns - self->began_ns < CHASE_MS * RT_NS_PER_MS;
     bool is_new = is_first || (self->handover == HANDOVER_CONFIRMED && chases && has_changed(self));
     self->polled_ns = now_ns;
