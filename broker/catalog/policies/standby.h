@@ -36,6 +36,7 @@ struct broker_standby {
     bool is_restored;
     uint64_t beat;  // in this epoch; 0: the active cluster has not taken the record yet
     // Of a standby: the first beat that it got after it had missed some, or was restored; 0: none.
+    // Of the active cluster: the last such beat for which it has loaded all topics.
     uint64_t resumed_beat;
     // Of the active cluster. 0: its standby is no copy (broker/storage/offload/custody.h).
     // Otherwise the number changes whenever that copy resumes.

@@ -11,6 +11,7 @@
 
 // The client of another cluster is opened when its record has been read.
 enum { CLIENT_TRIES = 50, CLIENT_PAUSE_MS = 20 };
+enum { ANSWER_SIZE_MAX = 64 << 20 };  // for a list of topics
 
 static struct standby_job *job_of(struct broker_steps *steps) {
     return rt_container_of(steps, struct standby_job, steps);
@@ -182,6 +183,40 @@ json_t *standby_state(const struct standby_job *job) {
     return state;
 }
 
+// THE TOPICS
+
+// Returns false after the job has failed.
+static bool names_take(struct broker_steps *steps, rt_err err, const char *member) {
+    if (err && err != RT_ENOTFOUND) {
+        broker_steps_refuse_err(steps, err, NULL);
+        return false;
+    }
+    json_t *names = json_object();
+    for (size_t i = 0; !err && i < steps->record.name_count; i++)
+        json_object_setn_new(names, (const char *)steps->record.names[i].data,
+                             steps->record.names[i].size, json_null());
+    json_object_set_new(job_of(steps)->topics, member, names);
+    return true;
+}
+
+static void on_logs(struct broker_steps *steps, rt_err err) {
+    if (names_take(steps, err, "logs")) job_of(steps)->next(job_of(steps));
+}
+
+static void on_partitioned(struct broker_steps *steps, rt_err err) {
+    if (names_take(steps, err, "partitioned") &&
+        broker_steps_path(steps, "/managed-ledgers/%s/persistent", job_of(steps)->space))
+        broker_steps_list(steps, on_logs);
+}
+
+void standby_list(struct standby_job *job, standby_step *next) {
+    job->next = next;
+    json_decref(job->topics);
+    job->topics = json_object();
+    if (broker_steps_path(&job->steps, "/admin/partitioned-topics/%s/persistent", job->space))
+        broker_steps_list(&job->steps, on_partitioned);
+}
+
 // THE OTHER CLUSTER
 
 static void ask_end(struct standby_job *job) {
@@ -246,6 +281,7 @@ void standby_ask(struct standby_job *job, const char *method, const char *suffix
         rt_arena_print(&job->arena, "/admin/v2/namespaces/%s/standby%s", job->space, suffix);
     job->body = rt_arena_text(&job->arena, rt_bytes_of(body));
     job->request.patience_ms = patience_ms;
+    job->request.answer_size_max = ANSWER_SIZE_MAX;
     job->user = (struct replication_remote_user){.changed = on_client};
     replication_remote_join(broker_replication_remotes(job->site->topics), job->peer, &job->user);
     standby_pause(job, 0, request_send);
@@ -283,12 +319,17 @@ static void records_compare(struct standby_job *job) {
         return standby_adopt(job, &theirs, records_compare);
     // A restored standby learns that it has not become the active cluster since its backup.
     bool confirms = theirs.is_restored && standby_is_active_here(job);
-    // The beats of a rehearsal would stop the original. The standby fetches those of its
-    // serviceUrl.
-    bool beats = standby_is_active_here(job) && job->record.beat > theirs.beat && !job->has_told &&
-                 !offload_custody_is_denied(job->site->topics->storage->offload);
-    if (!confirms && !beats && !broker_standby_is_later(&job->record, &theirs))
-        return job->exchanged(job);
+    bool beats = standby_is_active_here(job) && job->record.beat > theirs.beat && !job->has_told;
+    const bool is_later = broker_standby_is_later(&job->record, &theirs);
+    // The epochs and beats of a rehearsal would stop the original. The other cluster fetches those
+    // of its serviceUrl.
+    const bool is_copy = offload_custody_is_denied(job->site->topics->storage->offload);
+    if (is_copy && is_later)
+        snprintf(job->trouble, sizeof(job->trouble),
+                 "Cluster %.100s may be a copy of another one, and tells cluster %.100s nothing "
+                 "until 'geminga restore adopt' has run",
+                 job->site->cluster, job->peer);
+    if (is_copy || (!confirms && !beats && !is_later)) return job->exchanged(job);
     if (job->has_told) {
         snprintf(job->trouble, sizeof(job->trouble), "Cluster %.100s has not taken the record",
                  job->peer);
@@ -344,6 +385,7 @@ void standby_job_cancel(struct standby_job *job) {
 }
 
 void standby_job_fini(struct standby_job *job) {
+    json_decref(job->topics);
     json_decref(job->answer);
     rt_buf_fini(&job->request.answer);
     rt_arena_fini(&job->arena);

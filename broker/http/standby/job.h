@@ -30,6 +30,9 @@ struct standby_job {
     int32_t version;    // -1: there is no record
     bool is_stored;     // result of standby_store; false: the record had changed meanwhile
     bool is_inherited;  // broker/sharing.h
+    // Result of standby_list: the objects "logs" and "partitioned", with encoded local names as
+    // keys.
+    json_t *topics;
     // Results of standby_ask. The answer is valid until the next one.
     int status;  // 0: there was none
     json_t *answer;
@@ -65,6 +68,8 @@ void standby_store_after_checks(struct standby_job *job, const struct broker_sta
                                 standby_step *next);
 // As standby_store, for a record of the other cluster that is ahead.
 void standby_adopt(struct standby_job *job, const struct broker_standby *later, standby_step *next);
+// Lists the persistent topics of the namespace.
+void standby_list(struct standby_job *job, standby_step *next);
 // Sends a request to the other cluster. `suffix` follows the path of the namespace's record.
 void standby_ask(struct standby_job *job, const char *method, const char *suffix, const char *body,
                  uint64_t patience_ms, standby_step *next);

@@ -1,20 +1,104 @@
 #include "broker/http/standby/loading.h"
 
-#include "broker/service/manage/management.h"
-#include "runtime/text/suffix.h"
+#include <stdio.h>
 
-static struct standby_loading *loading_of(struct broker_steps *steps) {
-    return rt_container_of(steps, struct standby_loading, steps);
+#include "broker/partitions.h"
+#include "broker/service/manage/management.h"
+#include "runtime/log.h"
+
+enum { RETRY_S = 60, LIST_PATIENCE_MS = 15000 };
+
+struct standby_loading {
+    struct standby_job job;
+    // By namespace: the second of the loop in which a failed loading is repeated, or 0. A namespace
+    // is absent until its topics are compared.
+    json_t *retries;
+    json_t *waiting;  // by namespace: the standby's `resumedBeat`
+
+    char *space;  // NULL: it rests
+    uint64_t epoch, resumed_beat;
+    char failure[600];  // the first one; "": none
+    // The current request, to the own admin API.
+    struct broker_peer_request request;
+    const char *subject;
+    struct rt_arena arena;
+    bool is_requesting;
+
+    bool is_closing;
+    struct rt_task *closed;
+};
+
+static struct standby_loading *loading_of(struct standby_job *job) {
+    return rt_container_of(job, struct standby_loading, job);
 }
 
-// REQUESTS to the own admin API
+static json_int_t now_s(const struct standby_loading *self) {
+    return (json_int_t)(rt_loop_now(self->job.site->topics->loop) / RT_NS_PER_S);
+}
+
+static bool loads_all(const struct standby_loading *self) {
+    return self->resumed_beat && self->resumed_beat != self->job.record.resumed_beat;
+}
+
+static void failure_note(struct standby_loading *self, const char *subject, const char *why) {
+    if (!self->failure[0]) snprintf(self->failure, sizeof(self->failure), "%s: %s", subject, why);
+}
+
+// THE END OF A NAMESPACE
+
+static void loading_free(struct standby_loading *self) {
+    rt_defer(self->job.site->topics->loop, self->closed);
+    standby_job_fini(&self->job);
+    json_decref(self->retries);
+    json_decref(self->waiting);
+    rt_arena_fini(&self->arena);
+    rt_free(self->space);
+    rt_free(self);
+}
+
+static void space_begin(struct standby_loading *self);
+
+static void space_end(struct standby_job *job) {
+    struct standby_loading *self = loading_of(job);
+    if (self->is_closing) return loading_free(self);
+    if (self->failure[0]) {
+        rt_log_warn("broker", "the standby may lack topics that no client uses namespace=%s why=%s",
+                    self->space, self->failure);
+        json_object_set_new(self->retries, self->space, json_integer(now_s(self) + RETRY_S));
+    }
+    json_decref(job->topics);
+    job->topics = NULL;
+    rt_free(self->space);
+    self->space = NULL;
+    space_begin(self);
+}
+
+static void on_failed(struct standby_job *job, int status, const char *why) {
+    if (status != 404) failure_note(loading_of(job), "the metadata", why);
+    space_end(job);
+}
+
+static void beat_store(struct standby_job *job) {
+    const struct standby_loading *self = loading_of(job);
+    struct broker_standby wanted = job->record;
+    if (wanted.epoch != self->epoch || !standby_is_active_here(job) || !loads_all(self))
+        return space_end(job);
+    wanted.resumed_beat = self->resumed_beat;
+    standby_store(job, &wanted, beat_store);
+}
+
+// REQUESTS
+
+static void request_next(struct standby_job *job);
 
 static void ask(struct standby_loading *self, const char *method, const char *path,
                 void (*done)(struct broker_peer_request *request)) {
-    const struct broker_service *service = self->job->site->service;
+    const struct broker_service *service = self->job.site->service;
     const struct broker_management *management = service->management;
-    if (*self->steps.is_stopping || !management->own_urls.web)
-        return self->done(self, "the broker does not serve");
+    if (self->is_closing || !management->own_urls.web) {
+        failure_note(self, self->subject, "the broker does not serve");
+        return space_end(&self->job);
+    }
     self->request = (struct broker_peer_request){
         .done = done,
         .method = method,
@@ -24,99 +108,172 @@ static void ask(struct standby_loading *self, const char *method, const char *pa
     broker_peer_request_send(&self->request, &management->peers, service->loop, &self->arena);
 }
 
-static void on_checked(struct broker_peer_request *request) {
+// A topic that is deleted, or is being deleted, is refused.
+static struct standby_loading *request_end(struct broker_peer_request *request) {
     struct standby_loading *self = rt_container_of(request, struct standby_loading, request);
+    const char *why = NULL;
+    self->is_requesting = false;
+    if (broker_peer_is_ok(request) || request->status == 404 || request->status == 409) return self;
+    (void)broker_peer_refusal(request, &why);
+    failure_note(self, self->subject, why);
+    return self;
+}
+
+static void on_topic(struct broker_peer_request *request) {
+    standby_pause(&request_end(request)->job, 0, request_next);
+}
+
+static void on_checked(struct broker_peer_request *request) {
+    struct standby_loading *self = request_end(request);
     const char *why = "the answer of a broker cannot be read";
     json_t *findings = NULL;
-    self->is_requesting = false;
-    if (!broker_peer_is_ok(request))
-        (void)broker_peer_refusal(request, &why);
-    else if (!broker_json_parse(request->body, &findings, NULL))
+    if (broker_peer_is_ok(request) && !broker_json_parse(request->body, &findings, NULL))
         why = json_string_value(json_object_get(findings, "objection"));
-    if (!why && self->lacks_partitions) why = "the partitions of a topic cannot be created";
-    self->done(self, why);
+    if (why) failure_note(self, self->subject, why);
     json_decref(findings);
+    standby_pause(&self->job, 0, self->failure[0] ? space_end : beat_store);
 }
 
-static void topic_next(struct standby_loading *self);
-
-// A topic that is being deleted is refused.
-static void on_created(struct broker_peer_request *request) {
-    struct standby_loading *self = rt_container_of(request, struct standby_loading, request);
-    self->is_requesting = false;
-    self->lacks_partitions |=
-        !broker_peer_is_ok(request) && request->status != 404 && request->status != 409;
-    topic_next(self);
+// Asks about the first of these topics, and removes it. Returns false if there is none.
+static bool topic_ask(struct standby_loading *self, json_t *names, const char *method,
+                      const char *verb) {
+    const char *name = json_object_iter_key(json_object_iter(names));
+    if (!name) return false;
+    self->subject = rt_arena_text(&self->arena, rt_bytes_of(name));
+    json_object_del(names, self->subject);
+    ask(self, method,
+        rt_arena_print(&self->arena, "/admin/v2/persistent/%s/%s/%s", self->space, self->subject,
+                       verb),
+        on_topic);
+    return true;
 }
 
-// A check loads each topic that it asks.
-static void topic_next(struct standby_loading *self) {
-    const char *space = self->job->space;
-    const char *name = json_object_iter_key(json_object_iter(self->bare));
+// A question about a topic loads it, and a check loads each topic.
+static void request_next(struct standby_job *job) {
+    struct standby_loading *self = loading_of(job);
     rt_arena_clear(&self->arena);
-    if (!name)
-        return ask(
-            self, "GET",
-            rt_arena_print(&self->arena, "/admin/v2/namespaces/%s/standby/check?check=open", space),
-            on_checked);
-    const char *path = rt_arena_print(
-        &self->arena, "/admin/v2/persistent/%s/%s/createMissedPartitions", space, name);
-    json_object_del(self->bare, name);
-    ask(self, "POST", path, on_created);
-}
-
-// FINDING THE TOPICS WITHOUT PARTITIONS. The replicator of any partition creates all.
-
-static void on_logs(struct broker_steps *steps, rt_err err) {
-    struct standby_loading *self = loading_of(steps);
-    if (err && err != RT_ENOTFOUND) return self->done(self, rt_err_text(err));
-    for (size_t i = 0; !err && i < steps->record.name_count; i++) {
-        struct rt_bytes name = steps->record.names[i];
-        while (name.size && name.data[name.size - 1] >= '0' && name.data[name.size - 1] <= '9')
-            name.size--;
-        if (rt_bytes_ends_with(name, "-partition-"))
-            json_object_deln(self->bare, (const char *)name.data,
-                             name.size - strlen("-partition-"));
+    if (topic_ask(self, json_object_get(job->topics, "partitioned"), "POST",
+                  "createMissedPartitions"))
+        return;
+    if (!loads_all(self)) {
+        if (!topic_ask(self, json_object_get(job->topics, "logs"), "GET", "subscriptions"))
+            space_end(job);
+        return;
     }
-    topic_next(self);
+    self->subject = "the check";
+    ask(self, "GET",
+        rt_arena_print(&self->arena, "/admin/v2/namespaces/%s/standby/check?check=open",
+                       self->space),
+        on_checked);
 }
 
-static void on_partitioned(struct broker_steps *steps, rt_err err) {
-    struct standby_loading *self = loading_of(steps);
-    if (err && err != RT_ENOTFOUND) return self->done(self, rt_err_text(err));
-    for (size_t i = 0; !err && i < steps->record.name_count; i++)
-        json_object_setn_new(self->bare, (const char *)steps->record.names[i].data,
-                             steps->record.names[i].size, json_null());
-    if (broker_steps_path(steps, "/managed-ledgers/%s/persistent", self->job->space))
-        broker_steps_list(steps, on_logs);
+// CHOOSING THE TOPICS
+
+// Leaves the partitioned topics without a partition, since the replicator of any one creates all.
+// The logs of transactions are no topics to load.
+static void topics_sift(struct standby_loading *self) {
+    json_t *logs = json_object_get(self->job.topics, "logs"), *value;
+    struct rt_buf full = {0};
+    struct broker_name name;
+    const char *key;
+    void *next;
+    json_object_foreach_safe(logs, next, key, value) {
+        rt_buf_clear(&full);
+        rt_buf_print(&full, "persistent://%s/", self->space);
+        if (broker_name_decode(rt_bytes_of(key), &full) ||
+            broker_name_parse(rt_buf_bytes(&full), &name) || broker_name_is_of_transactions(&name))
+            json_object_del(logs, key);
+        else if (name.partition >= 0)
+            json_object_deln(json_object_get(self->job.topics, "partitioned"), key,
+                             strlen(key) - (name.local.size - broker_partitions_local(&name).size));
+    }
+    rt_buf_fini(&full);
 }
 
-static void on_refused(struct broker_steps *steps, enum broker_manage_error error,
-                       const char *why) {
-    (void)error;
-    loading_of(steps)->done(loading_of(steps), why);
+static void names_subtract(json_t *names, json_t *others) {
+    const char *key;
+    json_t *value;
+    json_object_foreach(others, key, value) json_object_del(names, key);
 }
 
-void standby_loading_start(struct standby_loading *self, struct standby_job *job,
-                           standby_loaded_fn *done) {
-    standby_loading_fini(self);
-    *self = (struct standby_loading){.job = job,
-                                     .done = done,
-                                     .steps = {.service = job->site->service,
-                                               .arena = &self->arena,
-                                               .is_stopping = job->steps.is_stopping,
-                                               .refused = on_refused},
-                                     .bare = json_object()};
-    if (broker_steps_path(&self->steps, "/admin/partitioned-topics/%s/persistent", job->space))
-        broker_steps_list(&self->steps, on_partitioned);
+static void on_theirs(struct standby_job *job) {
+    struct standby_loading *self = loading_of(job);
+    json_t *logs = json_object_get(job->topics, "logs"), *value;
+    json_t *bare = json_object_get(job->topics, "partitioned");
+    const char *key;
+    if (job->trouble[0]) {
+        failure_note(self, "its list", job->trouble);
+        return space_end(job);
+    }
+    names_subtract(logs, json_object_get(job->answer, "logs"));
+    names_subtract(bare, json_object_get(job->answer, "partitioned"));
+    json_object_clear(job->answer);
+    json_object_foreach(bare, key, value)
+        json_object_set_new(logs, rt_arena_print(&self->arena, "%s-partition-0", key), json_null());
+    request_next(job);
 }
 
-void standby_loading_cancel(struct standby_loading *self) {
-    if (self->job) broker_steps_cancel(&self->steps);
+static void on_listed(struct standby_job *job) {
+    topics_sift(loading_of(job));
+    if (loads_all(loading_of(job))) return request_next(job);
+    standby_ask(job, "GET", "/topics", "", LIST_PATIENCE_MS, on_theirs);
+}
+
+static void on_record(struct standby_job *job) {
+    loading_of(job)->epoch = job->record.epoch;
+    if (!standby_is_active_here(job) || !job->peer[0]) return space_end(job);
+    standby_list(job, on_listed);
+}
+
+static void record_load(struct standby_job *job) {
+    standby_load(job, on_record);
+}
+
+// THE NAMESPACES, one at a time
+
+static void space_begin(struct standby_loading *self) {
+    const char *space = json_object_iter_key(json_object_iter(self->waiting));
+    if (self->space || !space) return;
+    self->job.space = self->space = rt_strdup(space);
+    self->resumed_beat = (uint64_t)json_integer_value(json_object_get(self->waiting, space));
+    self->failure[0] = '\0';
+    json_object_del(self->waiting, self->space);
+    standby_pause(&self->job, 0, record_load);
+}
+
+void standby_loading_note(struct standby_loading *self, const struct standby_job *round,
+                          bool leads) {
+    const json_t *retry = json_object_get(self->retries, round->space);
+    const json_int_t resumed = json_integer_value(json_object_get(round->answer, "resumedBeat"));
+    if (!leads || round->trouble[0] || !standby_is_active_here(round) ||
+        round->record.is_restored) {
+        json_object_del(self->retries, round->space);
+        json_object_del(self->waiting, round->space);
+        return;
+    }
+    if (self->space && strcmp(self->space, round->space) == 0) return;
+    const bool has_resumed = resumed && (uint64_t)resumed != round->record.resumed_beat;
+    if (retry &&
+        (json_integer_value(retry) ? now_s(self) < json_integer_value(retry) : !has_resumed))
+        return;
+    json_object_set_new(self->retries, round->space, json_integer(0));
+    json_object_set_new(self->waiting, round->space, json_integer(resumed));
+    space_begin(self);
+}
+
+struct standby_loading *standby_loading_open(const struct broker_admin_site *site) {
+    struct standby_loading *self = RT_NEW(struct standby_loading);
+    self->job.failed = on_failed;
+    self->retries = json_object();
+    self->waiting = json_object();
+    standby_job_init(&self->job, site, &self->is_closing);
+    return self;
+}
+
+void standby_loading_close(struct standby_loading *self, struct rt_task *closed) {
+    self->is_closing = true;
+    self->closed = closed;
+    if (!self->space) return loading_free(self);
     if (self->is_requesting) broker_peer_request_cancel(&self->request);
-}
-
-void standby_loading_fini(struct standby_loading *self) {
-    json_decref(self->bare);
-    rt_arena_fini(&self->arena);
+    standby_job_cancel(&self->job);
 }

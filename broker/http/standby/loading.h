@@ -1,6 +1,13 @@
-// Loads all topics of a namespace in the active cluster. Only the replicator of a loaded topic
-// creates that topic in a standby which has missed or lost it. A partitioned topic is not loaded
-// before a client uses it, and has no partition left after these were deleted as inactive.
+// Loads topics in the active cluster, beside the rounds of the leading broker. Only the replicator
+// of a loaded topic creates that topic in the standby, or finds out what the standby has lost.
+//
+// - A standby that has resumed (the record's `resumed_beat`) may lack messages of any topic. All
+//   are loaded, and the active cluster's record then names that beat.
+// - After a silence, and when a broker begins to lead, only the topics that the standby does not
+//   list are loaded.
+//
+// A partitioned topic is not loaded before a client uses it, and has no partition left after these
+// were deleted as inactive.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_HTTP_STANDBY_LOADING_H
@@ -9,24 +16,11 @@
 #include "broker/http/standby/job.h"
 
 struct standby_loading;
-typedef void standby_loaded_fn(struct standby_loading *loading, const char *failure);
 
-// Zeroed at first. All members are private.
-struct standby_loading {
-    struct standby_job *job;
-    standby_loaded_fn *done;
-    struct broker_steps steps;
-    struct broker_peer_request request;
-    bool is_requesting;
-    bool lacks_partitions;  // some topic has refused to create them
-    json_t *bare;           // the encoded names of partitioned topics without partitions, as keys
-    struct rt_arena arena;
-};
-
-// Uses the site and the namespace of the job. `failure` NULL: there is none.
-void standby_loading_start(struct standby_loading *self, struct standby_job *job,
-                           standby_loaded_fn *done);
-void standby_loading_cancel(struct standby_loading *self);  // once the job is stopping
-void standby_loading_fini(struct standby_loading *self);
+struct standby_loading *standby_loading_open(const struct broker_admin_site *site);
+// After each exchange of a round, which may have failed. `leads`: this broker leads its cluster.
+void standby_loading_note(struct standby_loading *self, const struct standby_job *round,
+                          bool leads);
+void standby_loading_close(struct standby_loading *self, struct rt_task *closed);
 
 #endif

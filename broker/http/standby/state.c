@@ -89,10 +89,24 @@ static void put_state(struct admin_call *call) {
     if (admin_body(call)) standby_call_begin(call, record_take);
 }
 
+static void topics_reply(struct standby_job *job) {
+    standby_reply(job, json_incref(job->topics));
+}
+
+static void topics_list(struct standby_job *job) {
+    standby_list(job, topics_reply);
+}
+
+static void get_topics(struct admin_call *call) {
+    standby_call_begin(call, topics_list);
+}
+
 static const struct admin_route routes[] = {
     {"GET", STANDBY_PATH, ADMIN_SUPERUSER, get_state, sizeof(struct standby_call),
      "Get which cluster of a standby namespace is active"},
     {"PUT", STANDBY_PATH, ADMIN_SUPERUSER, put_state, sizeof(struct standby_call),
      "For the other cluster: take its standby record if that is the later one"},
+    {"GET", STANDBY_PATH "/topics", ADMIN_SUPERUSER, get_topics, sizeof(struct standby_call),
+     "For the other cluster: list the stored topics of a standby namespace"},
 };
 const struct admin_table admin_standby_state = ADMIN_TABLE(routes);

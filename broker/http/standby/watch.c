@@ -7,7 +7,7 @@
 #include "broker/http/standby/loading.h"
 #include "runtime/log.h"
 
-enum { INTERVAL_MS = 5000, DOUBT_INTERVAL_MS = 1000, AWAY_AFTER_ROUNDS = 3, RETRY_ROUNDS = 12 };
+enum { INTERVAL_MS = 5000, DOUBT_INTERVAL_MS = 1000, AWAY_AFTER_ROUNDS = 3 };
 
 struct standby_watch {
     struct standby_job job;  // its steps also list the records
@@ -22,12 +22,10 @@ struct standby_watch {
     json_t *space;             // the current one
     json_t *silent;            // clusters that have not answered in this round
     json_t *failures;          // by namespace: rounds in a row without an answer
-    json_int_t round;          // from 1 on
+    uint64_t next_round_ms;    // 0: it is not planned. Until then only `unconfirmed` is visited
     bool has_beaten;           // in the current namespace
 
-    struct standby_loading loading;
-    json_t *owed;     // by namespace: the round in which its topics are to be loaded; 0: none
-    json_t *resumed;  // by namespace: the standby's last `resumedBeat`
+    struct standby_loading *loading;
 
     // By namespace: the highest epoch in which this broker does not act as the active cluster.
     json_t *doubts;
@@ -47,13 +45,11 @@ static struct standby_watch *watch_of(struct standby_job *job) {
 }
 
 static void watch_free(struct standby_watch *self) {
-    json_t *const values[] = {self->tenants,     self->spaces,   self->space,
-                              self->silent,      self->failures, self->doubts,
-                              self->unconfirmed, self->owed,     self->resumed};
+    json_t *const values[] = {self->tenants,  self->spaces, self->space,      self->silent,
+                              self->failures, self->doubts, self->unconfirmed};
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) json_decref(values[i]);
     meta_records_unwatch(broker_service_records(self->job.site->service), &self->created);
-    rt_defer(self->job.site->topics->loop, self->closed);
-    standby_loading_fini(&self->loading);
+    standby_loading_close(self->loading, self->closed);
     standby_job_fini(&self->job);
     rt_arena_fini(&self->arena);
     rt_buf_fini(&self->told);
@@ -61,16 +57,22 @@ static void watch_free(struct standby_watch *self) {
 }
 
 static void round_begin(struct standby_job *job);
+static void doubts_visit(struct standby_job *job);
 static void space_next(struct standby_job *job);
 
 // THE END OF A ROUND
 
 static void round_plan(struct standby_watch *self) {
-    bool has_doubts = !self->has_listed || json_object_size(self->unconfirmed);
     if (self->is_closing) return watch_free(self);
     self->is_waiting = self->has_no_root;
-    if (!self->is_waiting)
-        standby_pause(&self->job, has_doubts ? DOUBT_INTERVAL_MS : INTERVAL_MS, round_begin);
+    if (self->is_waiting) return;
+    if (!self->has_listed) return standby_pause(&self->job, DOUBT_INTERVAL_MS, round_begin);
+    const uint64_t now_ms = rt_loop_now(self->job.site->topics->loop) / RT_NS_PER_MS;
+    if (!self->next_round_ms) self->next_round_ms = now_ms + INTERVAL_MS;
+    const uint64_t left_ms = self->next_round_ms > now_ms ? self->next_round_ms - now_ms : 0;
+    if (json_object_size(self->unconfirmed) && left_ms > DOUBT_INTERVAL_MS)
+        return standby_pause(&self->job, DOUBT_INTERVAL_MS, doubts_visit);
+    standby_pause(&self->job, left_ms, round_begin);
 }
 
 // Runs on each loop in turn, and at last on the first one again.
@@ -121,31 +123,9 @@ static bool leads(const struct standby_job *job) {
     return broker_peers_lead(broker_owners_peers(job->site->owners));
 }
 
-// TOPICS THAT THE STANDBY MAY LACK
-
-static void on_topics_loaded(struct standby_loading *loading, const char *failure) {
-    struct standby_watch *self = rt_container_of(loading, struct standby_watch, loading);
-    if (failure && !self->is_closing)
-        rt_log_warn("broker", "the standby may lack topics that no client uses namespace=%s why=%s",
-                    self->job.space, failure);
-    json_object_set_new(self->owed, self->job.space,
-                        json_integer(failure ? self->round + RETRY_ROUNDS : 0));
-    standby_pause(&self->job, 0, space_next);
-}
-
-// After a silence, or after the standby has missed beats. Doubts about other namespaces go first.
 static void topics_check(struct standby_job *job) {
-    struct standby_watch *self = watch_of(job);
-    const json_int_t resumed = json_integer_value(json_object_get(job->answer, "resumedBeat"));
-    if (!standby_is_active_here(job) || job->record.is_restored || !leads(job))
-        return space_next(job);
-    if (job->trouble[0] ||
-        (resumed && resumed != json_integer_value(json_object_get(self->resumed, job->space))))
-        json_object_set_new(self->owed, job->space, json_integer(self->round));
-    json_object_set_new(self->resumed, job->space, json_integer(resumed));
-    const json_int_t due = json_integer_value(json_object_get(self->owed, job->space));
-    if (job->trouble[0] || !due || due > self->round || !self->has_listed) return space_next(job);
-    standby_loading_start(&self->loading, job, on_topics_loaded);
+    standby_loading_note(watch_of(job)->loading, job, leads(job));
+    space_next(job);
 }
 
 // THE ANSWER OF THE OTHER CLUSTER
@@ -265,6 +245,7 @@ static void on_failed(struct standby_job *job, int status, const char *why) {
     if (self->is_closing) return watch_free(self);
     if (job->space && !self->has_listed && status != 404)
         doubt_set(self, BROKER_STANDBY_EPOCH_MAX, true);
+    if (job->space && status == 404) json_object_del(self->unconfirmed, job->space);
     standby_pause(job, 0, space_next);
 }
 
@@ -291,7 +272,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
 static void round_begin(struct standby_job *job) {
     struct standby_watch *self = watch_of(job);
     job->space = NULL;
-    self->round++;
+    self->next_round_ms = 0;
     json_object_clear(self->silent);
     json_array_clear(self->spaces);
     rt_arena_clear(&self->arena);
@@ -300,6 +281,18 @@ static void round_begin(struct standby_job *job) {
     meta_record_follow(broker_service_records(job->site->service), &self->root,
                        RT_BYTES_LITERAL(BROKER_STANDBY_PATH), &self->arena, &self->created,
                        on_root);
+}
+
+static void doubts_visit(struct standby_job *job) {
+    struct standby_watch *self = watch_of(job);
+    const char *space;
+    json_t *value;
+    json_object_clear(self->silent);
+    json_array_clear(self->tenants);
+    json_array_clear(self->spaces);
+    json_object_foreach(self->unconfirmed, space, value)
+        json_array_append_new(self->spaces, json_string(space));
+    space_next(job);
 }
 
 static void on_created(struct meta_client_watch *watch, const struct proto_zk_event *event) {
@@ -318,8 +311,7 @@ struct standby_watch *standby_watch_open(const struct broker_admin_site *site) {
     self->spaces = json_array();
     self->silent = json_object();
     self->failures = json_object();
-    self->owed = json_object();
-    self->resumed = json_object();
+    self->loading = standby_loading_open(site);
     self->doubts = json_object();
     self->unconfirmed = json_object();
     self->is_changed = true;
@@ -333,6 +325,5 @@ void standby_watch_close(struct standby_watch *watch, struct rt_task *closed) {
     watch->closed = closed;
     if (watch->is_waiting) return watch_free(watch);
     if (watch->is_reading) meta_record_cancel(&watch->root);
-    standby_loading_cancel(&watch->loading);
     standby_job_cancel(&watch->job);
 }

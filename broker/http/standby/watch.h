@@ -5,9 +5,10 @@
 // A broker that starts DOUBTS each record that makes its cluster the active one, and refuses
 // producers until the other cluster has answered. It needs no answer if the record says that the
 // other cluster is away: an operator has said so, or a broker that was active when it fell silent.
+// Between the rounds it asks about doubted records every second.
 //
 // In the active cluster the leader of the brokers raises the record's beat in each round, and has
-// the topics loaded when the standby may have missed some (loading.h).
+// the topics loaded that the standby may lack (loading.h).
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_HTTP_STANDBY_WATCH_H

@@ -49,7 +49,7 @@ static void on_credentials(struct client_credentials_request *credentials, rt_er
                                                     rt_random_u64(rt_loop_random(self->loop)),
                                                 .open_timeout_ms = self->patience_ms,
                                                 .timeout_ms = self->patience_ms,
-                                                .body_size_max = ANSWER_SIZE_MAX,
+                                                .body_size_max = self->answer_size_max,
                                                 .follows_redirects = true};
     self->is_sent = true;
     self->client.done = on_response;
@@ -74,6 +74,7 @@ void replication_web_request(struct replication_web_request *request, struct rt_
     *request = (struct replication_web_request){
         .done = request->done,
         .patience_ms = request->patience_ms ? request->patience_ms : PATIENCE_MS,
+        .answer_size_max = request->answer_size_max ? request->answer_size_max : ANSWER_SIZE_MAX,
         .answer = request->answer,
         .loop = loop,
         .cluster = cluster,

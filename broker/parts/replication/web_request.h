@@ -11,10 +11,11 @@
 struct replication_web_request {
     // Called once, in a later turn.
     void (*done)(struct replication_web_request *request);
-    uint64_t patience_ms;  // for the answer; 0: 15 s
-    int status;            // result; 0: no answer
-    struct rt_buf answer;  // result: the body; freed by the caller
-    bool lacks_token;      // result: the request was not sent, because no token could be had
+    uint64_t patience_ms;    // for the answer; 0: 15 s
+    size_t answer_size_max;  // 0: 1 MiB
+    int status;              // result; 0: no answer
+    struct rt_buf answer;    // result: the body; freed by the caller
+    bool lacks_token;        // result: the request was not sent, because no token could be had
     struct rt_http_client client;  // private from here
     struct rt_loop *loop;
     const struct replication_cluster_data *cluster;

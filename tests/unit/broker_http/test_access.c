@@ -45,6 +45,7 @@ static const char *const superuser_routes[] = {
     "POST /admin/v2/backups",
     "GET " N "/standby",
     "PUT " N "/standby",
+    "GET " N "/standby/topics",
     "GET " N "/standby/check",
     "GET " N "/:bundle/standby/check",
     "GET " N "/standby/sessions",
