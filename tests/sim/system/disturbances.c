@@ -58,8 +58,19 @@ static struct position last_evicted(const char *line) {
     return (struct position){ledger, strtoll(colon + 1, NULL, 10), true};
 }
 
+static const char *awaited;
+
+void log_await(const char *text) {
+    awaited = text;
+}
+
+bool log_has_awaited(void) {
+    return !awaited;
+}
+
 void disturbance_read_log(const char *line) {
     static const char evicted[] = "] broker: backlog evicted topic=persistent://" SPACE "/";
+    if (awaited && strstr(line, awaited)) awaited = NULL;
     const char *eviction = strstr(line, evicted);
     if (!eviction && !strstr(line, "] broker: load manager: move ")) return;
     for (unsigned region = 0; region < REGIONS; region++) {

@@ -142,6 +142,8 @@ uint64_t region_doubt_end(unsigned region);
 // No step causes the moves of the load manager, so the model learns of them from the brokers' logs.
 void disturbance_read_log(const char *line);
 bool region_moved_bundle(unsigned region, uint64_t from_ns, uint64_t until_ns);
+void log_await(const char *text);  // a part of a line; it is borrowed
+bool log_has_awaited(void);        // whether a server has logged it since
 
 // servers.c
 
@@ -175,6 +177,8 @@ const struct meta_zoo_config *region_member_config(unsigned region, unsigned num
 void region_members_join_first(unsigned region);  // they found no cluster until the next founding
 void region_members_may_found(unsigned region);
 const char *region_metadata_address(unsigned region);
+// Servers that start from now on spell that address differently, as those of a copy would.
+void region_metadata_rename(unsigned region);
 
 // proxies.c
 

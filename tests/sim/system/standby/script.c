@@ -1,6 +1,7 @@
 #include "tests/sim/system/standby/script.h"
 
 #include <criterion/criterion.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -22,7 +23,7 @@ void script_check(void (*chosen)(void), uint64_t seed, uint64_t features) {
                               .steps = {{.act = &act}},
                               .step_count = 1};
     script = chosen;
-    const struct verdict verdict = plan_judge(&plan, 0, true);
+    const struct verdict verdict = plan_judge(&plan, 0, !getenv("GEMINGA_TEST_LOG"));
     cr_expect_not(verdict.rule[0], "seed %llu: %s: %s", (unsigned long long)seed, verdict.rule,
                   verdict.text);
 }

@@ -1,0 +1,217 @@
+// Planned switches, and the brokers' rounds over the standby records.
+#include <criterion/criterion.h>
+#include <string.h>
+
+#include "tests/sim/system/standby/script.h"
+
+#define TOPICS_PATH "/admin/v2/persistent/" SPACE
+
+static json_int_t record_number(unsigned region, const char *space, const char *member) {
+    CHECK(rest(region, "GET", NULL, "/admin/v2/namespaces/%s/standby", space) == 200);
+    return json_integer_value(rest_json(member, NULL));
+}
+
+// A check asks each of its many bundles in turn.
+static void space_add(const char *space) {
+    for (unsigned r = 0; r < 2; r++) {
+        rest_insist(r, "PUT", "{\"bundles\":{\"numBundles\":32}}", "/admin/v2/namespaces/%s",
+                    space);
+        rest_insist(r, "POST", "[\"east\",\"west\"]", "/admin/v2/namespaces/%s/replication", space);
+    }
+    rest_insist(EAST, "POST", NULL, "/admin/v2/namespaces/%s/standby/enable?to=east", space);
+}
+
+static void metadata_slow_down(unsigned region, unsigned delay_ms) {
+    const struct rt_sim_link slow = {.latency_min_ns = MILLISECONDS(delay_ms),
+                                     .latency_max_ns = MILLISECONDS(delay_ms)};
+    for (unsigned i = 0; i < region_member_count(); i++)
+        rt_sim_link_set(run.sim, region_broker(region, 0), region_member(region, i), &slow);
+}
+
+// SWITCHES
+
+static void checks_outlast_a_beat(void) {
+    space_add("shop/wide");
+    metadata_slow_down(WEST, 50);
+    const uint64_t began_ns = now_ns();
+    CHECK(rest(WEST, "GET", NULL, "/admin/v2/namespaces/shop/wide/standby/check?check=sent") ==
+          200);
+    CHECK(now_ns() - began_ns > SECONDS(7));
+    CHECK(rest(EAST, "POST", NULL,
+               "/admin/v2/namespaces/shop/wide/standby/switch?to=west&timeout=50") == 200);
+}
+
+Test(sim_system, switches_end_although_their_checks_take_longer_than_a_beat) {
+    script_check(checks_outlast_a_beat, WITHOUT_DEVICES, 0);
+}
+
+// A consumer that asks for replication leaves such a subscription if it ends before it has joined.
+static void plain_namesake_in_the_standby(void) {
+    subscribe(WEST, "namesake", "");
+    subscribe(EAST, "namesake", "?replicated=true");
+    switch_to(WEST);
+    time_pass(SECONDS(3));
+    switch_to(EAST);
+    CHECK(!shows(EAST, STATUS_PATH, "namesake") && !shows(WEST, STATUS_PATH, "namesake"));
+}
+
+Test(sim_system, switches_keep_a_subscription_replicated_that_the_standby_had_before) {
+    script_check(plain_namesake_in_the_standby, WITHOUT_DEVICES, 0);
+}
+
+static bool standby_passes(const char *check) {
+    CHECK(rest(WEST, "GET", NULL, STANDBY_PATH "/check?check=%s", check) == 200);
+    return !rest_json("objection", NULL);
+}
+
+// The first check is that of `region standby --active`, and the second one that of a switch.
+static void checks_take_turns(void) {
+    subscribe(EAST, "travels", "");
+    time_pass(SECONDS(3));
+    bool have_passed = false;
+    for (unsigned i = 0; i < 50 && !have_passed; i++) {
+        have_passed = standby_passes("told");
+        have_passed &= standby_passes("settled");
+    }
+    CHECK(have_passed);
+}
+
+Test(sim_system, switches_end_while_the_mode_is_turned_on_again) {
+    script_check(checks_take_turns, WITHOUT_DEVICES, 0);
+}
+
+// THE ROUNDS
+
+static void one_namespace_stays_restored(void) {
+    space_add("shop/other");
+    snapshot_take(EAST);
+    snapshot_start(EAST);
+    CHECK(rest(EAST, "POST", NULL, "/admin/v2/namespaces/shop/other/standby/promote") == 200);
+    time_pass(SECONDS(5));
+    const json_int_t beat = record_number(WEST, "shop/other", "beat");
+    time_pass(SECONDS(20));
+    const json_int_t beats = record_number(WEST, "shop/other", "beat") - beat;
+    CHECK(beats >= 3 && beats <= 4);
+    CHECK(shows(EAST, STANDBY_PATH, "\"isRestored\":true"));
+}
+
+Test(sim_system, rounds_keep_their_pace_beside_a_restored_namespace) {
+    script_check(one_namespace_stays_restored, WITHOUT_DEVICES, 0);
+}
+
+// The cluster cannot tell that it is no copy, and is promoted while the regions are apart.
+static void rehearsal_promote(unsigned region) {
+    regions_separate(true);
+    region_metadata_rename(region);
+    snapshot_take(region);
+    CHECK(shows(region, STANDBY_PATH, "isCopy"));
+    CHECK(roles_request(region, "promote") == 200);
+}
+
+// The serviceUrl of a rehearsal leads to the original.
+static void rehearsal_hide(unsigned region) {
+    CHECK(rest(!region, "POST", "{\"serviceUrl\":\"http://nowhere:8080\"}", "/admin/v2/clusters/%s",
+               region_names[region]) /
+              100 ==
+          2);
+}
+
+static void rehearsal_meets_a_restored_standby(void) {
+    rehearsal_hide(EAST);
+    CHECK(backup_take(WEST));
+    rehearsal_promote(EAST);
+    backup_start(WEST);
+    const json_int_t beat = record_number(WEST, SPACE, "beat");
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(record_number(EAST, SPACE, "beat") > beat);
+    CHECK(record_number(WEST, SPACE, "beat") == beat);
+}
+
+static void rehearsal_of_the_standby(void) {
+    rehearsal_hide(WEST);
+    rehearsal_promote(WEST);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(takes_message(EAST));
+}
+
+Test(sim_system, rounds_of_a_rehearsal_change_no_record_of_the_other_cluster) {
+    script_check(rehearsal_meets_a_restored_standby, WITHOUT_DEVICES, 0);
+    script_check(rehearsal_of_the_standby, WITHOUT_DEVICES, 0);
+}
+
+// LOADING TOPICS
+
+static bool is_loaded(const char *topic) {
+    return shows(EAST, "/admin/v2/broker-stats/topics", topic);
+}
+
+static void unused_topic_create(const char *topic) {
+    CHECK(rest(EAST, "PUT", "1", TOPIC_PATH "/partitions", topic) / 100 == 2);
+}
+
+static void only_missing_topics_are_loaded(void) {
+    unused_topic_create("early");
+    snapshot_take(WEST);
+    snapshot_start(WEST);
+    CHECK(is_loaded("early"));
+    const json_int_t resumed = record_number(WEST, SPACE, "resumedBeat");
+    unused_topic_create("cold");
+    regions_separate(true);
+    unused_topic_create("missed");
+    time_pass(SECONDS(10));
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(shows(WEST, TOPICS_PATH "/partitioned", "missed"));
+    CHECK(!is_loaded("cold"));
+    CHECK(resumed && record_number(EAST, SPACE, "resumedBeat") == resumed);
+}
+
+Test(sim_system, rounds_load_all_topics_only_once_for_a_restored_standby) {
+    script_check(only_missing_topics_are_loaded, WITHOUT_DEVICES, 0);
+}
+
+static void standby_resumes_beside_a_slow_check(void) {
+    space_add("shop/wide");
+    snapshot_take(WEST);
+    halt(WEST, DISKS_RESTORE);
+    metadata_slow_down(EAST, 200);
+    region_start(WEST);
+    time_pass(SECONDS(15));
+    const json_int_t beat = record_number(WEST, "shop/wide", "beat");
+    CHECK(record_number(WEST, "shop/wide", "resumedBeat"));
+    time_pass(SECONDS(12));
+    CHECK(record_number(WEST, "shop/wide", "beat") > beat);
+    CHECK(!record_number(EAST, "shop/wide", "resumedBeat"));
+}
+
+Test(sim_system, rounds_go_on_while_topics_are_loaded) {
+    script_check(standby_resumes_beside_a_slow_check, WITHOUT_DEVICES, 0);
+}
+
+// A shadow topic cannot be loaded without bookies. The partitions of "idle" are gone, and the other
+// name is not that of a partition.
+static void one_topic_is_refused(void) {
+    CHECK(takes_message(EAST));
+    regions_separate(true);
+    for (unsigned i = 0; i < region_bookie_count(EAST); i++)
+        rt_sim_crash(region_bookie(EAST, i), RT_SIM_KILL);
+    CHECK(rest(EAST, "PUT", "{\"PULSAR.SHADOW_SOURCE\":\"persistent://" SPACE "/orders\"}",
+               TOPIC_PATH, "broken") /
+              100 ==
+          2);
+    unused_topic_create("idle");
+    CHECK(rest(EAST, "DELETE", NULL, TOPIC_PATH "?force=true", "idle-partition-0") / 100 == 2);
+    CHECK(rest(EAST, "PUT", NULL, TOPIC_PATH, "idle-partition-00") / 100 == 2);
+    time_pass(SECONDS(10));
+    log_await("no client uses namespace=" SPACE " why=broken: ");
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(shows(WEST, TOPICS_PATH "/partitioned", "idle"));
+    CHECK(log_has_awaited());
+}
+
+Test(sim_system, rounds_load_the_other_topics_after_a_refusal) {
+    script_check(one_topic_is_refused, WITHOUT_DEVICES, 0);
+}
