@@ -23,7 +23,8 @@
 #define OWED "geminga.refill.owed"
 #define CHECKED "geminga.refill.checked"
 
-// Replicators know the two refusals by these texts.
+// Replicators know the refusals by these texts.
+#define IS_UNSURE "This cluster was restored, or does not know yet whether it is still active"
 #define IS_EARLY "The standby record of the active cluster has not arrived here"
 #define LACKS "This cluster lacks messages, and has those up to "
 
@@ -280,8 +281,8 @@ void replication_claim_print(const struct broker_subscription *cursor,
 }
 
 bool replication_claim_is_refused(const char *why) {
-    return strstr(why, IS_EARLY) || strstr(why, LACKS) || strstr(why, REPLICATION_UNANSWERED) ||
-           strstr(why, REPLICATION_FORGOT_TAILS);
+    return strstr(why, IS_EARLY) || strstr(why, IS_UNSURE) || strstr(why, LACKS) ||
+           strstr(why, REPLICATION_UNANSWERED) || strstr(why, REPLICATION_FORGOT_TAILS);
 }
 
 bool replication_holdings_read(const char *why, struct replication_holdings *holdings) {
@@ -383,6 +384,11 @@ bool replication_claim_refuses(const struct broker_topic *topic,
     if (!is_older && !is_before(held.ours, claim.holdings.ours) &&
         !is_before(held.theirs, claim.holdings.theirs))
         return false;
+    // The other cluster would set its messages aside, and may be the next one to be promoted.
+    if (topic->settings.standby == BROKER_STANDBY_ASKS) {
+        rt_buf_print(why, IS_UNSURE "%c", 0);
+        return true;
+    }
     rt_buf_print(why, LACKS);
     holdings_print(&held, why);
     rt_buf_append(why, RT_BYTES("", 1));

@@ -8,7 +8,8 @@
 // stores them, and an active cluster refuses them, so that they become an unsent tail (../standby).
 //
 // The active cluster claims with each producer, which first names the subscriptions, so that the
-// standby trims none of their messages. A former one claims once after each forced promotion.
+// standby trims none of their messages. A former one claims once after each forced promotion,
+// and gets no holdings from a cluster that is in doubt of its role.
 //
 // Lost messages that the other cluster had itself published are adopted: they are sent, and named
 // in reports of positions, as if they had been published here. Its next message would hide that

@@ -57,6 +57,27 @@ Test(sim_system, restores_an_active_cluster_goes_on_when_it_is_promoted_itself) 
     script_check(backup_promoted_before_adoption, WITHOUT_DEVICES, 0);
 }
 
+// West lacks a message when it is promoted, and is restored before east has heard of that.
+static void promoted_and_restored(void) {
+    snapshot_take(WEST);
+    CHECK(takes_message(EAST));
+    regions_separate(true);
+    snapshot_start(WEST);
+    CHECK(roles_request(WEST, "promote") == 200);
+    CHECK(backup_take(WEST));
+    backup_start(WEST);
+    adopt(WEST);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(roles_request(EAST, "promote?force=true") == 200);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!shows(EAST, "/admin/v2/persistent/" SPACE, "orders-unsent"));
+}
+
+Test(sim_system, restores_an_active_cluster_makes_its_standby_set_nothing_aside) {
+    script_check(promoted_and_restored, WITHOUT_DEVICES, 0);
+}
+
 static void snapshot_from_before_the_switch(void) {
     snapshot_take(WEST);
     switch_to(WEST);
