@@ -10,6 +10,7 @@
 #include "broker/parts/offload/offload.h"
 #include "broker/parts/queues/priorities/priorities.h"
 #include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/replication/positions/kinship.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/transactions/figures.h"
 #include "broker/parts/trends/stalls.h"
@@ -204,6 +205,8 @@ static void kind(const struct view *view, json_t *out,
     if (subscription->is_mirror)
         json_object_set_new(out, "kafkaOffset",
                             json_integer(broker_mirror_state(subscription).offset));
+    const int64_t kinship = replication_kinship_of(subscription);
+    if (kinship >= 0) json_object_set_new(out, "kinship", json_integer(kinship));
     field_bool(out, "durable", cursor != NULL);
     field_bool(out, "isDurable", cursor != NULL);
     field_bool(out, "replicated", is_replicated(cursor));

@@ -5,12 +5,14 @@
 #include "broker/http/topics/topic_call.h"
 #include "broker/own_names.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/replication/positions/kinship.h"
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/restore_hold.h"
 #include "broker/service/manage/notes.h"
 #include "broker/topic/limits.h"
 #include "broker/topic/properties.h"
+#include "proto/decimal.h"
 
 struct subscription_call {
     struct topic_call topic;
@@ -132,12 +134,22 @@ static void properties_set(struct topic_call *self, struct broker_subscription *
     if (admin_query_is_true(call, "replicated", false)) broker_subscription_replicate(subscription);
 }
 
+// A broker that adds partitions passes on the kinship of the first one. Returns -1 without one.
+static int64_t kinship_of(struct admin_call *call) {
+    const char *text = admin_query(call, "kinship");
+    int64_t kinship;
+    return text && admin_is_superuser(call) && proto_decimal_read(rt_bytes_of(text), &kinship)
+               ? kinship
+               : -1;
+}
+
 static void on_made(struct broker_wait *wait, rt_err err) {
     struct topic_call *self = rt_container_of(wait, struct topic_call, wait);
     if (err) return topic_refuse(self, 500, "Failed to create the subscription: %s", wait->why);
     own_of(self)->has_made = true;
     if (!wait->subscription || !wait->subscription->cursor) return topic_next(self);
     properties_set(self, wait->subscription);
+    replication_kinship_copy(wait->subscription, kinship_of(&self->call));
     topic_cursor_store(self, wait->subscription, topic_next);
 }
 
@@ -146,7 +158,12 @@ static void each_make(struct topic_call *self) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     struct rt_bytes name = admin_subscription(&self->call);
     struct broker_refusal refusal;
-    if (broker_topic_subscription(self->topic, name)) return topic_next(self);
+    struct broker_subscription *found = broker_topic_subscription(self->topic, name);
+    if (found && found->cursor && admin_query_is_true(&self->call, "newPartition", false)) {
+        replication_kinship_copy(found, kinship_of(&self->call));
+        return topic_cursor_store(self, found, topic_next);
+    }
+    if (found) return topic_next(self);
     // A broker that adds partitions copies the holds of the first one.
     bool is_hold = broker_label_is_hold(name) && admin_is_superuser(&self->call);
     if (!is_hold && !broker_limits_subscriptions(self->topic, &refusal))
@@ -273,7 +290,10 @@ static void each_get_replicated(struct topic_call *self) {
     const struct broker_subscription *subscription = topic_subscription(self);
     if (!subscription) return;
     if (!self->result) self->result = json_object();
-    json_object_set_new(self->result, self->topic->full, json_boolean(is_replicated(subscription)));
+    const bool is_doubted = admin_query_is_true(&self->call, "confirmed", false) &&
+                            replication_kinship_is_unknown(subscription);
+    json_object_set_new(self->result, self->topic->full,
+                        json_boolean(is_replicated(subscription) && !is_doubted));
     topic_next(self);
 }
 

@@ -251,7 +251,10 @@ void broker_replicator_follow_topic(struct broker_replicator *self) {
     self->leads = replication_leads(self->cursor);
     self->unchecked_epoch = epoch;
     replicator_refill_check(self);
-    bool claims = self->leads && !has_led && replication_has_claim(self->cursor, self->confirmed);
+    // A new producer also names the subscriptions.
+    bool claims =
+        self->leads && !has_led &&
+        (self->topic->subscriptions || replication_has_claim(self->cursor, self->confirmed));
     if (self->queue_id == queue_id && !claims && !is_deposed) return;
     if (self->queue_id != queue_id) self->queue = REPLICATED_QUEUE_UNREFUSED;
     self->queue_id = queue_id;

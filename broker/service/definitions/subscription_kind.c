@@ -206,7 +206,12 @@ static void on_cursor(struct broker_steps *steps, rt_err err) {
     struct subject *self = subject_of(steps);
     if (err) return subject_end(self, err, NULL);
     self->lane->made_ms = steps->record.made_ms;
-    ask(self, "GET", "replicatedSubscriptionStatus", NULL, on_status);
+    // A subscription is reported before the other cluster has it, but takes no settings of a
+    // separate one.
+    ask(self, "GET",
+        self->applies ? "replicatedSubscriptionStatus?confirmed=true"
+                      : "replicatedSubscriptionStatus",
+        NULL, on_status);
 }
 
 static void cursor_read(struct subject *self) {

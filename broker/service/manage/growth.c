@@ -1,11 +1,12 @@
 // Adds partitions to a topic. The subscriptions of the first partition are created on all others
 // with their properties, from their first message on, so that consumers miss no message that is
 // published before they know the new partitions. job->scratch lists these subscriptions as
-// {"name", "properties", "replicated"}.
+// {"name", "properties", "replicated", "kinship"}.
 #include "broker/topic/properties.h"
 #include <string.h>
 
 #include "broker/own_names.h"
+#include "broker/parts/replication/positions/kinship.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/service/manage/new_topics.h"
 #include "broker/service/manage/operations.h"
@@ -48,12 +49,20 @@ static const json_t *subscription_next(struct manage_job *job) {
     return NULL;
 }
 
+static bool is_on_new_partition(struct manage_job *job) {
+    return growth_of(job)->first_new && job->at >= growth_of(job)->first_new;
+}
+
+static int64_t kinship_of(const json_t *item) {
+    const json_t *kinship = json_object_get(item, "kinship");
+    return kinship ? json_integer_value(kinship) : -1;
+}
+
 // Clients see the new number of partitions first, so a consumer may have created the subscription
 // on a new partition, without its filter and other properties.
 static bool needs_properties(struct manage_job *job, const json_t *item) {
-    const uint32_t first_new = growth_of(job)->first_new;
     const char *name = json_string_value(json_object_get(item, "name"));
-    return first_new && job->at >= first_new && !broker_label_is_own(rt_bytes_of(name)) &&
+    return is_on_new_partition(job) && !broker_label_is_own(rt_bytes_of(name)) &&
            json_object_size(json_object_get(item, "properties"));
 }
 
@@ -71,8 +80,9 @@ static json_t *subscription_json(const struct broker_subscription *item) {
         json_object_setn_new(properties, (const char *)key.data, key.size,
                              json_stringn((const char *)value.data, value.size));
     }
-    return json_pack("{s:s, s:o, s:b}", "name", item->name, "properties", properties, "replicated",
-                     broker_subscription_is_replicated(item));
+    return json_pack("{s:s, s:o, s:b, s:I}", "name", item->name, "properties", properties,
+                     "replicated", broker_subscription_is_replicated(item), "kinship",
+                     (json_int_t)replication_kinship_of(item));
 }
 
 static void properties_copy(struct manage_job *job, json_t *properties,
@@ -104,6 +114,7 @@ static void settings_copy(struct manage_job *job, struct broker_subscription *su
     broker_topic_properties_changed(job->topic);
     if (json_is_true(json_object_get(item, "replicated")))
         broker_subscription_replicate(subscription);
+    replication_kinship_copy(subscription, kinship_of(item));
     managed_cursor_flush(subscription->cursor, &growth->storing, on_cursor_stored);
 }
 
@@ -131,6 +142,10 @@ static void local_subscribe_next(struct manage_job *job) {
         struct broker_subscription *found = broker_topic_subscription(job->topic, name);
         if (found && needs_properties(job, item) && lacks_properties(found))
             return settings_copy(job, found);
+        if (found && found->cursor && is_on_new_partition(job) && kinship_of(item) >= 0) {
+            replication_kinship_copy(found, kinship_of(item));
+            return managed_cursor_flush(found->cursor, &growth->storing, on_cursor_stored);
+        }
         if (found) continue;
         growth->wait = (struct broker_wait){.done = on_subscribed};
         uint64_t start = broker_ledger_list_first(managed_ledger_spans(job->topic->log));
@@ -166,8 +181,9 @@ static void on_remote_stats(struct manage_job *job) {
         if (json_is_true(json_object_get(item, "isDurable")) &&
             !json_object_get(item, "kafkaOffset") && is_copied(name))
             json_array_append_new(job->scratch,
-                                  json_pack("{s:s, s:O*, s:b}", "name", name, "properties",
-                                            properties, "replicated", is_replicated));
+                                  json_pack("{s:s, s:O*, s:b, s:O*}", "name", name, "properties",
+                                            properties, "replicated", is_replicated, "kinship",
+                                            json_object_get(item, "kinship")));
     }
     json_decref(stats);
     first_partition_done(job);
@@ -204,15 +220,17 @@ static void remote_subscribe_next(struct manage_job *job) {
     const json_t *item = subscription_next(job);
     if (!item) return topic_walk_next(job);
     const char *name = json_string_value(json_object_get(item, "name"));
-    bool is_replicated = json_is_true(json_object_get(item, "replicated"));
+    const char *query = json_is_true(json_object_get(item, "replicated")) ? "?replicated=true" : "";
+    if (kinship_of(item) >= 0)
+        query = rt_arena_print(job->arena, "?kinship=%lld%s", (long long)kinship_of(item),
+                               is_on_new_partition(job) ? "&newPartition=true" : "");
     json_t *body = json_pack("{s:i, s:i, s:O*}", "ledgerId", -1, "entryId", -1, "properties",
                              json_object_get(item, "properties"));
     const struct manage_peer_call call = {
         .method = "PUT",
         .partition = job->at,
-        .rest =
-            rt_arena_print(job->arena, "/subscription/%s%s", manage_encode_subscription(job, name),
-                           is_replicated ? "?replicated=true" : ""),
+        .rest = rt_arena_print(job->arena, "/subscription/%s%s",
+                               manage_encode_subscription(job, name), query),
         .body = body};
     manage_owner_ask(job, &call, on_remote_subscribed);
     json_decref(body);

@@ -6,7 +6,7 @@
 
 static const uint8_t golden[] = {
     1,                                                  // version
-    1,    1,  's', 1,  9,   1,  33,                     // subscription
+    1,    1,  's', 1,  9,   1,  33, 4,                  // subscription
     0x82, 1,  'w', 1,  0,   1,                          // position
     0x83, 1,  'e', 14, 100, 6,  2,                      // acknowledged
     4,    10, 8,   0,  0,   0,  0,  0,  0,  0,  6,  3,  // partial
@@ -20,7 +20,7 @@ static size_t items_make(struct report_item *items) {
     const struct rt_bytes east = RT_BYTES_LITERAL("e");
     const struct report_item all[] = {
         {REPORT_SUBSCRIPTION, .bytes = RT_BYTES_LITERAL("s"),
-         .subscription = {REPORT_OF_MIRROR, 9, 1, 33}},
+         .subscription = {REPORT_OF_MIRROR, 9, 1, 33, 4}},
         {REPORT_POSITION, .origin = {RT_BYTES_LITERAL("w"), {-1, -1}, 0}},
         {REPORT_ACKED, {east, {7, 3}, 100}, .count = 2},
         {REPORT_PARTIAL, {east, {7, 5}, 100}, RT_BYTES(words, sizeof(words)), .count = 3},
@@ -52,7 +52,7 @@ static size_t report_check(struct rt_bytes report, rt_err *err) {
         cr_assert(!entry_origin_compare_ledgers(&item.origin, &same->origin));
         cr_assert_eq(item.origin.position.entry, same->origin.position.entry);
         cr_assert(rt_bytes_equal(item.bytes, same->bytes));
-        for (unsigned i = 0; i < 4; i++) cr_assert_eq(item.numbers[i], same->numbers[i]);
+        for (unsigned i = 0; i < 5; i++) cr_assert_eq(item.numbers[i], same->numbers[i]);
     }
     return count;
 }

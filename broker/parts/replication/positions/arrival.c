@@ -5,6 +5,7 @@
 #include "broker/own_names.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/removals.h"
 #include "broker/parts/replication/queue_copies.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
@@ -177,15 +178,19 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
                                    (int64_t)head->subscription.moved_ms))
         return false;
     const bool is_common = is_same(self, subscription);
-    class_follow(self, subscription);
-    if (positions_class_of(subscription) != head->subscription.class) {
+    const bool is_older = replication_precedes(subscription, head->subscription.late_epoch);
+    if (!is_older) class_follow(self, subscription);
+    if (is_older || positions_class_of(subscription) != head->subscription.class) {
         replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, !self->deleted_ms);
         replication_note_conflict(subscription);
         return false;
     }
     if (self->deleted_ms || is_common || !replication_is_group(subscription))
         replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, false);
-    if (!replication_is_group(subscription)) return plain_admit(self, subscription);
+    if (!replication_is_group(subscription)) {
+        if (traveller_find(subscription)) traveller_find(subscription)->is_in_conflict = false;
+        return plain_admit(self, subscription);
+    }
     if (!replication_position_travels(subscription)) return false;
     struct replication_group group = replication_group_load(subscription);
     if (is_common && (group.flags & REPLICATION_GROUP_IS_TENTATIVE)) {
@@ -201,6 +206,7 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
     }
     if (!(group.flags & REPLICATION_GROUP_IS_TENTATIVE))
         traveller_get(subscription)->is_in_conflict = false;
+    traveller_get(subscription)->is_joined = true;
     if (self->deleted_ms) group_delete(self, subscription, &group);
     if (self->deleted_ms || head->subscription.epoch >= INT64_MAX) return false;
     int64_t epoch = (int64_t)head->subscription.epoch;

@@ -7,6 +7,7 @@
 
 #include "broker/catalog/policies/standby.h"
 #include "broker/parts/offsets/offsets.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/refill.h"
 #include "broker/parts/replication/replication.h"
@@ -182,6 +183,7 @@ struct broker_subscription *replication_lacks_note_loss(const struct broker_prod
 
 void replication_lacks_note_birth(struct broker_subscription *subscription) {
     replication_cursor_position_set(subscription->cursor, BIRTH, end_of(subscription->topic));
+    replication_follower_note(subscription);
     replication_start_note(subscription);
 }
 

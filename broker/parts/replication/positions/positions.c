@@ -8,6 +8,7 @@
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
@@ -97,6 +98,7 @@ static void deletion_tell(struct broker_subscription *subscription) {
 static void positions_moved(struct broker_subscription *subscription) {
     struct traveller *self = traveller_find(subscription);
     if (self) traveller_moved(self);
+    replication_late_note(subscription, false);
     const struct positions *positions = ready_of(subscription);
     if (positions && !positions->is_resetting && !subscription->is_mirror &&
         positions_lead(subscription->topic))
@@ -140,6 +142,7 @@ void replication_note_retry(struct broker_subscription *subscription, uint64_t o
 void replication_note_conflict(struct broker_subscription *subscription) {
     struct traveller *traveller =
         positions_of(subscription->topic) ? traveller_get(subscription) : NULL;
+    if (traveller) traveller->is_joined = false;
     if (!traveller || traveller->is_in_conflict) return;
     rt_log_warn("broker",
                 "another cluster has another subscription of this name, whose position is "
@@ -446,6 +449,11 @@ static void positions_configure(struct broker_topic *topic) {
     if (!self || self->role == topic->settings.standby) return;
     self->role = topic->settings.standby;
     self->handover = HANDOVER_NONE;
+    // The other cluster may have been installed anew since its last report.
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (self->role != BROKER_STANDBY_DRAINS && traveller_find(at))
+            traveller_find(at)->is_joined = false;
+    }
     positions_tick_later(self);
 }
 

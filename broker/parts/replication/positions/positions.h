@@ -23,6 +23,10 @@ bool replication_position_was_told(const struct broker_subscription *subscriptio
 // so it tells only names, until another cluster has consumed that far by itself.
 void replication_position_withhold(struct broker_subscription *subscription, uint64_t ordinal);
 
+// Whether this cluster was the active one of a standby namespace, and has been restored. The
+// standby may be promoted, so what clients do here counts as done on a standby.
+bool replication_awaits_promotion(const struct broker_topic *topic);
+
 // In a standby namespace all subscriptions begin to travel by themselves. `note` hears of each that
 // has properties, since its settings have to follow.
 typedef void replication_travels_fn(void *context, const struct broker_subscription *subscription);

@@ -5,7 +5,7 @@ enum { VERSION = 1, HAS_LEDGER = 0x80 };
 static const struct {
     bool has_origin, has_bytes;
     unsigned numbers;
-} shapes[REPORT_KIND_END] = {[REPORT_SUBSCRIPTION] = {.has_bytes = true, .numbers = 4},
+} shapes[REPORT_KIND_END] = {[REPORT_SUBSCRIPTION] = {.has_bytes = true, .numbers = 5},
                              [REPORT_POSITION] = {.has_origin = true},
                              [REPORT_ACKED] = {.has_origin = true, .numbers = 1},
                              [REPORT_PARTIAL] = {true, true, 1},

@@ -46,9 +46,9 @@ struct report_item {
     // SUBSCRIPTION, ABSENT: its name. PARTIAL: be64 words with a bit for each message that is left.
     struct rt_bytes bytes;
     union {
-        uint64_t numbers[4];
+        uint64_t numbers[5];
         struct {
-            uint64_t class, epoch, kinship, moved_ms;
+            uint64_t class, epoch, kinship, moved_ms, late_epoch;
         } subscription;
         struct {
             uint64_t failures, cause, due_ms;

@@ -2,6 +2,7 @@
 // keeps its progress in the traveller, so a round can stop at any entry that has to be read.
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/retries/retries.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/restore_hold.h"
@@ -56,6 +57,7 @@ struct report_item reporter_head(const struct broker_subscription *subscription)
     const struct replication_group group = replication_group_load(subscription);
     item.subscription.epoch = (uint64_t)group.epoch;
     item.subscription.moved_ms = (uint64_t)group.moved_ms;
+    item.subscription.late_epoch = replication_late_epoch(subscription);
     if (group.flags & REPLICATION_GROUP_IS_OF_ACTIVE)
         item.subscription.kinship = REPORT_IS_OF_ACTIVE;
     if (group.flags & REPLICATION_GROUP_IS_COMMON) item.subscription.kinship = REPORT_IS_COMMON;

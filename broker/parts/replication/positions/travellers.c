@@ -4,6 +4,7 @@
 #include "broker/half_names.h"
 #include "broker/own_names.h"
 #include "broker/parts/queues/retries/retries.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
@@ -34,6 +35,12 @@ int64_t positions_epoch_min(const struct broker_topic *topic) {
     return record ? (int64_t)(record->forced_epoch << TIME_BITS) : 0;
 }
 
+bool replication_awaits_promotion(const struct broker_topic *topic) {
+    const struct broker_standby *record =
+        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    return topic->settings.standby == BROKER_STANDBY_ASKS && record && record->is_restored;
+}
+
 static void travel_begin(struct broker_subscription *subscription) {
     static const int64_t yes = 1;
     const struct positions_common *common = positions_common_of(subscription->topic->topics);
@@ -55,9 +62,14 @@ static bool may_begin_to_travel(const struct broker_subscription *subscription) 
 // A cluster that was promoted or restored without it may make it a second time. One that begins
 // behind some entries would then acknowledge them for the first one, whose backlog they may be.
 bool positions_note_creation(struct broker_subscription *subscription) {
-    if (!positions_lead(subscription->topic) || !may_begin_to_travel(subscription)) return false;
-    if (broker_subscription_acks(subscription)->done <=
-        broker_ledger_list_first(managed_ledger_spans(subscription->topic->log))) {
+    const struct broker_topic *topic = subscription->topic;
+    if (topic->state != BROKER_TOPIC_READY || !may_begin_to_travel(subscription)) return false;
+    if (topic->settings.standby == BROKER_STANDBY_FOLLOWS) replication_follower_note(subscription);
+    if (!positions_lead(topic)) return false;
+    if (broker_subscription_acks(subscription)->done >
+        broker_ledger_list_first(managed_ledger_spans(topic->log))) {
+        replication_late_note(subscription, true);
+    } else if (!replication_awaits_promotion(topic)) {
         replication_group_flag(subscription, REPLICATION_GROUP_IS_OF_ACTIVE, true);
         replication_cursor_flush(subscription->cursor);
     }

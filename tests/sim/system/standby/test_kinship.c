@@ -1,0 +1,143 @@
+// Subscriptions of one name in both regions: which are the same one, and which are separate.
+#include <criterion/criterion.h>
+#include <string.h>
+
+#include "tests/sim/system/standby/script.h"
+
+#define ORDERS "/admin/v2/persistent/" SPACE "/orders"
+#define STATUS_OF(name) ORDERS "/subscription/" name "/replicatedSubscriptionStatus"
+
+static void text_check(char *text) {
+    FILE *file = fmemopen(text, strlen(text), "r");
+    struct plan plan;
+    standby_plan_read(&plan, file);
+    fclose(file);
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    cr_expect(verdict.standby_reached[STANDBY_PROMOTION]);
+}
+
+static void promote(unsigned region) {
+    CHECK(rest(region, "POST", NULL, STANDBY_PATH "/promote?force=true") == 200);
+}
+
+// NEW PARTITIONS
+
+static void partitions_add(unsigned region, const char *count) {
+    CHECK(rest(region, "POST", count, ORDERS "/partitions") / 100 == 2);
+    time_pass(SECONDS(3));
+}
+
+// Each region has made "billing" itself.
+static void partitions_added_in_both_roles(void) {
+    subscribe(EAST, "audit", "");
+    time_pass(SECONDS(3));
+    partitions_add(EAST, "5");
+    switch_to(WEST);
+    partitions_add(WEST, "8");
+    switch_to(EAST);
+    for (unsigned r = 0; r < 2; r++) CHECK(!shows(r, STATUS_OF("audit"), "false"));
+    CHECK(!shows(EAST, STATUS_OF("billing"), "true"));
+}
+
+Test(sim_system, kinship_of_the_first_partition_holds_on_new_ones) {
+    script_check(partitions_added_in_both_roles, 2, WITH(PARTITIONS));
+    script_check(partitions_added_in_both_roles, 2, WITH(PARTITIONS) | WITH(TWO_BROKERS));
+}
+
+// East does not know of the promotion yet when it gets the partition.
+Test(sim_system, kinship_is_not_gained_on_a_partition_of_two_active_regions) {
+    static char text[] =
+        "seed 800328:\n"
+        "  features: a standby, partitions, deduplication, delays, transactions, retention, "
+        "compaction, offload, offload by policy, replication, replicated subscriptions, retention "
+        "by a global policy, quotas, Key_Shared, a proxy, queues, split, filters, retries, "
+        "time-outs of acknowledgements, priorities, a guard against starvation\n"
+        "   1. west: promote the standby during an outage (orders, number 311), faults for 1000 "
+        "ms, wait 3 ms\n"
+        "   2. west: publish, mostly in the active region (orders, number 567), wait 3 ms\n"
+        "   3. west: add a partition in the active region (orders, number 647), wait 3 ms\n"
+        "   4. east: consume all on every subscription (orders, number 590), wait 300 ms\n";
+    text_check(text);
+}
+
+// RESTORES
+
+Test(sim_system, kinship_is_not_gained_in_a_restored_region_that_was_active) {
+    static char text[] =
+        "seed 800574:\n"
+        "  features: a standby, batches, deduplication, transactions, retention, replication, "
+        "replicated subscriptions, Key_Shared, two loops, nng, nng's SUB\n"
+        "   1. west: switch the namespace (orders-eu, number 906), faults for 8000 ms, wait 1200 "
+        "ms\n"
+        "   2. east: back up the running region (orders, number 437), wait 30 ms\n"
+        "   3. west: back up the running region (orders, number 432), wait 10 ms\n"
+        "   4. east: lose the active region, and restore it (orders, number 913), faults for 100 "
+        "ms, wait 10 ms\n"
+        "   5. east: delete the topic in the standby, or in both regions (orders, number 549), "
+        "faults for 1000 ms, wait 300 ms\n"
+        "   6. east: publish, mostly in the active region (orders, number 171), wait 3500 ms\n"
+        "   7. east: consume (orders, number 365), wait 1200 ms\n";
+    text_check(text);
+}
+
+// West is new, and is promoted before any report. Its settings arrive in front of its positions.
+Test(sim_system, kinship_that_is_not_known_lets_no_filter_travel) {
+    static char text[] =
+        "seed 800768:\n"
+        "  features: production's shape, authorization, a third region, a standby, batches, "
+        "chunks, deduplication, retention, replication, replicated subscriptions, retention by a "
+        "global policy, two brokers, configuration and ledgers in sessions of their own, direct "
+        "writes of all entries, Kafka, Kafka's transactions, queues, settings in the namespace, "
+        "filters, changes of settings\n"
+        "   1. east: install the standby anew (orders-eu, number 818), faults for 1 ms, wait 3 ms\n"
+        "   2. east: change a filter (orders, number 127), wait 1 ms\n"
+        "   3. east: promote the standby during an outage (orders, number 880), faults for 3000 "
+        "ms\n"
+        "   4. east: consume from the Shared subscription (orders, number 994), wait 1 ms\n"
+        "   5. east: publish, mostly in the active region (orders, number 32), wait 300 ms\n";
+    text_check(text);
+}
+
+// LATE SUBSCRIPTIONS
+
+static void subscribe_at_end(unsigned region, const char *name, const char *query) {
+    CHECK(rest(region, "PUT", NULL, ORDERS "/subscription/%s%s", name, query) / 100 == 2);
+}
+
+static json_int_t backlog_of(unsigned region, const char *name) {
+    CHECK(rest(region, "GET", NULL, ORDERS "/stats?getPreciseBacklog=true") == 200);
+    CHECK(rest_json("subscriptions", name, NULL));
+    return json_integer_value(rest_json("subscriptions", name, "msgBacklog", NULL));
+}
+
+// West never gets "audit", and loses "lost". It alone makes "new".
+static void created_again_at_the_end(void) {
+    CHECK(takes_message(EAST));
+    switch_to(WEST);
+    subscribe(WEST, "lost", "");
+    switch_to(EAST);
+    regions_separate(true);
+    subscribe(EAST, "audit", "?replicated=true");
+    CHECK(rest(WEST, "DELETE", NULL, ORDERS "/subscription/lost") / 100 == 2);
+    promote(WEST);
+    subscribe_at_end(WEST, "audit", "?replicated=true");
+    subscribe_at_end(WEST, "lost", "");
+    subscribe_at_end(WEST, "new", "?replicated=true");
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(EAST);
+    CHECK(backlog_of(EAST, "new") < backlog_of(EAST, "audit"));
+    CHECK(backlog_of(EAST, "new") < backlog_of(EAST, "lost"));
+    CHECK(shows(EAST, STATUS_OF("audit"), "false") && shows(EAST, STATUS_OF("lost"), "false"));
+    CHECK(shows(EAST, STATUS_OF("new"), "true"));
+
+    switch_to(WEST);
+    CHECK(rest(WEST, "POST", NULL, ORDERS "/subscription/audit/resetcursor/1") / 100 == 2);
+    time_pass(SECONDS(3));
+    CHECK(shows(EAST, STATUS_OF("audit"), "true"));
+}
+
+Test(sim_system, kinship_of_a_late_subscription_spares_the_backlog_of_its_namesake) {
+    script_check(created_again_at_the_end, WITHOUT_DEVICES, 0);
+}
