@@ -451,7 +451,7 @@ static void positions_configure(struct broker_topic *topic) {
     self->handover = HANDOVER_NONE;
     // The other cluster may have been installed anew since its last report.
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (self->role != BROKER_STANDBY_DRAINS && traveller_find(at))
+        if (self->role == BROKER_STANDBY_FOLLOWS && traveller_find(at))
             traveller_find(at)->is_joined = false;
     }
     positions_tick_later(self);

@@ -46,7 +46,7 @@ struct traveller {
     } lack;
     bool is_in_conflict;
     bool may_be_deleted;  // the active cluster has dropped tombstones, and has not named it since
-    bool is_joined;  // a report has shown, in this role, that the other cluster has the same one
+    bool is_joined;       // a report has shown that the other cluster has the same subscription
     bool needs_commit, is_committing;  // of a mirror
     enum replication_commit commit;
 };
