@@ -344,7 +344,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     const struct proto_ml_number *numbers =
         managed_cursor_position_properties(self->cursor, &count);
     broker_dedup_table_load(&self->sequences, numbers, count, now_ms(self));
-    torn_txns_load(&self->torn, numbers, count);
+    torn_txns_load(&self->torn, self->cursor);
     broker_dedup_table_date(&self->sequences, broker_stats_now_ms(self->part.topic->topics));
     if (!self->part.topic->settings.deduplicates) broker_dedup_table_keep_lasting(&self->sequences);
     for (size_t i = 0; i < count; i++)

@@ -9,7 +9,8 @@ static struct broker_dedup *dedup_of(const struct broker_topic *topic) {
 }
 
 static const struct broker_dedup_table *table_of(const struct broker_topic *topic) {
-    return dedup_of(topic) ? &dedup_of(topic)->sequences : NULL;
+    const struct broker_dedup *dedup = dedup_of(topic);
+    return dedup ? &dedup->sequences : NULL;
 }
 
 bool broker_dedup_has_lost(const struct broker_topic *topic) {
@@ -31,9 +32,11 @@ struct broker_dedup_last broker_dedup_last_of(const struct broker_topic *topic,
 }
 
 void broker_dedup_torn_print(const struct broker_topic *topic, struct rt_buf *text) {
-    if (dedup_of(topic)) torn_txns_print(&dedup_of(topic)->torn, text);
+    const struct broker_dedup *dedup = dedup_of(topic);
+    if (dedup) torn_txns_print(&dedup->torn, text);
 }
 
 void broker_dedup_torn_forget(struct broker_topic *topic) {
-    if (dedup_of(topic)) torn_txns_clear(&dedup_of(topic)->torn);
+    struct broker_dedup *dedup = dedup_of(topic);
+    if (dedup) torn_txns_clear(&dedup->torn);
 }

@@ -1,7 +1,10 @@
 #include "broker/parts/dedup/torn.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
+
+#include "broker/storage/log/cursor_numbers.h"
 
 // The numbers of a snapshot are this prefix and 0, 1, 2 and so on: the most and the least bits of
 // each id. Tables take them for those of a replicator, and drop them.
@@ -84,22 +87,14 @@ const struct proto_ml_number *torn_txns_save(const struct torn_txns *self,
     return all;
 }
 
-// Apache's brokers store the numbers in any order.
-static bool number_find(const struct proto_ml_number *numbers, size_t count, size_t index,
-                        uint64_t *value) {
-    struct rt_buf name = {0};
-    size_t at = 0;
-    rt_buf_print(&name, NUMBER_PREFIX "%zu", index);
-    while (at < count && !rt_bytes_equal(numbers[at].name, rt_buf_bytes(&name))) at++;
-    rt_buf_fini(&name);
-    if (at < count) *value = (uint64_t)numbers[at].value;
-    return at < count;
-}
-
-void torn_txns_load(struct torn_txns *self, const struct proto_ml_number *numbers, size_t count) {
-    struct broker_txn_id id = {0};
-    for (size_t i = 0; i < TORN_MAX && number_find(numbers, count, 2 * i, &id.most) &&
-                       number_find(numbers, count, 2 * i + 1, &id.least);
-         i++)
-        torn_txns_begin(self, id);
+void torn_txns_load(struct torn_txns *self, const struct managed_cursor *cursor) {
+    int64_t halves[2];
+    char name[40];
+    for (unsigned i = 0; i < 2 * TORN_MAX; i++) {
+        snprintf(name, sizeof(name), NUMBER_PREFIX "%u", i);
+        if (!managed_cursor_number(cursor, name, &halves[i % 2])) return;
+        if (i % 2 == 0) continue;
+        torn_txns_begin(self, (struct broker_txn_id){.most = (uint64_t)halves[0],
+                                                     .least = (uint64_t)halves[1]});
+    }
 }

@@ -1,12 +1,14 @@
 // The transactions of the active cluster of which a standby's topic has messages, but not the end.
 // After a forced promotion they may be torn. Deduplication stores them with its snapshots, and
-// replays the entries behind a snapshot. Pure.
+// replays the entries behind a snapshot.
 #ifndef GEMINGA_BROKER_PARTS_DEDUP_TORN_H
 #define GEMINGA_BROKER_PARTS_DEDUP_TORN_H
 
 #include "broker/messaging.h"
 #include "proto/pulsar/managed_ledger.h"
 #include "runtime/bytes.h"
+
+struct managed_cursor;
 
 // Zero is empty.
 struct torn_txns {
@@ -25,6 +27,6 @@ void torn_txns_clear(struct torn_txns *self);
 const struct proto_ml_number *torn_txns_save(const struct torn_txns *self,
                                              const struct proto_ml_number *numbers, size_t *count,
                                              struct rt_arena *arena);
-void torn_txns_load(struct torn_txns *self, const struct proto_ml_number *numbers, size_t count);
+void torn_txns_load(struct torn_txns *self, const struct managed_cursor *cursor);
 
 #endif
