@@ -5,6 +5,7 @@
 #define DOUBT "geminga.doubts.copies"
 #define LEDGER "geminga.confirmed.ledger"
 #define ENTRY "geminga.confirmed.entry"
+#define DATE "geminga.confirmed.date"
 
 static void on_stored(struct managed_op *op, rt_err err) {
     (void)err;  // the topic has another owner, or the cursor is gone
@@ -24,6 +25,17 @@ void replication_confirmed_load(const struct managed_cursor *cursor,
                                 struct proto_ml_position *confirmed) {
     (void)managed_cursor_number(cursor, LEDGER, &confirmed->ledger);
     (void)managed_cursor_number(cursor, ENTRY, &confirmed->entry);
+}
+
+uint64_t replication_confirmed_date(const struct managed_cursor *cursor) {
+    int64_t date_ms = 0;
+    (void)managed_cursor_number(cursor, DATE, &date_ms);
+    return (uint64_t)date_ms;
+}
+
+void replication_confirmed_date_store(struct managed_cursor *cursor, uint64_t date_ms) {
+    const int64_t number = (int64_t)date_ms;
+    managed_cursor_set_number(cursor, DATE, &number);
 }
 
 bool replication_doubt_is_stored(const struct managed_cursor *cursor) {

@@ -31,9 +31,9 @@
 static const struct proto_ml_position none = {-1, -1};
 
 struct claim {
-    // `theirs` is in front of the adopted messages. No ledger is meant that is newer than its date.
-    struct replication_holdings holdings;
-    struct proto_ml_position last_copy;
+    struct replication_holdings holdings;  // `theirs` is in front of the adopted messages
+    struct broker_dedup_last last_copy;    // no ledger is meant that is newer than its date
+    int64_t epoch;
 };
 
 static bool is_before(struct proto_ml_position a, struct proto_ml_position b) {
@@ -42,6 +42,12 @@ static bool is_before(struct proto_ml_position a, struct proto_ml_position b) {
 
 static const struct broker_standby *record_of(const struct broker_topic *topic) {
     return broker_namespace_standby(&topic->topics->spaces, &topic->name);
+}
+
+// Whether the answering cluster lacks its own message at this position, in a ledger of this date.
+static bool lacks_own(const struct replication_holdings *held, struct proto_ml_position position,
+                      uint64_t date_ms) {
+    return is_before(held->theirs, position) || (held->theirs_ms && held->theirs_ms < date_ms);
 }
 
 // ADOPTIONS
@@ -58,13 +64,14 @@ void replication_adoptions_renew(struct replication_adoptions *adoptions,
             (!holdings->theirs_ms || holdings->theirs_ms > latest->source_ms))
             break;
     }
-    if (!is_before(holdings->theirs, last.position)) return;
+    if (!lacks_own(holdings, last.position, last.ledger_ms)) return;
     if (adoptions->count == REPLICATION_ADOPTIONS_MAX) {  // the oldest two become one
         items[1].kept = items[0].kept;
+        items[1].kept_ms = items[0].kept_ms;
         memmove(items, items + 1, --adoptions->count * sizeof(*items));
     }
     items[adoptions->count++] =
-        (struct replication_adoption){end, holdings->theirs, last.ledger_ms};
+        (struct replication_adoption){end, holdings->theirs, last.ledger_ms, holdings->theirs_ms};
 }
 
 // A copy without a position, such as a piece of a split batch, may be among the lost ones.
@@ -72,13 +79,14 @@ bool replication_adoptions_have(const struct replication_adoptions *adoptions, c
                                 const struct managed_entry *entry,
                                 const struct broker_entry_facts *facts) {
     struct proto_ml_position source;
+    uint64_t source_ms;
     if (!facts->is_replicated || facts->is_marker) return false;
     for (size_t i = 0; i < adoptions->count; i++) {
         const struct replication_adoption *item = &adoptions->items[i];
         if (is_before(item->end, entry->position)) continue;
         return replication_entry_is_from(facts->parts.metadata, cluster) &&
-               (!broker_entry_source(facts->parts.metadata, &source) ||
-                is_before(item->kept, source));
+               (!broker_entry_dated_source(facts->parts.metadata, &source, &source_ms) ||
+                is_before(item->kept, source) || (item->kept_ms && item->kept_ms < source_ms));
     }
     return false;
 }
@@ -86,7 +94,7 @@ bool replication_adoptions_have(const struct replication_adoptions *adoptions, c
 // THE STORED REFILL
 
 struct adoption_names {
-    char end[40], kept[40], date[40];
+    char end[40], kept[40], date[40], kept_date[40];
 };
 
 static struct adoption_names adoption_names_of(size_t index) {
@@ -94,17 +102,20 @@ static struct adoption_names adoption_names_of(size_t index) {
     snprintf(names.end, sizeof(names.end), "geminga.refill.adopted%u", (unsigned)index);
     snprintf(names.kept, sizeof(names.kept), "geminga.refill.kept%u", (unsigned)index);
     snprintf(names.date, sizeof(names.date), "geminga.refill.date%u", (unsigned)index);
+    snprintf(names.kept_date, sizeof(names.kept_date), "geminga.refill.keptDate%u",
+             (unsigned)index);
     return names;
 }
 
 static void adoptions_load(const struct managed_cursor *cursor, struct replication_adoptions *all) {
     for (; all->count < REPLICATION_ADOPTIONS_MAX; all->count++) {
         const struct adoption_names names = adoption_names_of(all->count);
-        int64_t date_ms;
+        int64_t date_ms, kept_ms = 0;
         if (!managed_cursor_number(cursor, names.date, &date_ms)) return;
+        (void)managed_cursor_number(cursor, names.kept_date, &kept_ms);
         all->items[all->count] = (struct replication_adoption){
             replication_cursor_position(cursor, names.end),
-            replication_cursor_position(cursor, names.kept), (uint64_t)date_ms};
+            replication_cursor_position(cursor, names.kept), (uint64_t)date_ms, (uint64_t)kept_ms};
     }
 }
 
@@ -114,9 +125,11 @@ static void adoptions_store(struct managed_cursor *cursor,
         const struct adoption_names names = adoption_names_of(i);
         const bool is_used = i < all->count;
         const int64_t date_ms = (int64_t)all->items[i].source_ms;
+        const int64_t kept_ms = (int64_t)all->items[i].kept_ms;
         replication_cursor_position_set(cursor, names.end, is_used ? all->items[i].end : none);
         replication_cursor_position_set(cursor, names.kept, is_used ? all->items[i].kept : none);
         managed_cursor_set_number(cursor, names.date, is_used ? &date_ms : NULL);
+        managed_cursor_set_number(cursor, names.kept_date, is_used ? &kept_ms : NULL);
     }
 }
 
@@ -167,14 +180,18 @@ bool replication_leads(const struct broker_subscription *cursor) {
     return is_standby;
 }
 
+// Returns NULL unless the cursor's cluster is the active one of the topic.
+static const struct broker_standby *followed_record_of(const struct broker_subscription *cursor) {
+    const struct broker_standby *record = cursor->cursor ? record_of(cursor->topic) : NULL;
+    const bool follows = record && strcmp(record->active, broker_replication_cluster(cursor)) == 0;
+    return follows && !broker_name_is_system(&cursor->topic->name) ? record : NULL;
+}
+
 // A planned switch waits for the answer, so a later epoch needs no claim.
 uint64_t replication_unchecked_epoch(const struct broker_subscription *cursor) {
-    const struct broker_standby *record = cursor->cursor ? record_of(cursor->topic) : NULL;
+    const struct broker_standby *record = followed_record_of(cursor);
     int64_t checked = 0;
-    if (!record || record->forced_epoch != record->epoch ||
-        strcmp(record->active, broker_replication_cluster(cursor)) != 0 ||
-        broker_name_is_system(&cursor->topic->name))
-        return 0;
+    if (!record || record->forced_epoch != record->epoch) return 0;
     (void)managed_cursor_number(cursor->cursor, CHECKED, &checked);
     return (uint64_t)checked == record->epoch ? 0 : record->epoch;
 }
@@ -217,9 +234,10 @@ bool replication_loss_is_new(const struct broker_subscription *cursor,
                              const struct broker_producer *producer) {
     const struct replication_refill refill = replication_refill_load(cursor);
     const struct broker_dedup_last copy = replication_last_copy_of(cursor);
+    const struct rt_bytes log = replication_property_of(producer, REPLICATION_LOG_PROPERTY);
     return !adoption_of(&refill, copy) &&
-           !replication_log_has(replication_property_of(producer, REPLICATION_LOG_PROPERTY),
-                                copy.position, copy.ledger_ms);
+           (!replication_log_has(log, copy.position, copy.ledger_ms) ||
+            replication_log_is_older(log, copy.ledger_ms));
 }
 
 // Messages from before the replication are owed to a standby only while no later one has arrived:
@@ -235,9 +253,11 @@ static struct claim claim_of(const struct broker_subscription *cursor,
         confirmed = replication_lacks_older(cursor);
     const struct proto_ml_position owed = replication_cursor_position(cursor->cursor, OWED);
     if (is_before(confirmed, owed) && replication_leads(cursor)) confirmed = owed;
-    return (struct claim){
-        {confirmed, adoption ? adoption->kept : copy.position, date_ms, copy.ledger_ms},
-        copy.position};
+    const struct broker_standby *record = record_of(cursor->topic);
+    return (struct claim){{confirmed, adoption ? adoption->kept : copy.position, date_ms,
+                           adoption ? adoption->kept_ms : copy.ledger_ms},
+                          copy,
+                          record ? (int64_t)record->epoch : 0};
 }
 
 bool replication_has_claim(const struct broker_subscription *cursor,
@@ -274,10 +294,31 @@ static bool holdings_take(struct rt_bytes *text, struct replication_holdings *ho
 void replication_claim_print(const struct broker_subscription *cursor,
                              struct proto_ml_position confirmed, struct rt_buf *text) {
     const struct claim claim = claim_of(cursor, confirmed);
-    const struct broker_standby *record = record_of(cursor->topic);
     holdings_print(&claim.holdings, text);
-    rt_buf_print(text, "%" PRIu64 " ", record ? record->epoch : 0);
-    position_print(claim.last_copy, text);
+    rt_buf_print(text, "%" PRId64 " ", claim.epoch);
+    position_print(claim.last_copy.position, text);
+    rt_buf_print(text, "%" PRIu64 " ", claim.last_copy.ledger_ms);
+}
+
+// Returns false if the producer makes none.
+static bool claim_read(const struct broker_producer *producer, struct claim *claim) {
+    struct rt_bytes text = replication_property_of(producer, REPLICATION_CLAIM_PROPERTY);
+    int64_t date_ms = 0;
+    const bool is_valid = holdings_take(&text, &claim->holdings) &&
+                          replication_number_take(&text, &claim->epoch) &&
+                          position_take(&text, &claim->last_copy.position) &&
+                          replication_number_take(&text, &date_ms);
+    claim->last_copy.ledger_ms = (uint64_t)date_ms;
+    return is_valid;
+}
+
+bool replication_active_has_lost(const struct broker_subscription *cursor,
+                                 const struct broker_producer *producer,
+                                 struct proto_ml_position confirmed) {
+    struct claim claim;
+    return followed_record_of(cursor) &&
+           (replication_loss_is_new(cursor, producer) ||
+            (claim_read(producer, &claim) && is_before(claim.last_copy.position, confirmed)));
 }
 
 bool replication_claim_is_refused(const char *why) {
@@ -315,7 +356,7 @@ struct replication_refill replication_refill_begin(struct broker_subscription *c
         holdings->ours.ledger < 0 || refill.state == REFILL_WHOLE ? REFILL_WHOLE : REFILL_IN_PART;
     replication_adoptions_renew(&refill.adoptions, holdings, copy, end);
     adoptions_store(cursor->cursor, &refill.adoptions);
-    if (is_before(holdings->theirs, copy.position)) {
+    if (lacks_own(holdings, copy.position, copy.ledger_ms)) {
         replication_cursor_position_set(cursor->cursor, SOURCE, copy.position);
         replication_lacks_note_lost(cursor, copy.position);
     }
@@ -338,51 +379,49 @@ void replication_refill_end(struct broker_subscription *cursor, struct replicati
 
 // THE CLUSTER THAT ANSWERS
 
-// Returns the last of the claimed messages of this cluster that its log has, or has trimmed. After
-// a restore or a new installation, ledgers have later dates.
-static struct proto_ml_position own_last_find(const struct broker_subscription *cursor,
-                                              const struct claim *claim) {
+// Finds the last of the claimed messages of this cluster that its log has, or has trimmed. After a
+// restore or a new installation, ledgers have later dates. If none is as new as the claimed one,
+// that is of another log, and its position says nothing.
+static void own_last_find(const struct broker_subscription *cursor,
+                          struct broker_dedup_last claimed, struct replication_holdings *held) {
     const struct managed_ledger *log = cursor->topic->log;
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
-    const struct proto_ml_position claimed = claim->last_copy;
-    const uint64_t date_ms = claim->holdings.theirs_ms;
-    struct proto_ml_position last = none;
-    replication_confirmed_load(cursor->cursor, &last);
-    for (size_t i = spans->count; i-- > 0 && is_before(last, claimed);) {
+    held->theirs = none;
+    replication_confirmed_load(cursor->cursor, &held->theirs);
+    held->theirs_ms = replication_confirmed_date(cursor->cursor);
+    for (size_t i = 0; i < spans->count; i++) {
         const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
         const struct proto_ml_position end = {span->ledger, (int64_t)span->entries - 1};
-        if (span->entries && span->ledger <= claimed.ledger && is_before(last, end) &&
-            (!date_ms || managed_ledger_date_of(log, span->ledger) <= date_ms))
-            last = end;
+        const uint64_t date_ms = managed_ledger_date_of(log, span->ledger);
+        if (!span->entries || (claimed.ledger_ms ? date_ms > claimed.ledger_ms
+                                                 : span->ledger > claimed.position.ledger))
+            continue;
+        if (is_before(held->theirs, end)) held->theirs = end;
+        if (held->theirs_ms < date_ms) held->theirs_ms = date_ms;
     }
-    return is_before(last, claimed) ? last : claimed;
+    if (!lacks_own(held, claimed.position, claimed.ledger_ms)) held->theirs = claimed.position;
 }
 
 // Without the record, copies would not get the offsets that they name.
 bool replication_claim_refuses(const struct broker_topic *topic,
                                const struct broker_producer *producer, struct rt_buf *why) {
-    struct rt_bytes text = replication_property_of(producer, REPLICATION_CLAIM_PROPERTY);
     const struct broker_standby *record = record_of(topic);
     struct claim claim;
-    int64_t epoch;
-    if (!holdings_take(&text, &claim.holdings) || !replication_number_take(&text, &epoch) ||
-        !position_take(&text, &claim.last_copy))
-        return false;
+    if (!claim_read(producer, &claim)) return false;
     rt_buf_clear(why);
-    if (!record || record->epoch < (uint64_t)epoch) {
+    if (!record || record->epoch < (uint64_t)claim.epoch) {
         rt_buf_print(why, IS_EARLY "%c", 0);
         return true;
     }
     if (!record->active[0]) return false;
     const struct broker_subscription *cursor = replication_cursor_of(producer);
-    const struct proto_ml_position own =
-        cursor && cursor->cursor ? own_last_find(cursor, &claim) : claim.holdings.theirs;
     const struct broker_dedup_last copy = broker_dedup_last_of(topic, producer->name);
-    const struct replication_holdings held = {copy.position, own, copy.ledger_ms,
-                                              managed_ledger_date_of(topic->log, own.ledger)};
+    struct replication_holdings held = {copy.position, claim.holdings.theirs, copy.ledger_ms,
+                                        claim.holdings.theirs_ms};
+    if (cursor && cursor->cursor) own_last_find(cursor, claim.last_copy, &held);
     const bool is_older = held.ours_ms && held.ours_ms < claim.holdings.ours_ms;
     if (!is_older && !is_before(held.ours, claim.holdings.ours) &&
-        !is_before(held.theirs, claim.holdings.theirs))
+        !lacks_own(&held, claim.holdings.theirs, claim.holdings.theirs_ms))
         return false;
     // The other cluster would set its messages aside, and may be the next one to be promoted.
     if (topic->settings.standby == BROKER_STANDBY_ASKS) {

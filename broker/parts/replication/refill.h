@@ -8,8 +8,12 @@
 // stores them, and an active cluster refuses them, so that they become an unsent tail (../standby).
 //
 // The active cluster claims with each producer, which first names the subscriptions, so that the
-// standby trims none of their messages. A former one claims once after each forced promotion,
-// and gets no holdings from a cluster that is in doubt of its role.
+// standby trims none of their messages. The standby claims once after each forced promotion, and
+// when a broker of the active cluster has started and shows a loss: its disks may be a snapshot.
+// It gets no holdings from a cluster that is in doubt of its role.
+//
+// A cluster that starts from a snapshot uses positions again. So wherever positions of its own
+// messages are compared, the dates of their ledgers are, too.
 //
 // Lost messages that the other cluster had itself published are adopted: they are sent, and named
 // in reports of positions, as if they had been published here. Its next message would hide that
@@ -23,6 +27,7 @@
 #include "broker/topic/topic.h"
 
 #define REPLICATION_CLAIM_PROPERTY "geminga.claim"
+#define REPLICATION_RUN_PROPERTY "geminga.run"  // when the producer's broker has started
 // The property with the unsent tails of a topic (../standby). Its replicators take it along.
 #define UNSENT_PROPERTY "geminga.unsent"
 // Refusals of a replicator's producer.
@@ -37,10 +42,11 @@ struct replication_holdings {
 };
 
 // One loss of the other cluster's own messages. Their copies up to `end` here are adopted if their
-// position there was behind `kept`.
+// position there was behind `kept`, or their ledger there is newer than `kept_ms`.
 struct replication_adoption {
     struct proto_ml_position end, kept;
     uint64_t source_ms;  // the latest date of their ledgers there
+    uint64_t kept_ms;    // the same of the messages up to `kept`; 0: not known
 };
 enum { REPLICATION_ADOPTIONS_MAX = 4 };
 struct replication_adoptions {
@@ -96,6 +102,11 @@ bool replication_compacted_is_owed(const struct broker_subscription *cursor);
 // Whether the producer, which is of the cursor's cluster, shows a loss that is not adopted.
 bool replication_loss_is_new(const struct broker_subscription *cursor,
                              const struct broker_producer *producer);
+// In a standby: whether the producer is of the active cluster, and shows that it has lost messages
+// of either cluster.
+bool replication_active_has_lost(const struct broker_subscription *cursor,
+                                 const struct broker_producer *producer,
+                                 struct proto_ml_position confirmed);
 // Whether the other cluster must have any message.
 bool replication_has_claim(const struct broker_subscription *cursor,
                            struct proto_ml_position confirmed);

@@ -41,6 +41,7 @@ struct common {
     struct broker_common common;
     struct replication_remotes *remotes;
     struct rt_list reloads;
+    int64_t run;            // see REPLICATION_RUN_PROPERTY
     struct rt_buf refusal;  // of the last producer that was refused for its claim
 };
 
@@ -52,6 +53,7 @@ static struct common *common_of(const struct broker_topics *topics) {
 static void replication_start(struct broker_topics *topics) {
     struct common *self = RT_NEW(struct common);
     self->remotes = replication_remotes_new(topics);
+    self->run = (int64_t)(rt_machine_wall_ns(rt_loop_machine(topics->loop)) / RT_NS_PER_MS);
     rt_list_init(&self->reloads);
     broker_common_add(topics, &self->common, &broker_part_replication);
 }
@@ -393,6 +395,7 @@ static void replicator_add(struct replication *self, const char *cluster,
     struct broker_replicator *replicator =
         broker_replicator_new(topic, common_of(topic->topics)->remotes, cluster);
     replicator->limit = *limit;
+    replicator->run = common_of(topic->topics)->run;
     if (config_of(topic))
         replicator->queue_size = (unsigned)config_of(topic)->replication.queue_size;
     if (!config_of(topic) || config_of(topic)->replication.copies_subscriptions)
@@ -473,12 +476,17 @@ static void replication_configure(struct broker_topic *topic) {
     replicators_update(topic);
 }
 
+// Returns the replicator to the cluster that the producer is of, or NULL.
+static struct broker_replicator *counterpart_of(const struct broker_producer *producer) {
+    const struct broker_subscription *cursor = replication_cursor_of(producer);
+    return cursor ? broker_replicator_of(cursor) : NULL;
+}
+
 // Returns the replicator that has to claim before the producer of its cluster may publish, or NULL.
 static struct broker_replicator *claimant_of(const struct broker_producer *producer) {
-    const struct broker_subscription *cursor = replication_cursor_of(producer);
-    struct broker_replicator *replicator = cursor ? broker_replicator_of(cursor) : NULL;
+    struct broker_replicator *replicator = counterpart_of(producer);
     bool claims = replicator && broker_replicator_claims(replicator);
-    return claims && replication_loss_is_new(cursor, producer) ? replicator : NULL;
+    return claims && replication_loss_is_new(replicator->cursor, producer) ? replicator : NULL;
 }
 
 // Positions in this topic may be named to the replicator's cluster, once this one sends to it.
@@ -488,6 +496,8 @@ static void replication_arrives(struct broker_topic *topic,
     managed_ledger_date_new_ledgers(topic->log);
     struct broker_replicator *claimant = claimant_of(producer);
     if (claimant) broker_replicator_claim_again(claimant);
+    struct broker_replicator *counterpart = counterpart_of(producer);
+    if (counterpart) broker_replicator_meet(counterpart, producer);
 }
 
 static bool replication_refuses(const struct broker_topic *topic,

@@ -1,5 +1,6 @@
 #include "broker/parts/replication/replicator.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -209,8 +210,8 @@ static void claim_refused(struct broker_replicator *self, const char *why) {
     if (!broker_replicator_claims(self) || !replication_holdings_read(why, &holdings))
         return replicator_fail(self, why);
     why = self->leads             ? "the standby lacks messages, which are sent again"
-          : refill_is_taken(self) ? "the promoted cluster lacks messages, which are sent again"
-                                  : "the promoted cluster lacks messages, which count as unsent";
+          : refill_is_taken(self) ? "the active cluster lacks messages, which are sent again"
+                                  : "the active cluster lacks messages, which count as unsent";
     replicator_fail(self, why);
     refill_begin(self, &holdings);
     rt_log_warn("broker", "%s topic=%s cluster=%s", why, self->topic->full, self->cluster);
@@ -239,6 +240,24 @@ void broker_replicator_claim_again(struct broker_replicator *self) {
     const struct proto_ml_position last = replication_last_copy_of(self->cursor).position;
     if (!broker_position_compare(last, self->doubted)) return;
     self->doubted = last;
+    broker_replicator_renew(self);
+}
+
+// Within one run of its broker, the active cluster loses messages only by a deletion of the topic.
+void broker_replicator_meet(struct broker_replicator *self,
+                            const struct broker_producer *producer) {
+    struct rt_bytes text = replication_property_of(producer, REPLICATION_RUN_PROPERTY);
+    int64_t run;
+    if (!replication_number_take(&text, &run) || run == self->partner_run) return;
+    self->partner_run = run;
+    if (broker_replicator_claims(self) ||
+        !replication_active_has_lost(self->cursor, producer, self->confirmed))
+        return;
+    // The status names the topic while a restored cluster waits for a promotion.
+    const struct broker_dedup_last copy = replication_last_copy_of(self->cursor);
+    if (replication_lacks_note_loss(producer, copy.position, copy.ledger_ms))
+        replication_positions_store_loss(self->cursor);
+    self->suspects_loss = true;
     broker_replicator_renew(self);
 }
 
@@ -299,6 +318,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
                                "the topic has partitions there and none here; make them equal");
     if (self->unchecked_epoch) replication_epoch_note_checked(self->cursor, self->unchecked_epoch);
     self->unchecked_epoch = 0;
+    self->suspects_loss = false;
     self->state = REPLICATOR_STARTED;
     self->busy_ns = rt_loop_now(self->loop);
     self->connected_ms = broker_stats_now_ms(self->topic->topics);
@@ -367,11 +387,16 @@ static void producer_open(struct broker_replicator *self) {
     rt_buf_print(&name, REPLICATION_CURSOR_PREFIX "%s-->%s", self->topic->topics->spaces.cluster,
                  self->cluster);
     rt_buf_append(&name, RT_BYTES("", 1));
-    if (self->topic->log) replication_log_describe(self->topic, self->confirmed, &log);
+    if (self->topic->log)
+        replication_log_describe(self->topic, self->confirmed, self->confirmed_ms, &log);
     if (broker_replicator_claims(self))
         replication_claim_print(self->cursor, self->confirmed, &claim);
-    struct proto_pulsar_property properties[5];
+    struct proto_pulsar_property properties[6];
     size_t count = 0;
+    char run[24];
+    snprintf(run, sizeof(run), "%" PRId64 " ", self->run);
+    properties[count++] = (struct proto_pulsar_property){RT_BYTES_LITERAL(REPLICATION_RUN_PROPERTY),
+                                                         rt_bytes_of(run)};
     if (claim.size)
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(REPLICATION_CLAIM_PROPERTY), rt_buf_bytes(&claim)};
@@ -486,6 +511,7 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
     self->doubts_copies = cursor->cursor && replication_doubt_is_stored(cursor->cursor);
     self->confirmed = (struct proto_ml_position){-1, -1};
     if (cursor->cursor) replication_confirmed_load(cursor->cursor, &self->confirmed);
+    if (cursor->cursor) self->confirmed_ms = replication_confirmed_date(cursor->cursor);
     if (cursor->cursor) replication_compacted_open(&self->compacted, cursor, false);
     self->leads = replication_leads(cursor);
     self->unchecked_epoch = replication_unchecked_epoch(cursor);
@@ -505,7 +531,7 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
 
 void broker_replicator_close(struct broker_replicator *self) {
     self->is_closing = true;
-    self->leads = false;
+    self->leads = self->suspects_loss = false;
     self->unchecked_epoch = 0;
     self->cursor = NULL;
     rt_list_remove(&self->link);

@@ -80,6 +80,7 @@ struct broker_replicator {
     bool needs_schema;                   // the other cluster admits no producer without one
     bool doubts_copies;                  // stored with the cursor
     struct proto_ml_position confirmed;  // its last confirmed message; ledger -1: none
+    uint64_t confirmed_ms;               // see replication_confirmed_date
     bool has_resumed;                    // this producer has sent a message
     bool is_from_start;                  // it began with the first entry of the topic
     uint64_t offered;                    // entries after this ordinal were never sent
@@ -89,6 +90,8 @@ struct broker_replicator {
     bool leads;                        // the other cluster is this one's standby
     uint64_t unchecked_epoch;          // see replication_unchecked_epoch
     struct proto_ml_position doubted;  // the last copy for which it has claimed again
+    int64_t run, partner_run;          // of this broker, and of the last producer from there
+    bool suspects_loss;                // in the active cluster, until that has accepted a claim
     struct replication_refill refill;
     struct {  // the offsets of the last entry without a stamp that a standby was to get
         struct broker_offset_query query;
@@ -123,12 +126,14 @@ void broker_replicator_rewind(struct broker_replicator *self);  // its cursor wa
 // The topic may have got or lost a queue, or this cluster may have become the active one.
 void broker_replicator_follow_topic(struct broker_replicator *self);
 static inline bool broker_replicator_claims(const struct broker_replicator *self) {
-    return self->leads || self->unchecked_epoch;
+    return self->leads || self->unchecked_epoch || self->suspects_loss;
 }
 // Replaces the producer at once. Only a new one names a queue or unsent tails, or makes a claim.
 void broker_replicator_renew(struct broker_replicator *self);
 // The other cluster seems to have lost messages of its own, which a new claim will show.
 void broker_replicator_claim_again(struct broker_replicator *self);
+// The producer of the other cluster's replicator has arrived. A standby may have to claim.
+void broker_replicator_meet(struct broker_replicator *self, const struct broker_producer *producer);
 // An entry of a non-persistent topic. It is dropped if it cannot be sent at once.
 void broker_replicator_pass(struct broker_replicator *self, const struct broker_entry_facts *facts,
                             struct rt_slice entry);

@@ -18,7 +18,7 @@ struct replicated_send {
     struct rt_list link;
     struct broker_replicator *replicator;
     uint64_t ordinal;  // 0: of the compacted ledger, or in no log
-    uint64_t published_ms;
+    uint64_t published_ms, ledger_ms;
     struct proto_ml_position position;  // ledger -1: of a non-persistent topic
     struct broker_stored stored;
     bool is_marker;

@@ -23,10 +23,13 @@ static void doubt_set(struct broker_replicator *self, bool doubts) {
     replication_doubt_store(self->cursor->cursor, doubts, self->confirmed);
 }
 
-static void confirmed_raise(struct broker_replicator *self, struct proto_ml_position position) {
-    if (broker_position_compare(position, self->confirmed) <= 0 || !self->cursor) return;
-    self->confirmed = position;
-    replication_doubt_store(self->cursor->cursor, self->doubts_copies, position);
+static void confirmed_raise(struct broker_replicator *self, const struct replicated_send *sent) {
+    if (broker_position_compare(sent->position, self->confirmed) <= 0 || !self->cursor) return;
+    self->confirmed = sent->position;
+    replication_doubt_store(self->cursor->cursor, self->doubts_copies, sent->position);
+    if (sent->ledger_ms <= self->confirmed_ms) return;
+    self->confirmed_ms = sent->ledger_ms;
+    replication_confirmed_date_store(self->cursor->cursor, sent->ledger_ms);
 }
 
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal) {
@@ -43,7 +46,7 @@ static void confirmed(struct broker_replicator *self, const struct replicated_se
     if (!sent->ordinal && !sent->is_marker && self->cursor && self->state == REPLICATOR_STARTED)
         replication_compacted_confirm(&self->compacted, self->cursor, sent->position);
     if (!sent->is_marker) doubt_set(self, false);
-    if (!sent->is_marker) confirmed_raise(self, sent->position);
+    if (!sent->is_marker) confirmed_raise(self, sent);
     // Reading stops while the queue is full, and some entries wait until it is empty.
     if (self->state == REPLICATOR_STARTED && (!self->has_entries || !self->in_flight))
         rt_flush_later(self->loop, &self->flush);
@@ -108,6 +111,7 @@ static client_result entry_send(struct broker_replicator *self, const struct man
     sent->replicator = self;
     sent->ordinal = entry->ordinal;
     sent->published_ms = facts->publish_ms;
+    sent->ledger_ms = copy.ledger_ms;
     sent->is_marker = facts->is_marker;
     sent->is_new = entry->ordinal > self->offered;
     sent->stored = (struct broker_stored){entry->payload.size, facts->messages, facts->is_chunk};

@@ -54,14 +54,17 @@ static bool position_take(const json_t *numbers, size_t at, struct proto_ml_posi
 }
 
 static bool tail_take(const json_t *numbers, struct unsent_tail *tail) {
-    enum { FRONT = 6, EACH = 4 };
+    enum { FRONT = 6, EACH = 5 };
     const size_t size = json_array_size(numbers);
     if (size < FRONT || (size - FRONT) % EACH || (size - FRONT) / EACH > REPLICATION_ADOPTIONS_MAX)
         return false;
     for (size_t at = FRONT; at < size; at += EACH) {
         struct replication_adoption *item = &tail->adoptions.items[tail->adoptions.count++];
-        if (!position_take(numbers, at, &item->end) || !position_take(numbers, at + 2, &item->kept))
+        const json_t *kept_ms = json_array_get(numbers, at + 4);
+        if (!position_take(numbers, at, &item->end) ||
+            !position_take(numbers, at + 2, &item->kept) || !json_is_integer(kept_ms))
             return false;
+        item->kept_ms = (uint64_t)json_integer_value(kept_ms);
     }
     const json_t *date = json_array_get(numbers, 4), *is_copied = json_array_get(numbers, 5);
     tail->date_ms = (uint64_t)json_integer_value(date);
@@ -108,6 +111,8 @@ void unsent_record_encode(const struct unsent_record *record, struct rt_buf *out
         for (size_t a = 0; a < tail->adoptions.count; a++) {
             position_add(numbers, tail->adoptions.items[a].end);
             position_add(numbers, tail->adoptions.items[a].kept);
+            json_array_append_new(numbers,
+                                  json_integer((json_int_t)tail->adoptions.items[a].kept_ms));
         }
         json_array_append_new(tails, numbers);
     }

@@ -66,5 +66,7 @@ void disk_directories_copy(struct rt_machine *machine, const char *from, const c
 
 void disk_job_run(struct rt_machine *machine, enum disk_job job) {
     if (job == DISKS_BACK_UP) return disk_directories_copy(machine, "", "backup-");
+    if (job == DISKS_BACK_UP_2) return disk_directories_copy(machine, "", "second-");
+    if (job == DISKS_RESTORE_2) return disk_directories_copy(machine, "second-", "");
     disk_directories_copy(machine, job == DISKS_RESTORE ? "backup-" : NULL, "");
 }

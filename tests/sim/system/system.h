@@ -151,7 +151,7 @@ void region_create(unsigned region);
 void region_kill(unsigned region, enum rt_sim_crash_kind kind);
 void region_start(unsigned region);
 void region_found(unsigned region);  // on empty disks; starts it
-enum disk_job { DISKS_BACK_UP, DISKS_RESTORE, DISKS_ERASE };
+enum disk_job { DISKS_BACK_UP, DISKS_RESTORE, DISKS_ERASE, DISKS_BACK_UP_2, DISKS_RESTORE_2 };
 void region_disks(unsigned region, enum disk_job job);  // kills the region first
 unsigned region_broker_count(void);
 struct rt_sim_node *region_broker(unsigned region, unsigned number);

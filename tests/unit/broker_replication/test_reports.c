@@ -105,3 +105,10 @@ Test(broker_reports, restored_log_lacks_what_it_has_sent_since) {
     cr_expect_not(has("-1 -1 ", 0, 0), "it is installed anew");
     cr_expect(has("", 7, 10), "an older broker describes nothing");
 }
+
+Test(broker_reports, log_of_an_earlier_snapshot_is_known_by_its_dates) {
+    const struct rt_bytes log = RT_BYTES_LITERAL("7 3 -1 100 0 7 100 10 9 500 4 12 900 50 ");
+    cr_expect(replication_log_is_older(log, 300));
+    cr_expect_not(replication_log_is_older(log, 500) || replication_log_is_older(log, 50));
+    cr_expect_not(replication_log_is_older(RT_BYTES_LITERAL("7 3 -1 0 0 "), 300), "not known");
+}

@@ -10,7 +10,7 @@ static const char record_text[] =
     "\"isPeerAway\":false,\"isRestored\":true,\"beat\":52,\"resumedBeat\":40,\"copyBeat\":7}";
 static const char tails_text[] =
     "{\"cluster\":\"west\",\"found\":3,\"tails\":"
-    "[[9,0,11,4,500,true],[7,10,12,0,600,false,8,2,3,5]]}";
+    "[[9,0,11,4,500,true],[7,10,12,0,600,false,8,2,3,5,400]]}";
 
 Test(standby_records, record_of_a_namespace_has_its_golden_text) {
     struct broker_standby record;

@@ -152,12 +152,13 @@ static bool is_same(const struct arrival *self, const struct broker_subscription
 // A crash or a restore can take the mark from a subscription that has begun to travel in a standby
 // namespace. Its copy then brings the mark back. If a client or its dead letters make it a
 // replicated one first, the other one follows.
-static void class_follow(const struct arrival *self, struct broker_subscription *subscription) {
+static void class_follow(const struct arrival *self, struct broker_subscription *subscription,
+ bool is_common) {
     static const int64_t yes = 1;
     const struct rt_bytes name = rt_bytes_of(subscription->name);
     const int64_t flags = replication_group_load(subscription).flags;
     if (self->head.subscription.class == REPORT_OF_SHARE_GROUP &&
-        (flags & REPLICATION_GROUP_IS_OF_ACTIVE) && is_same(self, subscription) &&
+        (flags & REPLICATION_GROUP_IS_OF_ACTIVE) && is_common &&
         !broker_subscription_is_replicated(subscription))
         managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
     if (self->head.subscription.class != REPORT_OF_PULSAR ||
@@ -179,7 +180,7 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
         return false;
     const bool is_common = is_same(self, subscription);
     const bool is_older = replication_precedes(subscription, head->subscription.late_epoch);
-    if (!is_older) class_follow(self, subscription);
+    if (!is_older) class_follow(self, subscription, is_common);
     if (is_older || positions_class_of(subscription) != head->subscription.class) {
         replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, !self->deleted_ms);
         replication_note_conflict(subscription);

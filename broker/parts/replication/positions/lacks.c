@@ -1,5 +1,6 @@
 // The description of a log is a list of numbers, each followed by a space: ledger and entry of the
-// confirmed message, then id, date and entries of the ledgers from that one on.
+// confirmed message, then id, date and entries of the ledgers from that one on. In front of
+// them the ledger -1 stands for the ledgers of all confirmed messages, with their latest date.
 #include "broker/parts/replication/positions/lacks.h"
 
 #include <inttypes.h>
@@ -33,10 +34,11 @@ static const int64_t yes = 1;
 // The other cluster's last message lies near `confirmed`, or near the end if a crash has set the
 // cursor back over ledgers of copies.
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position confirmed,
-                              struct rt_buf *text) {
+                              uint64_t confirmed_ms, struct rt_buf *text) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     unsigned count = 0;
-    rt_buf_print(text, "%" PRId64 " %" PRId64 " ", confirmed.ledger, confirmed.entry);
+    rt_buf_print(text, "%" PRId64 " %" PRId64 " -1 %" PRIu64 " 0 ", confirmed.ledger,
+                 confirmed.entry, confirmed_ms);
     for (size_t i = 0; i < spans->count; i++) {
         if (count == LEDGERS_MAX && spans->count - i > LEDGERS_MAX) i = spans->count - LEDGERS_MAX;
         const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
@@ -71,6 +73,19 @@ bool replication_log_has(struct rt_bytes text, struct proto_ml_position position
             return position.entry < entries && (uint64_t)date_ms <= latest_ms;
     }
     return false;
+}
+
+bool replication_log_is_older(struct rt_bytes text, uint64_t latest_ms) {
+    int64_t ledger, date_ms, entries;
+    bool is_older = false;
+    if (!replication_number_take(&text, &ledger) || !replication_number_take(&text, &entries))
+        return false;
+    while (replication_number_take(&text, &ledger) && replication_number_take(&text, &date_ms) &&
+           replication_number_take(&text, &entries)) {
+        if (ledger < 0) is_older = date_ms && (uint64_t)date_ms < latest_ms;
+        if ((uint64_t)date_ms == latest_ms) return false;
+    }
+    return is_older;
 }
 
 static uint64_t ordinal_of(const struct broker_subscription *cursor, const char *name) {

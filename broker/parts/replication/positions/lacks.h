@@ -20,12 +20,16 @@
 // The property of a replicator's producer by which it says what its log has.
 #define REPLICATION_LOG_PROPERTY "geminga.log"
 // Appends its value. `confirmed`: the last message that the other cluster has confirmed.
+// `confirmed_ms`: see replication_confirmed_date.
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position confirmed,
-                              struct rt_buf *text);
+                              uint64_t confirmed_ms, struct rt_buf *text);
 // Whether the described log has, or once had, the entry. `latest_ms`: no ledger is meant that is
 // newer. True if the text is malformed. Pure.
 bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
                          uint64_t latest_ms);
+// Whether the log has never had a ledger as new as `latest_ms`, except such as began later. Then it
+// is of an earlier snapshot, and its positions say nothing. False if that is not known. Pure.
+bool replication_log_is_older(struct rt_bytes text, uint64_t latest_ms);
 
 // Takes a number, and the space behind it, from the front of such a text.
 bool replication_number_take(struct rt_bytes *text, int64_t *number);

@@ -89,6 +89,141 @@ Test(sim_system, restores_a_snapshot_of_a_former_standby_does_not_become_active)
     script_check(snapshot_from_before_the_switch, WITHOUT_DEVICES, 0);
 }
 
+// How often each message was read in each region: in its topic, and in TOPIC-unsent.
+static unsigned in_topic[2][MESSAGES_MAX], in_unsent[2][MESSAGES_MAX];
+
+static void topic_take(struct audience_place place, struct rt_bytes data) {
+    in_topic[place.region][oracle_identify(place, data) - messages]++;
+}
+
+static void unsent_take(struct audience_place place, struct rt_bytes data) {
+    in_unsent[place.region][oracle_identify(place, data) - messages]++;
+}
+
+// Both regions have each confirmed message once: from `first` up to `end` as an unsent one.
+static void messages_check(unsigned first, unsigned end) {
+    time_pass(SECONDS(15));
+    for (unsigned r = 0; r < 2; r++) {
+        const struct audience_place place = {r, 0, READER};
+        const char *name = r == EAST ? "all-of-east" : "all-of-west";
+        subscribe(r, name, "");
+        reader_start(place, "persistent://" SPACE "/orders", name, topic_take);
+        unsent_reader_start(place, "orders", unsent_take);
+    }
+    time_pass(SECONDS(5));
+    for (unsigned i = 0; i < 2 * message_count; i++) {
+        const unsigned at = i / 2, r = i % 2, is_unsent = first <= at && at < end;
+        if (messages[at].state == CONFIRMED &&
+            (in_topic[r][at] != !is_unsent || in_unsent[r][at] != is_unsent))
+            rule_broken("the script", "%s has %s %u times, and %u times as unsent", region_names[r],
+                        message_text(&messages[at]), in_topic[r][at], in_unsent[r][at]);
+    }
+}
+
+// The operator lets the snapshot go on without its standby, so no beat shows the loss.
+static void snapshot_goes_on_alone(void) {
+    regions_separate(true);
+    halt(EAST, DISKS_RESTORE);
+    start(EAST);
+    CHECK(roles_request(EAST, "promote") == 200);
+    time_pass(SECONDS(2));
+    CHECK(takes_message(EAST));
+    adopt(EAST);
+    regions_separate(false);
+}
+
+static void active_loses_its_messages(void) {
+    CHECK(takes_message(EAST));
+    snapshot_take(EAST);
+    const unsigned first = message_count;
+    CHECK(takes_message(EAST));
+    const unsigned end = message_count;
+    snapshot_goes_on_alone();
+    messages_check(first, end);
+    CHECK(!shows(WEST, STATUS_PATH, "lostMessages"));
+    switch_to(WEST);
+}
+
+static void active_loses_messages_of_the_standby(void) {
+    CHECK(takes_message(EAST));
+    snapshot_take(EAST);
+    switch_to(WEST);
+    const unsigned first = message_count;
+    CHECK(takes_message(WEST));
+    const unsigned end = message_count;
+    switch_to(EAST);
+    snapshot_start(EAST);
+    CHECK(roles_request(EAST, "promote") == 200);
+    messages_check(first, end);
+}
+
+Test(sim_system, restores_what_the_active_cluster_goes_on_without_is_set_aside) {
+    script_check(active_loses_its_messages, WITHOUT_DEVICES, 0);
+    script_check(active_loses_messages_of_the_standby, WITHOUT_DEVICES, 0);
+}
+
+static void nothing_set_aside_before_the_promotion(void) {
+    active_put_back();
+    CHECK(roles_request(WEST, "promote") == 200);
+    messages_check(0, 0);
+}
+
+static void topic_deleted_in_the_active_cluster(void) {
+    CHECK(takes_message(EAST));
+    CHECK(rest(EAST, "DELETE", NULL, TOPIC_PATH "?force=true", "orders") / 100 == 2);
+    time_pass(SECONDS(10));
+    CHECK(takes_message(EAST));
+    CHECK(!shows(WEST, "/admin/v2/persistent/" SPACE, "orders-unsent"));
+}
+
+Test(sim_system, restores_nothing_is_set_aside_for_a_waiting_cluster_or_a_deleted_topic) {
+    script_check(nothing_set_aside_before_the_promotion, WITHOUT_DEVICES, 0);
+    script_check(topic_deleted_in_the_active_cluster, WITHOUT_DEVICES, 0);
+}
+
+// TWO SNAPSHOTS. After the first one has started, its messages get positions that the second has.
+
+// Returns the first message that the second snapshot lacks.
+static unsigned second_snapshot_prepare(void) {
+    CHECK(takes_message(EAST));
+    snapshot_take(EAST);
+    for (unsigned i = 0; i < 6; i++) {
+        CHECK(takes_message(EAST));
+        CHECK(rest(EAST, "PUT", NULL, TOPIC_PATH "/unload", "orders") / 100 == 2);
+    }
+    halt(EAST, DISKS_BACK_UP_2);
+    start(EAST);
+    switch_to(WEST);
+    snapshot_start(EAST);
+    switch_to(EAST);
+    const unsigned first = message_count;
+    CHECK(takes_message(EAST));
+    return first;
+}
+
+static void standby_from_two_snapshots(void) {
+    second_snapshot_prepare();
+    switch_to(WEST);
+    halt(EAST, DISKS_RESTORE_2);
+    start(EAST);
+    adopt(EAST);
+    messages_check(0, 0);
+}
+
+static void active_from_two_snapshots(void) {
+    const unsigned first = second_snapshot_prepare();
+    halt(EAST, DISKS_RESTORE_2);
+    start(EAST);
+    adopt(EAST);
+    CHECK(roles_request(EAST, "promote") == 200);
+    messages_check(first, message_count);
+}
+
+Test(sim_system, restores_a_second_snapshot_does_not_hide_the_messages_of_the_first) {
+    script_check(standby_from_two_snapshots, WITHOUT_DEVICES, 0);
+    script_check(active_from_two_snapshots, WITHOUT_DEVICES, 0);
+}
+
 // THE STANDBY BEFORE ITS ADOPTION
 
 static struct rt_loop *device_loop;
