@@ -191,24 +191,42 @@ static void offload_look_after(struct broker_part *part) {
         release_start(self);
 }
 
-// The cluster claims the store of the topic's newest objects before it changes any of them, also if
-// an earlier release has written them.
-static void store_follow(struct broker_offload *self) {
+static bool is_same_place(const struct proto_ml_offload_driver *a,
+                          const struct proto_ml_offload_driver *b) {
+    bool is_same = rt_bytes_equal(a->name, b->name) && a->property_count == b->property_count;
+    for (size_t i = 0; is_same && i < a->property_count; i++)
+        is_same = rt_bytes_equal(a->properties[i].key, b->properties[i].key) &&
+                  rt_bytes_equal(a->properties[i].value, b->properties[i].value);
+    return is_same;
+}
+
+// The cluster claims every store in which it could delete objects of the topic, also if an earlier
+// release has written them. A snapshot of its disks could delete in the same, and must meet it
+// there.
+static void stores_follow(struct broker_offload *self) {
     struct offload_storage *storage = self->part.topic->topics->storage->context.offload;
     const struct proto_ml_info *info = managed_ledger_stored(self->part.topic->log);
     struct offload_routes routes;
-    size_t count = info->ledger_count;
-    while (count && !info->ledgers[count - 1].offload.complete) count--;
-    if (!count || offload_place_lender(&info->ledgers[count - 1].offload.driver).size) return;
-    offload_routes_find(storage, self->settings, &info->ledgers[count - 1].offload.driver, &routes);
-    if (routes.items[0].store) offload_custody_follow(storage, routes.items[0].store);
+    const struct proto_ml_offload_driver *last = NULL;
+    for (size_t i = 0; i < info->ledger_count; i++) {
+        const struct proto_ml_offload_driver *place = &info->ledgers[i].offload.driver;
+        const struct rt_bytes lender = offload_place_lender(place);
+        if (!info->ledgers[i].offload.complete || (last && is_same_place(place, last)) ||
+            (lender.size && !offload_custody_inherits(storage, lender)))
+            continue;
+        last = place;
+        offload_routes_find(storage, self->settings, place, &routes);
+        for (unsigned r = 0; r < routes.count; r++) {
+            if (routes.items[r].store) offload_custody_follow(storage, routes.items[r].store);
+        }
+    }
 }
 
 static void folder_identify(struct broker_offload *self) {
     struct broker_topic *topic = self->part.topic;
     if (self->identified == self->settings) return;
     self->identified = self->settings;
-    store_follow(self);
+    stores_follow(self);
     if (offload_folder_is_inherited(self->settings, managed_ledger_stored(topic->log)))
         offload_folder_adopt(topic->topics->storage->context.offload, self->settings, true);
 }

@@ -130,6 +130,22 @@ class Copies(StoreCase):
         original.restart()
         wait_until("the former original stands back", lambda: copy_problems(original))
 
+    def test_an_original_renews_its_claim_also_in_a_store_that_only_its_older_ledgers_name(self):
+        original = self.enterContext(self.server())
+        publish(original, "kept", ["a"])
+        offload(original, "kept")
+        later = self.enterContext(tempfile.TemporaryDirectory())
+        config = Path(original.folder.name, "broker.conf")
+        config.write_text(config.read_text().replace(str(self.store), later))
+        original.restart()
+        publish(original, "kept", ["b"])
+        offload(original, "kept")
+        original.end(signal.SIGTERM)
+        claim, = self.store.glob("geminga-claim-*")
+        before = claim.read_bytes()
+        original.start()
+        wait_until("the original renews its claim", lambda: claim.read_bytes() != before)
+
     def test_a_rehearsal_looks_for_its_original_at_the_place_of_the_backup(self):
         original, copy = self.enterContext(KafkaStandalone([], "east")), KafkaStandalone([], "east")
         place, key = self.store / "backups", self.store / "key"
