@@ -245,7 +245,7 @@ static int run_restore(const struct cli_call *call) {
 }
 
 static const struct cli_command *const parts[] = {&restore_command_status, &restore_command_adopt,
-                                                  &restore_command_topics};
+                                                  &restore_command_finish, &restore_command_topics};
 static const size_t part_count = sizeof(parts) / sizeof(parts[0]);
 
 const struct cli_command cli_command_restore = {

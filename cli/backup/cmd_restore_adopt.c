@@ -1,4 +1,5 @@
-// `geminga restore adopt`: a copy of a cluster takes the place of its original.
+// `geminga restore adopt`: a copy of a cluster takes the place of its original. `geminga restore
+// finish`: it has all its subscriptions again.
 #include <stdio.h>
 
 #include "cli/admin/admin_session.h"
@@ -22,6 +23,8 @@ static const struct rt_option options[] = {
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option_table table = {
     .name = "restore", .options = options, .count = sizeof(options) / sizeof(options[0])};
+static const struct rt_option_table access_table = {
+    .name = "restore", .options = options + 1, .count = sizeof(options) / sizeof(options[0]) - 1};
 
 static int adopt(struct admin_session *session, bool is_forced) {
     const char *path = is_forced ? "restore/adopt?force=true" : "restore/adopt";
@@ -38,19 +41,36 @@ static int adopt(struct admin_session *session, bool is_forced) {
     return CLI_FAILED;
 }
 
-static int run(const struct cli_call *call) {
+static int finish(struct admin_session *session, bool is_forced) {
+    (void)is_forced;
+    if (!admin_ask(session, "POST", "restore/finish", RT_BYTES(NULL, 0))) return CLI_FAILED;
+    if (session->status != 204) return admin_answer_show(session, "POST");
+    puts("The positions of subscriptions that are created from now on are not held back.");
+    return CLI_OK;
+}
+
+static int run(const struct cli_call *call, const char *name,
+               int (*ask)(struct admin_session *session, bool is_forced)) {
     static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
     struct adopt_config config = {0};
     struct admin_session session;
-    int status = pulsar_config_load(call, command_name, shorts, 1, &config, NULL, NULL);
+    int status = pulsar_config_load(call, name, shorts, 1, &config, NULL, NULL);
     if (status) return status;
-    status = admin_session_open(&session, command_name, &config.access);
+    status = admin_session_open(&session, name, &config.access);
     if (!status) {
-        status = adopt(&session, config.is_forced);
+        status = ask(&session, config.is_forced);
         admin_session_close(&session);
     }
-    rt_config_fini(&table, &config);
+    rt_config_fini(call->command->options, &config);
     return status;
+}
+
+static int run_adopt(const struct cli_call *call) {
+    return run(call, command_name, adopt);
+}
+
+static int run_finish(const struct cli_call *call) {
+    return run(call, "restore finish", finish);
 }
 
 const struct cli_command restore_command_adopt = {
@@ -62,5 +82,17 @@ const struct cli_command restore_command_adopt = {
         "and takes no backups. Afterwards it also deletes what it has put off. Never adopt a "
         "rehearsal: it would delete objects that the original needs.",
     .options = &table,
-    .run = run,
+    .run = run_adopt,
+};
+
+const struct cli_command restore_command_finish = {
+    .name = "finish",
+    .summary = "Say that an adopted cluster has all its replicated subscriptions again.",
+    .usage = "[FLAGS]",
+    .about =
+        "Regions of Apache Pulsar or of Geminga before 0.4 cannot tell what a restored cluster "
+        "lacks, so its subscriptions keep their positions from them. Subscriptions that are "
+        "created after this command count as new ones, and are not held back.",
+    .options = &access_table,
+    .run = run_finish,
 };

@@ -4,7 +4,7 @@
 
 #include "cli/shared/command.h"
 
-extern const struct cli_command restore_command_adopt, restore_command_status,
-    restore_command_topics;
+extern const struct cli_command restore_command_adopt, restore_command_finish,
+    restore_command_status, restore_command_topics;
 
 #endif

@@ -273,8 +273,8 @@ static void consume_in(unsigned at) {
     pass_s(10);
 }
 
-// West loses ten messages that only east has then, and is adopted.
-static void west_restore(void) {
+// West loses ten messages that only east has then.
+static void west_lose(void) {
     has_old_partners = true;
     pair_build(NULL, NULL);
     ask(EAST, "PUT", TOPIC "/subscription/s?replicated=true", "");
@@ -283,9 +283,26 @@ static void west_restore(void) {
     pass_s(20);
     rt_sim_crash(regions.items[WEST].writer.sim_node, RT_SIM_KILL);
     ask(WEST, "DELETE", TOPIC "?force=true", "");
+}
+
+static void west_adopt(void) {
     ask(WEST, "POST", "/admin/v2/restore/adopt?force=true", "");
+}
+
+static void east_publish(void) {
     rt_sim_start(regions.items[EAST].writer.sim_node);
     pass_s(20);
+}
+
+static void west_restore(void) {
+    west_lose();
+    west_adopt();
+    east_publish();
+}
+
+static void lost_messages_consume(void) {
+    consume_in(EAST);
+    for (unsigned i = 0; i < 10; i++) cr_assert(regions.traveller.got[WEST][i], "%u is lost", i);
 }
 
 static unsigned repeats_in(unsigned at) {
@@ -299,8 +316,7 @@ Test(sim_replication, restored_region_acknowledges_nothing_in_an_old_partner_unt
     consume_in(WEST);
     ask(WEST, "PUT", TOPIC "/unload", "");
     consume_in(WEST);
-    consume_in(EAST);
-    for (unsigned i = 0; i < 10; i++) cr_assert(regions.traveller.got[WEST][i], "%u is lost", i);
+    lost_messages_consume();
     consume_in(WEST);
     cr_expect_eq(repeats_in(EAST), 0);
     rt_sim_free(regions.sim);
@@ -311,6 +327,43 @@ Test(sim_replication, operator_lets_the_position_of_a_restored_region_travel) {
     consume_in(WEST);
     ask(WEST, "POST", TOPIC "/subscription/s/replicatedSubscriptionStatus", "true");
     consume_in(WEST);
+    cr_expect_eq(repeats_in(EAST), 0);
+    rt_sim_free(regions.sim);
+}
+
+// West has made snapshots with east before it is adopted.
+Test(sim_replication, restored_region_holds_its_positions_also_while_the_old_partner_is_away) {
+    west_lose();
+    east_publish();
+    ask(WEST, "PUT", TOPIC "/subscription/s?replicated=true", "{\"ledgerId\":-1,\"entryId\":-1}");
+    pass_s(10);
+    rt_sim_crash(regions.items[EAST].broker.sim_node, RT_SIM_KILL);
+    pass_s(10);
+    west_adopt();
+    consume_in(WEST);
+    rt_sim_start(regions.items[EAST].broker.sim_node);
+    pass_s(60);
+    lost_messages_consume();
+    rt_sim_free(regions.sim);
+}
+
+// West gets the topic and the subscription again only after this time.
+static void west_restore_late(uint64_t hours, bool is_finished) {
+    west_lose();
+    west_adopt();
+    if (is_finished) ask(WEST, "POST", "/admin/v2/restore/finish", "");
+    rt_sim_clock_jump(regions.items[WEST].broker.sim_node, (int64_t)(hours * 3600 * RT_NS_PER_S));
+    pass_s(10);
+    ask(WEST, "DELETE", TOPIC "?force=true", "");
+    east_publish();
+    consume_in(WEST);
+}
+
+Test(sim_replication, restored_region_holds_new_subscriptions_until_the_operator_finishes) {
+    west_restore_late(25, false);
+    lost_messages_consume();
+    rt_sim_free(regions.sim);
+    west_restore_late(0, true);
     cr_expect_eq(repeats_in(EAST), 0);
     rt_sim_free(regions.sim);
 }

@@ -63,6 +63,16 @@ static void post_adopt(struct admin_call *call) {
     if (admin_path(call, BACKUP_RESTORED_PATH)) admin_read(call, source_ask);
 }
 
+static bool finish(struct admin_call *call, json_t *record) {
+    if (offload_custody_finish(call->site->topics->storage->offload, record)) return true;
+    admin_refuse(call, 409, "This cluster has not been adopted: run 'geminga restore adopt' first");
+    return false;
+}
+
+static void post_finish(struct admin_call *call) {
+    if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update_or_create(call, finish, admin_finish);
+}
+
 static void progress_read(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "This cluster was not made by geminga restore");
     json_t *record = admin_record(call);
@@ -78,5 +88,7 @@ static const struct admin_route routes[] = {
      .help = "Get how far a restored cluster has copied its backup to the bookies"},
     {"POST", "/admin/v2/restore/adopt", ADMIN_SUPERUSER, post_adopt, sizeof(struct adopt_call),
      .help = "Let this copy of a cluster delete objects, replicate and take backups"},
+    {"POST", "/admin/v2/restore/finish", ADMIN_SUPERUSER, post_finish,
+     .help = "Say that subscriptions which are created from now on were not lost by the restore"},
 };
 const struct admin_table admin_custody = ADMIN_TABLE(routes);

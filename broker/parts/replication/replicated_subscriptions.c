@@ -461,7 +461,8 @@ static bool hold_check(struct sent *sent, const struct broker_subscription *subs
             "broker",
             "the position of a subscription stays here, since this cluster was restored and "
             "another one cannot tell what it lacks; consume it there, or run 'topics "
-            "set-replicated-subscription-status --enable' topic=%s subscription=%s",
+            "set-replicated-subscription-status --enable'; new subscriptions are held until "
+            "'geminga restore finish' topic=%s subscription=%s",
             subscription->topic->full, subscription->name);
     sent->has_reported_hold = is_held;
     return is_held;
@@ -475,7 +476,8 @@ static void update_send(struct replicated_subscriptions *self,
     consumed_note(sent, subscription);
     if (sent->consumed > done) sent->consumed = done;  // it was reset
     const struct snapshot *snapshot = snapshot_of(self, sent->consumed);
-    if (snapshot && sent->local < snapshot->local && !hold_check(sent, subscription)) {
+    if (snapshot && sent->local < snapshot->local && !hold_check(sent, subscription) &&
+        !replication_may_be_held(subscription)) {
         struct replication_marker marker = {
             .type = REPLICATION_UPDATE, .id = rt_bytes_of(subscription->name), .is_reported = true};
         positions_copy(&marker, snapshot);

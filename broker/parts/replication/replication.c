@@ -200,7 +200,7 @@ bool broker_replication_view(const struct broker_subscription *cursor,
 
 static void hold_consider(const struct replication *self,
                           const struct broker_replicator *replicator) {
-    if (!broker_replicator_has_additions(replicator) && replication_hold_begin(replicator->cursor))
+    if (replication_hold_decide(replicator->cursor, !broker_replicator_has_additions(replicator)))
         replicated_subscriptions_void_snapshot(self->subscriptions);
 }
 
@@ -245,8 +245,10 @@ static void subscriptions_fire(struct rt_timer *timer) {
     bool is_connected = true;
     if (self->part.topic->state != BROKER_TOPIC_READY) return;
     rt_list_each (node, &self->replicators) {
-        const struct broker_replicator *replicator =
+        struct broker_replicator *replicator =
             rt_container_of(node, struct broker_replicator, link);
+        if (replicator->is_idle && replication_hold_is_undecided(replicator->cursor))
+            broker_replicator_renew(replicator);
         is_connected &= replicator->state == REPLICATOR_STARTED || replicator->is_idle;
         // A snapshot from before the adoption must not be told either.
         if (replicator->state == REPLICATOR_STARTED) hold_consider(self, replicator);

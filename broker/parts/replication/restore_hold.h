@@ -4,8 +4,9 @@
 //
 // So after `geminga restore adopt`, a topic with such a partner HOLDS the positions of its
 // subscriptions: they tell no snapshots. The hold of a subscription ends when another cluster has
-// consumed beyond the restore by itself, or when an operator says so. Replicators and subscriptions
-// that are created more than a day after the adoption have nothing to do with it.
+// consumed beyond the restore by itself, or when an operator says so. A subscription or topic that
+// is created here later may be one that the restore has lost, so it is held, too, unless `geminga
+// restore finish` has run before.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_RESTORE_HOLD_H
@@ -13,9 +14,13 @@
 
 #include "broker/topic/topic.h"
 
-// The cluster of this replicator's cursor is Apache's or older than 0.4. Returns true if that
-// begins a hold, which is not stored yet.
-bool replication_hold_begin(struct broker_subscription *cursor);
+// The replicator of this cursor is connected. `is_old`: its cluster is Apache's or older than 0.4.
+// Returns true if that begins a hold, which is not stored yet.
+bool replication_hold_decide(struct broker_subscription *cursor, bool is_old);
+// Whether the cursor is of a replicator that has not been connected since the adoption.
+bool replication_hold_is_undecided(const struct broker_subscription *cursor);
+// Whether such a replicator may yet hold the subscription. An update would wait in its backlog.
+bool replication_may_be_held(const struct broker_subscription *subscription);
 bool replication_is_held(const struct broker_subscription *subscription);
 // Another cluster has consumed up to this ordinal. UINT64_MAX: an operator ends the hold.
 void replication_hold_release(struct broker_subscription *subscription, uint64_t ordinal);

@@ -43,6 +43,19 @@ int64_t offload_custody_adopted_ms(const struct offload_storage *storage) {
     return json_integer_value(json_object_get(record, "epoch"));
 }
 
+int64_t offload_custody_finished_ms(const struct offload_storage *storage) {
+    const json_t *record = storage && storage->custody ? storage->custody->record : NULL;
+    return json_integer_value(json_object_get(record, "finished"));
+}
+
+bool offload_custody_finish(const struct offload_storage *storage, json_t *record) {
+    if (!json_object_get(record, "epoch") || json_object_get(record, "copy")) return false;
+    if (!json_object_get(record, "finished"))
+        json_object_set_new(record, "finished",
+                            json_integer(offload_custody_now_ms(storage->custody)));
+    return true;
+}
+
 bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance) {
     const json_t *record = storage->custody ? storage->custody->record : NULL;
     const json_t *formers = json_object_get(record, "formers");

@@ -42,6 +42,10 @@ const char *offload_custody_reason(const struct offload_storage *storage);
 bool offload_custody_is_watching(const struct offload_storage *storage);
 // When `geminga restore adopt` last ran, in ms since 1970. 0: never.
 int64_t offload_custody_adopted_ms(const struct offload_storage *storage);
+// When `geminga restore finish` has run since then; 0: it has not.
+int64_t offload_custody_finished_ms(const struct offload_storage *storage);
+// For that command: changes the record, which the caller stores. False: there was no adoption.
+bool offload_custody_finish(const struct offload_storage *storage, json_t *record);
 // Whether this cluster has taken the place of the one with this instance id.
 bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance);
 // Changes the record before the first ledger of that cluster is borrowed (routes.h). Pure.

@@ -197,6 +197,7 @@ void offload_custody_note_adoption(json_t *record, const char *home, int64_t now
     number_set(record, "proof", number_of(record, "number"));
     text_set(record, "home", home);
     json_object_del(record, "copy");
+    json_object_del(record, "finished");
     const json_t *lenders = json_object_get(record, "lenders");
     for (size_t i = 0; i < json_array_size(lenders); i++)
         list_add(record, "formers", json_string_value(json_array_get(lenders, i)));

@@ -11,6 +11,7 @@
 //   lenders  instance ids of the clusters that this one was restored from, wholly or in part
 //   formers  the same, after an adoption
 //   epoch    raised by each adoption; a claim of a lower epoch is taken over
+//   finished when `geminga restore finish` has run since the last adoption
 //   home     where the metadata was last: words with commas between them
 //   number   of the last claim
 //   proof    number of the last claim of a proven run, or of an adoption; each claim repeats it

@@ -37,6 +37,7 @@ static const char *const superuser_routes[] = {
     "GET /admin/v2/region/status",
     "GET /admin/v2/region/share",
     "POST /admin/v2/restore/adopt",
+    "POST /admin/v2/restore/finish",
     "GET /admin/v2/restore/progress",
     "GET /admin/v2/restore/objects",
     "GET /admin/v2/restore/objects/:key",
