@@ -354,7 +354,6 @@ static void west_restore_late(uint64_t hours, bool is_finished) {
     if (is_finished) ask(WEST, "POST", "/admin/v2/restore/finish", "");
     rt_sim_clock_jump(regions.items[WEST].broker.sim_node, (int64_t)(hours * 3600 * RT_NS_PER_S));
     pass_s(10);
-    ask(WEST, "DELETE", TOPIC "?force=true", "");
     east_publish();
     consume_in(WEST);
 }

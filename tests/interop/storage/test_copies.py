@@ -144,6 +144,7 @@ class Copies(StoreCase):
         claim, = self.store.glob("geminga-claim-*")
         before = claim.read_bytes()
         original.start()
+        original.ask("GET", f"{TOPICS}/kept/stats")  # otherwise it is loaded some seconds later
         wait_until("the original renews its claim", lambda: claim.read_bytes() != before)
 
     def test_a_rehearsal_looks_for_its_original_at_the_place_of_the_backup(self):

@@ -153,7 +153,7 @@ static bool is_same(const struct arrival *self, const struct broker_subscription
 // namespace. Its copy then brings the mark back. If a client or its dead letters make it a
 // replicated one first, the other one follows.
 static void class_follow(const struct arrival *self, struct broker_subscription *subscription,
- bool is_common) {
+                         bool is_common) {
     static const int64_t yes = 1;
     const struct rt_bytes name = rt_bytes_of(subscription->name);
     const int64_t flags = replication_group_load(subscription).flags;

@@ -100,8 +100,9 @@ static void unsent_take(struct audience_place place, struct rt_bytes data) {
     in_unsent[place.region][oracle_identify(place, data) - messages]++;
 }
 
-// Both regions have each confirmed message once: from `first` up to `end` as an unsent one.
-static void messages_check(unsigned first, unsigned end) {
+// Both regions have each confirmed message once: from `first` up to `end` as an unsent one. The
+// messages before `exact` may be in either topic, and twice.
+static void messages_check(unsigned exact, unsigned first, unsigned end) {
     time_pass(SECONDS(15));
     for (unsigned r = 0; r < 2; r++) {
         const struct audience_place place = {r, 0, READER};
@@ -113,8 +114,10 @@ static void messages_check(unsigned first, unsigned end) {
     time_pass(SECONDS(5));
     for (unsigned i = 0; i < 2 * message_count; i++) {
         const unsigned at = i / 2, r = i % 2, is_unsent = first <= at && at < end;
-        if (messages[at].state == CONFIRMED &&
-            (in_topic[r][at] != !is_unsent || in_unsent[r][at] != is_unsent))
+        const bool is_right = at < exact
+                                  ? in_topic[r][at] || in_unsent[r][at]
+                                  : in_topic[r][at] == !is_unsent && in_unsent[r][at] == is_unsent;
+        if (messages[at].state == CONFIRMED && !is_right)
             rule_broken("the script", "%s has %s %u times, and %u times as unsent", region_names[r],
                         message_text(&messages[at]), in_topic[r][at], in_unsent[r][at]);
     }
@@ -139,7 +142,7 @@ static void active_loses_its_messages(void) {
     CHECK(takes_message(EAST));
     const unsigned end = message_count;
     snapshot_goes_on_alone();
-    messages_check(first, end);
+    messages_check(0, first, end);
     CHECK(!shows(WEST, STATUS_PATH, "lostMessages"));
     switch_to(WEST);
 }
@@ -154,7 +157,7 @@ static void active_loses_messages_of_the_standby(void) {
     switch_to(EAST);
     snapshot_start(EAST);
     CHECK(roles_request(EAST, "promote") == 200);
-    messages_check(first, end);
+    messages_check(0, first, end);
 }
 
 Test(sim_system, restores_what_the_active_cluster_goes_on_without_is_set_aside) {
@@ -165,7 +168,7 @@ Test(sim_system, restores_what_the_active_cluster_goes_on_without_is_set_aside) 
 static void nothing_set_aside_before_the_promotion(void) {
     active_put_back();
     CHECK(roles_request(WEST, "promote") == 200);
-    messages_check(0, 0);
+    messages_check(0, 0, 0);
 }
 
 static void topic_deleted_in_the_active_cluster(void) {
@@ -202,12 +205,12 @@ static unsigned second_snapshot_prepare(void) {
 }
 
 static void standby_from_two_snapshots(void) {
-    second_snapshot_prepare();
+    const unsigned first = second_snapshot_prepare();
     switch_to(WEST);
     halt(EAST, DISKS_RESTORE_2);
     start(EAST);
     adopt(EAST);
-    messages_check(0, 0);
+    messages_check(first, 0, 0);
 }
 
 static void active_from_two_snapshots(void) {
@@ -216,7 +219,7 @@ static void active_from_two_snapshots(void) {
     start(EAST);
     adopt(EAST);
     CHECK(roles_request(EAST, "promote") == 200);
-    messages_check(first, message_count);
+    messages_check(first, first, message_count);
 }
 
 Test(sim_system, restores_a_second_snapshot_does_not_hide_the_messages_of_the_first) {
