@@ -60,9 +60,11 @@ static bool is_old(const struct broker_topic *topic, int64_t born_ms) {
 
 void replication_group_note_creation(struct broker_subscription *subscription, int64_t born_ms) {
     const struct broker_topic *topic = subscription->topic;
-    if (topic->settings.replicates && !replication_groups_stay_local(topic) &&
-        !is_old(topic, born_ms))
-        replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON, true);
+    if (!topic->settings.replicates || replication_groups_stay_local(topic) ||
+        is_old(topic, born_ms))
+        return;
+    replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON, true);
+    replication_cursor_flush(subscription->cursor);  // no later move would set the flag again
 }
 
 bool replication_group_is_tentative(const struct broker_subscription *subscription) {

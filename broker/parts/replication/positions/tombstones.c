@@ -10,6 +10,7 @@
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
+#include "broker/storage/offload/custody.h"
 
 #define PREFIX "geminga.deleted."
 
@@ -162,6 +163,19 @@ static void floor_apply(struct broker_topic *topic, uint64_t epoch) {
     }
 }
 
+// A tombstone has no time, so only a commit from before a restore counts as older. Until the
+// adoption that is one from before the topic was loaded.
+static bool may_have_gone_on(const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    const struct offload_storage *storage = topic->topics->storage->offload;
+    const struct replication_group group = replication_group_load(subscription);
+    const int64_t restored_ms = offload_custody_is_denied(storage)
+                                    ? (int64_t)topic->began_ms
+                                    : offload_custody_adopted_ms(storage);
+    return subscription->is_mirror && !(group.flags & REPLICATION_GROUP_IS_COPY) &&
+           group.moved_ms >= restored_ms;
+}
+
 struct broker_subscription *tombstone_apply(struct broker_topic *topic,
                                             const struct report_item *item) {
     const struct managed_cursor *cursor = cursor_of(topic);
@@ -171,7 +185,7 @@ struct broker_subscription *tombstone_apply(struct broker_topic *topic,
         epoch_of(cursor, item) >= (int64_t)item->subscription.epoch)
         return NULL;
     struct broker_subscription *subscription = subscription_of(topic, item);
-    if (subscription && subscription->is_fenced) return NULL;
+    if (subscription && (subscription->is_fenced || may_have_gone_on(subscription))) return NULL;
     // A restored cluster names tombstones whose subscriptions have a successor here.
     if (subscription &&
         replication_group_load(subscription).epoch > (int64_t)item->subscription.epoch)

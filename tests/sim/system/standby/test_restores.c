@@ -446,9 +446,12 @@ Test(sim_system, restores_a_standby_names_subscriptions_whose_tombstones_are_dro
 
 // KAFKA'S GROUPS
 
+enum { DELETES = -1 };
+
 static struct group_tool {
     struct kafka_process process;
-    bool deletes, is_done;
+    int64_t offset;  // DELETES: it deletes the group
+    bool is_done;
 } tool;
 
 static void on_committed(struct channel *channel, const void *answer) {
@@ -466,23 +469,23 @@ static void tool_advance(struct kafka_process *process) {
     struct rt_bytes name = rt_bytes_of(process->group);
     const struct proto_kafka_delete_groups_request deletion = {&name, 1};
     if (tool.is_done || !channel_is_ready(channel, 1)) return;
-    if (tool.deletes)
+    if (tool.offset == DELETES)
         return channel_send(channel, &proto_kafka_delete_groups_api, 2, &deletion, on_deleted);
     channel_send(channel, &proto_kafka_offset_commit_api, 7,
                  sim_kafka_offset_commit(&process->arena, process->group,
-                                         channel_partition(&process->channels[0]), 1),
+                                         channel_partition(&process->channels[0]), tool.offset),
                  on_committed);
 }
 
-// Commits the first record of "orders" in east, or deletes the group there.
-static void group_change(const char *name, bool deletes) {
-    static struct kafka_host host;
-    tool = (struct group_tool){{.region = EAST, .advance = tool_advance}, .deletes = deletes};
+// Commits an offset of "orders".
+static void group_change(unsigned region, const char *name, int64_t offset) {
+    static struct kafka_host hosts[2];
+    tool = (struct group_tool){{.region = region, .advance = tool_advance}, .offset = offset};
     snprintf(tool.process.group, sizeof(tool.process.group), "%s", name);
-    process_start(&host, &tool.process);
+    process_start(&hosts[region], &tool.process);
     time_pass(SECONDS(10));
     CHECK(tool.is_done);
-    process_kill(&host);
+    process_kill(&hosts[region]);
 }
 
 static bool has_group(unsigned region, const char *name) {
@@ -491,22 +494,51 @@ static bool has_group(unsigned region, const char *name) {
 
 static void group_deleted(void) {
     CHECK(takes_message(EAST));
-    group_change("gone", false);
-    group_change("stays", false);
+    group_change(EAST, "gone", 1);
+    group_change(EAST, "stays", 1);
     CHECK(has_group(WEST, "gone"));
     snapshot_take(WEST);
-    group_change("gone", true);
+    group_change(EAST, "gone", DELETES);
     CHECK(!has_group(WEST, "gone"));
     tombstones_overflow();
     snapshot_start(WEST);
     CHECK(has_group(WEST, "stays") && !has_group(WEST, "gone") && !has_subscription(WEST, "gone"));
-    group_change("gone", false);
+    group_change(EAST, "gone", 1);
     reconnect(EAST);
     CHECK(has_group(WEST, "gone"));
 }
 
+static void group_deleted_before_a_switch(void) {
+    CHECK(takes_message(EAST));
+    group_change(EAST, "gone", 1);
+    snapshot_take(EAST);
+    group_change(EAST, "gone", DELETES);
+    switch_to(WEST);
+    snapshot_start(EAST);
+    CHECK(!has_group(EAST, "gone") && !has_group(WEST, "gone"));
+}
+
 Test(sim_system, restores_a_deleted_kafka_group_does_not_return_with_the_standby) {
     script_check(group_deleted, WITHOUT_DEVICES, WITH(KAFKA));
+    script_check(group_deleted_before_a_switch, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
+static void group_goes_on_in_the_standby(void) {
+    CHECK(takes_message(EAST) && takes_message(EAST));
+    group_change(EAST, "busy", 1);
+    snapshot_take(WEST);
+    group_change(EAST, "busy", DELETES);
+    regions_separate(true);
+    snapshot_start(WEST);
+    group_change(WEST, "busy", 2);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    reconnect(EAST);
+    CHECK(has_group(WEST, "busy"));
+}
+
+Test(sim_system, restores_a_tombstone_spares_a_kafka_group_that_has_committed_since) {
+    script_check(group_goes_on_in_the_standby, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
 // A NEW STANDBY
