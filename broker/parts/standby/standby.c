@@ -15,6 +15,7 @@
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/settling.h"
+#include "broker/parts/standby/chunk_check.h"
 #include "broker/parts/standby/unsent.h"
 #include "broker/parts/standby/unsent_keeper.h"
 #include "broker/parts/standby/unsent_record.h"
@@ -36,6 +37,7 @@ struct standby {
     struct rt_buf refusal;  // why producers are refused; ends with a 0
     struct unsent *unsent;  // NULL: the topic never had a tail
     struct unsent_keeper keeper;
+    struct chunk_check *chunks;  // NULL: no client has published a chunk
     // Of a shadow topic: the tails of its source, and the property that they were read from.
     struct unsent_record source;
     struct rt_buf source_text;
@@ -165,14 +167,23 @@ static void standby_arrives(struct broker_topic *topic, const struct broker_prod
     if (holder) broker_subscription_replicate(holder);
 }
 
+// A mover that is refused tries again for ever, and its chunks are safe in their source.
+static enum broker_turn client_publish(struct standby *self, struct broker_publish *publish) {
+    self->knows_own_last = self->was_settled = false;
+    if (!publish->facts->is_chunk || !self->role || !may_have_tail(self->part.topic) ||
+        rt_bytes_starts_with(publish->producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX)))
+        return BROKER_TURN_GOES_ON;
+    if (!self->chunks) self->chunks = chunk_check_new(self->part.topic, &self->unsent);
+    return chunk_check_publish(self->chunks, publish);
+}
+
 static enum broker_turn standby_publish(struct broker_part *part, struct broker_publish *publish,
                                         struct rt_bytes entry) {
     struct standby *self = standby_of_part(part);
     (void)entry;
     if (publish->facts->is_marker) return BROKER_TURN_GOES_ON;
-    if (!publish->producer->is_replicator) self->knows_own_last = self->was_settled = false;
-    if (!publish->producer->is_replicator ||
-        strcmp(self->active, part->topic->topics->spaces.cluster) != 0 ||
+    if (!publish->producer->is_replicator) return client_publish(self, publish);
+    if (strcmp(self->active, part->topic->topics->spaces.cluster) != 0 ||
         !may_have_tail(part->topic))
         return BROKER_TURN_GOES_ON;
     publish->refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, REPLICATION_OLD_EPOCH};
@@ -267,6 +278,7 @@ static void standby_configure(struct broker_topic *topic) {
     const struct broker_standby *record =
         broker_namespace_standby(&topic->topics->spaces, &topic->name);
     if (role != self->role) self->was_settled = self->knows_own_last = false;
+    if (role != self->role && self->chunks) chunk_check_forget(self->chunks);
     self->role = role;
     rt_free(self->active);
     self->active = rt_strdup(role && record ? record->active : "");
@@ -427,6 +439,7 @@ static void standby_close(struct broker_part *part, bool deletes) {
 static void standby_end(struct broker_part *part) {
     struct standby *self = standby_of_part(part);
     if (self->unsent) unsent_free(self->unsent);
+    if (self->chunks) chunk_check_free(self->chunks);
     unsent_record_fini(&self->source);
     rt_buf_fini(&self->source_text);
     rt_buf_fini(&self->note);

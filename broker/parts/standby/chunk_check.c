@@ -1,0 +1,174 @@
+#include "broker/parts/standby/chunk_check.h"
+
+#include <string.h>
+
+#include "broker/storage/log/ledger_dates.h"
+#include "broker/topic/chunks.h"
+
+enum { READ_COUNT = 500, READ_BYTES = 1 << 20, AGAIN_MS = 1000 };
+enum { KNOWN_MAX = 2048 };      // messages; then the older half is forgotten
+enum { SKEW_MAX_MS = 300000 };  // by which a producer's clock may be ahead
+
+struct message {
+    struct broker_chunk_key key;
+    bool is_torn;
+};
+
+struct chunk_check {
+    struct broker_topic *topic;
+    struct unsent *const *unsent;
+    struct rt_buf known;  // messages that have begun here or were searched, oldest first
+
+    bool is_searching;  // also during the pause after an error
+    bool is_outdated;   // the search began in another role
+    struct broker_chunk wanted;
+    uint64_t begin;        // the search ends at this ordinal
+    uint64_t first, last;  // of the entries that are being read
+    struct managed_read read;
+    struct rt_timer again;
+};
+
+static bool is_same(const struct broker_chunk_key *a, const struct broker_chunk_key *b) {
+    return memcmp(a, b, sizeof(*a)) == 0;
+}
+
+static const struct message *known_find(const struct chunk_check *self,
+                                        const struct broker_chunk_key *key) {
+    const struct message *all = (const void *)self->known.data;
+    for (size_t i = self->known.size / sizeof(*all); i-- > 0;) {
+        if (is_same(&all[i].key, key)) return &all[i];
+    }
+    return NULL;
+}
+
+static void known_add(struct chunk_check *self, struct message message) {
+    if (self->known.size == KNOWN_MAX * sizeof(message)) {
+        self->known.size /= 2;
+        memcpy(self->known.data, self->known.data + self->known.size, self->known.size);
+    }
+    rt_buf_append(&self->known, RT_BYTES(&message, sizeof(message)));
+}
+
+// THE SEARCH goes back from the end of the log, one range of entries at a time.
+
+// Returns the first ordinal of the last ledger that was created before the message.
+static uint64_t begin_of(const struct broker_topic *topic, uint64_t publish_ms) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    for (size_t i = spans->count; i-- > 0;) {
+        const int64_t ledger = broker_ledger_list_at(spans, i)->ledger;
+        if (managed_ledger_date_of(topic->log, ledger) + SKEW_MAX_MS < publish_ms)
+            return broker_ordinal_upto(spans, (struct proto_ml_position){ledger, -1}) + 1;
+    }
+    return broker_ledger_list_first(spans) + 1;
+}
+
+static bool is_wanted(const struct chunk_check *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    struct broker_chunk chunk;
+    return !broker_entry_facts(rt_slice_bytes(entry->payload), &facts) &&
+           broker_chunk_read(&facts, &chunk) && chunk.index == self->wanted.index &&
+           is_same(&chunk.key, &self->wanted.key) &&
+           (!*self->unsent || unsent_sees(*self->unsent, entry, &facts) == BROKER_SIGHT_SENT);
+}
+
+// Returns false if all entries have been searched.
+static bool range_recede(struct chunk_check *self) {
+    if (self->first <= self->begin) return false;
+    self->last = self->first - 1;
+    self->first = self->first - self->begin > READ_COUNT ? self->first - READ_COUNT : self->begin;
+    return true;
+}
+
+static void search_end(struct chunk_check *self) {
+    self->is_searching = false;
+    broker_topic_resume(self->topic);
+}
+
+static void again_fire(struct rt_timer *timer) {
+    search_end(rt_container_of(timer, struct chunk_check, again));
+}
+
+static void read_begin(struct chunk_check *self, uint64_t first);
+
+static void on_read(struct managed_read *read, rt_err err) {
+    struct chunk_check *self = rt_container_of(read, struct chunk_check, read);
+    struct broker_topic *topic = self->topic;
+    uint64_t next = read->first + (err ? 0 : read->count);
+    bool is_found = false;
+    for (unsigned i = 0; !err && !is_found && i < read->count; i++)
+        is_found = is_wanted(self, &read->entries[i]);
+    if (err == RT_ENOTFOUND && read->gone >= next) next = read->gone + 1;
+    const bool has_failed = next == read->first;
+    managed_read_fini(read);
+    if (topic->state != BROKER_TOPIC_READY || self->is_outdated) {
+        search_end(self);
+    } else if (has_failed) {
+        rt_timer_after(&self->again, AGAIN_MS * RT_NS_PER_MS);
+    } else if (!is_found && next <= self->last) {
+        read_begin(self, next);
+    } else if (!is_found && range_recede(self)) {
+        read_begin(self, self->first);
+    } else {
+        known_add(self, (struct message){self->wanted.key, !is_found});
+        search_end(self);
+    }
+    broker_topic_drop(topic);
+}
+
+static void read_begin(struct chunk_check *self, uint64_t first) {
+    self->read = (struct managed_read){
+        .first = first, .count_max = (unsigned)(self->last - first + 1), .size_max = READ_BYTES};
+    self->is_searching = true;
+    broker_topic_hold(self->topic);
+    managed_ledger_read(self->topic->log, &self->read, on_read);
+}
+
+// Returns false if the log has no entry that could be the chunk before this one.
+static bool search_begin(struct chunk_check *self, struct broker_chunk chunk, uint64_t publish_ms) {
+    self->wanted = chunk;
+    self->wanted.index--;
+    self->is_outdated = false;
+    self->begin = begin_of(self->topic, publish_ms);
+    self->first = broker_ledger_list_last(managed_ledger_spans(self->topic->log)) + 1;
+    if (!range_recede(self)) return false;
+    read_begin(self, self->first);
+    return true;
+}
+
+// PUBLISHING
+
+enum broker_turn chunk_check_publish(struct chunk_check *self, struct broker_publish *publish) {
+    struct broker_chunk chunk;
+    if (!broker_chunk_read(publish->facts, &chunk)) return BROKER_TURN_GOES_ON;
+    if (!chunk.index) known_add(self, (struct message){chunk.key, false});
+    const struct message *known = known_find(self, &chunk.key);
+    if (known && !known->is_torn) return BROKER_TURN_GOES_ON;
+    if (!known && (self->is_searching || search_begin(self, chunk, publish->facts->publish_ms)))
+        return BROKER_TURN_WAITS;
+    // With this reason clients fail the message, and do not send the chunk again.
+    publish->refusal = (struct broker_refusal){
+        BROKER_REASON_TOO_LARGE,
+        "The active cluster lacks the earlier chunks of this message; publish it again"};
+    return BROKER_TURN_REFUSED;
+}
+
+// LIFE
+
+struct chunk_check *chunk_check_new(struct broker_topic *topic, struct unsent *const *unsent) {
+    struct chunk_check *self = RT_NEW(struct chunk_check);
+    self->topic = topic;
+    self->unsent = unsent;
+    rt_timer_init(&self->again, topic->loop, again_fire, "broker.chunk_check");
+    return self;
+}
+
+void chunk_check_forget(struct chunk_check *self) {
+    rt_buf_fini(&self->known);
+    self->is_outdated = true;
+}
+
+void chunk_check_free(struct chunk_check *self) {
+    rt_timer_cancel(&self->again);
+    rt_buf_fini(&self->known);
+    rt_free(self);
+}
