@@ -77,6 +77,14 @@ static void standby_settings_force(const struct broker_name *name,
     settings->ttl_s = settings->subscription_expiry_min = 0;
 }
 
+// Unsent messages exist nowhere else, and wait for an operator. Only the topic's own policies limit
+// them.
+static void unsent_settings_default(struct broker_settings *settings) {
+    settings->ttl_s = settings->subscription_expiry_min = 0;
+    settings->quota_bytes = settings->quota_s = -1;
+    settings->deletes_idle = false;
+}
+
 // The shards of the standby cluster read it without a cursor, and ask again for what they miss.
 static void sessions_settings_force(struct broker_settings *settings) {
     enum { RETENTION_MS = 600000 };
@@ -101,6 +109,7 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
 
 void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings) {
     const bool space_replicates = settings->replicates;
+    if (broker_standby_creates(settings->standby, &topic->name)) unsent_settings_default(settings);
     overrides_apply(topic, settings);
     if (broker_topic_is_queue(topic)) settings->replicates = space_replicates;
     if (settings->standby) standby_settings_force(&topic->name, settings);
