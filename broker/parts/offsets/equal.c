@@ -25,7 +25,7 @@ enum { LEAPS_MAX = 256 };  // at one promotion
 struct equal_offsets {
     struct broker_part part;
     uint64_t epoch;  // EPOCH_KEY, as it is to be stored
-    bool has_epoch, is_saving, is_saved;
+    bool is_saving, is_saved;
     const struct broker_publish *leaper;  // has leaped, and is being stored; NULL: none
     struct managed_op save;
     char text[24];
@@ -67,18 +67,14 @@ static void on_saved(struct managed_op *op, rt_err err) {
 }
 
 static void epoch_take(struct equal_offsets *self, uint64_t epoch) {
-    if (self->has_epoch && self->epoch >= epoch) return;
+    if (self->epoch >= epoch) return;
     self->epoch = epoch;
-    self->has_epoch = true;
     self->is_saved = false;
 }
 
 static void epoch_save(struct equal_offsets *self) {
     struct broker_topic *topic = self->part.topic;
-    if (!broker_offsets_of(topic) && !broker_topic_is_read_by_offset(topic)) return;
-    if (topic->settings.standby == BROKER_STANDBY_FOLLOWS) epoch_take(self, forced_epoch_of(topic));
-    if (!self->has_epoch || self->is_saved || self->is_saving || self->leaper ||
-        topic->state != BROKER_TOPIC_READY)
+    if (self->is_saved || self->is_saving || self->leaper || topic->state != BROKER_TOPIC_READY)
         return;
     self->is_saving = self->is_saved = true;
     snprintf(self->text, sizeof(self->text), "%" PRIu64, self->epoch);
@@ -87,20 +83,28 @@ static void epoch_save(struct equal_offsets *self) {
                                 rt_bytes_of(self->text), on_saved);
 }
 
-// An empty topic without an epoch was created after the promotion.
+// Returns `next` behind the leap that is due, if there is one. The lost cluster may have had a
+// topic that is empty here, until a later switch has compared the two.
+static int64_t leap_end_of(const struct equal_offsets *self, int64_t next) {
+    const struct broker_topic *topic = self->part.topic;
+    const struct broker_standby *record =
+        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const uint64_t forced = record ? record->forced_epoch : 0;
+    if (forced <= self->epoch || (!next && record->epoch > forced)) return next;
+    // The other cluster may have leaped from the same offset, at an earlier promotion.
+    const uint64_t leaps = forced - self->epoch < LEAPS_MAX ? forced - self->epoch : LEAPS_MAX;
+    const int64_t end = (next / PROMOTION_LEAP + 1 + (int64_t)leaps) * PROMOTION_LEAP;
+    // A standby may lack the messages behind earlier leaps. From 0, those stay below this one.
+    const int64_t lowest = 2 * (int64_t)forced * PROMOTION_LEAP;
+    return end > lowest ? end : lowest;
+}
+
 static void promotion_leap(struct equal_offsets *self, struct broker_offsets *offsets,
                            const struct broker_publish *publish) {
-    uint64_t forced = forced_epoch_of(self->part.topic);
-    if (forced > self->epoch && (self->has_epoch || offsets->next)) {
-        // The other cluster may have leaped from the same offset, at an earlier promotion.
-        uint64_t leaps = forced - self->epoch < LEAPS_MAX ? forced - self->epoch : LEAPS_MAX;
-        offsets->next = (offsets->next / PROMOTION_LEAP + 1 + (int64_t)leaps) * PROMOTION_LEAP;
-        // A standby may lack the messages behind earlier leaps. From 0, those stay below this one.
-        const int64_t lowest = 2 * (int64_t)forced * PROMOTION_LEAP;
-        if (offsets->next < lowest) offsets->next = lowest;
-        self->leaper = publish;
-    }
-    epoch_take(self, forced);
+    const int64_t end = leap_end_of(self, offsets->next);
+    if (end != offsets->next) self->leaper = publish;
+    offsets->next = end;
+    epoch_take(self, forced_epoch_of(self->part.topic));
 }
 
 // A STANDBY THAT IS AHEAD gives copies offsets of its own, and asks the active cluster to leap.
@@ -166,6 +170,7 @@ static void difference_end(struct equal_offsets *self, int64_t offset) {
 
 // BEFORE A SWITCH the standby is told the end. A time to live, a quota or an operator may have
 // moved the replicator's cursor over the last messages, whose offsets must not be used again.
+// A leap that no message has made yet goes along.
 
 static const char *equal_drains(struct broker_part *part) {
     struct equal_offsets *self = equal_of(part);
@@ -173,7 +178,8 @@ static const char *equal_drains(struct broker_part *part) {
     if (part->topic->settings.standby != BROKER_STANDBY_DRAINS || !offsets || !offsets->is_known ||
         managed_ledger_is_terminated(part->topic->log))
         return NULL;
-    if (self->requested != offsets->next) request_write(self, offsets->next);
+    const int64_t end = leap_end_of(self, offsets->next);
+    if (self->requested != end) request_write(self, end);
     return self->is_requesting ? "the end of its offsets is on its way" : NULL;
 }
 
@@ -186,6 +192,9 @@ static enum broker_turn equal_publish(struct broker_part *part, struct broker_pu
     (void)entry;
     if (offset < 0) return BROKER_TURN_GOES_ON;
     if (!broker_offsets_require(part->topic)) return BROKER_TURN_WAITS;
+    // The active cluster leaps for its standby.
+    if (part->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
+        epoch_take(equal_of(part), forced_epoch_of(part->topic));
     bool is_passed = facts->is_marker && offset < broker_offsets_of(part->topic)->next;
     return is_passed ? BROKER_TURN_DUPLICATE : BROKER_TURN_GOES_ON;
 }
@@ -220,8 +229,8 @@ static struct equal_offsets *equal_add(struct broker_topic *topic) {
     struct rt_bytes stored = managed_ledger_property(topic->log, EPOCH_KEY);
     broker_part_add(topic, &self->part, &broker_part_equal_offsets);
     int64_t epoch = 0;
-    self->has_epoch = self->is_saved = proto_decimal_read(stored, &epoch) && epoch >= 0;
-    if (self->has_epoch) self->epoch = (uint64_t)epoch;
+    if (proto_decimal_read(stored, &epoch) && epoch >= 0) self->epoch = (uint64_t)epoch;
+    self->is_saved = true;
     self->gap.tell = gap_tell;
     self->producer = (struct broker_producer){.events = &events,
                                               .name = RT_BYTES_LITERAL(BROKER_MARKER_PRODUCER),
