@@ -12,6 +12,7 @@
 #include "broker/topic/mirror.h"
 
 enum { PENDING = REPLICATION_GROUP_ADVANCES | REPLICATION_GROUP_GOES_BACK };
+enum { UNDOING = REPLICATION_GROUP_GOES_BACK | REPLICATION_GROUP_IS_DELETED };
 
 bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_commit *commit) {
     struct rt_reader reader = rt_reader_over(bytes);
@@ -37,6 +38,7 @@ struct committing {
     uint64_t done;     // of the mirror, when the offset was asked for
     uint32_t partial;  // likewise
     bool settles;      // nothing is left to commit, if the mirror shows the coordinator's offset
+    bool is_undoing;   // a reset or deletion had arrived before it began
     struct broker_offset_query query;
     struct broker_remote_call call;
 };
@@ -76,6 +78,10 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
             group.arrived = -1;
         replication_group_store(mirror, &group);
     }
+    // The mirror has shown the group's offset since the reset or deletion, so another one is newer.
+    if (verdict == BROKER_MIRROR_UNCHANGED && group.epoch == self->epoch && self->is_undoing &&
+        (group.flags & UNDOING))
+        replication_group_flag(mirror, REPLICATION_GROUP_HAS_WAITED, true);
     if (self->settles && verdict != BROKER_MIRROR_OUTDATED && is_unchanged(self, mirror))
         replication_group_flag(mirror, PENDING, false);
     if (verdict == BROKER_MIRROR_SEPARATE) replication_note_conflict(mirror);
@@ -160,6 +166,7 @@ static bool commit_start(void *service, struct broker_subscription *mirror,
     self->topic = rt_arena_copy(&self->arena, rt_bytes_of(mirror->topic->full));
     self->name = rt_arena_copy(&self->arena, rt_bytes_of(mirror->name));
     self->epoch = group.epoch;
+    self->is_undoing = group.flags & UNDOING;
     self->done = broker_subscription_acks(mirror)->done;
     self->commit.act =
         reason == REPLICATION_COMMIT_RENEWS ? BROKER_MIRROR_RENEWS : BROKER_MIRROR_CHECKS;
