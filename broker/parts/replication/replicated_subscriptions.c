@@ -385,9 +385,13 @@ static const struct snapshot *snapshot_of(const struct replicated_subscriptions 
     return i ? self->snapshots[i - 1] : NULL;
 }
 
-// Such a snapshot does not cover the messages that the standby has got again.
+// Such a snapshot does not cover the messages that either cluster has got again.
 static bool is_before_refill(const struct replicated_subscriptions *self,
                              const struct snapshot *snapshot) {
+    for (size_t i = 0; i < snapshot->count; i++) {
+        const struct replication_position *at = &snapshot->positions[i];
+        if (replication_refuses_position(self->topic, at->cluster, at->position)) return true;
+    }
     const char *cluster;
     const struct proto_ml_position end = replication_refill_find(self->topic, &cluster).end;
     return cluster &&

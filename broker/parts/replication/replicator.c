@@ -382,7 +382,7 @@ static size_t stored_add(const struct broker_replicator *self, const char *key,
 }
 
 static void producer_open(struct broker_replicator *self) {
-    struct rt_buf name = {0}, log = {0}, claim = {0}, key = {0};
+    struct rt_buf name = {0}, log = {0}, claim = {0}, key = {0}, refill = {0};
     self->state = REPLICATOR_STARTING;
     rt_buf_print(&name, REPLICATION_CURSOR_PREFIX "%s-->%s", self->topic->topics->spaces.cluster,
                  self->cluster);
@@ -391,7 +391,7 @@ static void producer_open(struct broker_replicator *self) {
         replication_log_describe(self->topic, self->confirmed, self->confirmed_ms, &log);
     if (broker_replicator_claims(self))
         replication_claim_print(self->cursor, self->confirmed, &claim);
-    struct proto_pulsar_property properties[6];
+    struct proto_pulsar_property properties[7];
     size_t count = 0;
     char run[24];
     snprintf(run, sizeof(run), "%" PRId64 " ", self->run);
@@ -403,6 +403,11 @@ static void producer_open(struct broker_replicator *self) {
     if (log.size)
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY), rt_buf_bytes(&log)};
+    if (self->refill.end.ledger >= 0 && self->topic->log) {
+        replication_refill_describe(self->refill.end, &refill);
+        properties[count++] = (struct proto_pulsar_property){
+            RT_BYTES_LITERAL(REPLICATION_REFILL_PROPERTY), rt_buf_bytes(&refill)};
+    }
     if (self->queue_id) count += stored_add(self, BROKER_QUEUE_ID_PROPERTY, &properties[count]);
     if (self->topic->log) {
         count += stored_add(self, UNSENT_PROPERTY, &properties[count]);
@@ -428,6 +433,7 @@ static void producer_open(struct broker_replicator *self) {
     rt_buf_fini(&log);
     rt_buf_fini(&claim);
     rt_buf_fini(&key);
+    rt_buf_fini(&refill);
 }
 
 static void on_prepared(struct replication_remote_topic *preparing, const char *why) {

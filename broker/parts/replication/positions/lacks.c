@@ -25,7 +25,8 @@
 #define LOST_SOURCE "geminga.lostSource"  // the last lost message, in the former log
 #define BIRTH "geminga.birth"
 #define MISSED "geminga.missed"
-#define REFILLED "geminga.refilled"  // a whole refill has sent the log up to here
+#define REFILLED "geminga.refilled"         // a whole refill has sent the log up to here
+#define THEIR_REFILL "geminga.theirRefill"  // REPLICATION_REFILL_PROPERTY
 
 enum { LEDGERS_MAX = 16 };  // at each end
 
@@ -153,6 +154,23 @@ struct rt_bytes replication_property_of(const struct broker_producer *producer, 
     return RT_BYTES(NULL, 0);
 }
 
+void replication_refill_describe(struct proto_ml_position end, struct rt_buf *text) {
+    rt_buf_print(text, "%" PRId64 " %" PRId64 " ", end.ledger, end.entry);
+}
+
+void replication_lacks_note_producer(const struct broker_producer *producer) {
+    const struct broker_subscription *cursor = replication_cursor_of(producer);
+    struct rt_bytes text = replication_property_of(producer, REPLICATION_REFILL_PROPERTY);
+    struct proto_ml_position end;
+    if (!cursor || !cursor->cursor) return;
+    if (!replication_number_take(&text, &end.ledger) || !replication_number_take(&text, &end.entry))
+        end = (struct proto_ml_position){-1, -1};
+    if (!broker_position_compare(end, replication_cursor_position(cursor->cursor, THEIR_REFILL)))
+        return;
+    replication_cursor_position_set(cursor->cursor, THEIR_REFILL, end);
+    replication_cursor_flush(cursor->cursor);
+}
+
 void replication_lacks_note_lost(struct broker_subscription *cursor,
                                  struct proto_ml_position last) {
     replication_cursor_position_set(cursor->cursor, LOST, end_of(cursor->topic));
@@ -216,6 +234,17 @@ struct proto_ml_position replication_lacks_older(const struct broker_subscriptio
                      broker_ledger_list_first(managed_ledger_spans(cursor->topic->log));
     return is_in_log ? replication_cursor_position(cursor->cursor, UNSENT)
                      : (struct proto_ml_position){-1, -1};
+}
+
+bool replication_refuses_position(const struct broker_topic *topic, struct rt_bytes cluster,
+                                  struct proto_ml_position position) {
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        const char *name = at->cursor ? broker_replication_cluster(at) : NULL;
+        if (!name || !rt_bytes_equal(cluster, rt_bytes_of(name))) continue;
+        const struct proto_ml_position end = replication_cursor_position(at->cursor, THEIR_REFILL);
+        return end.ledger >= 0 && broker_position_compare(position, end) <= 0;
+    }
+    return false;
 }
 
 bool replication_lacks_own(const struct broker_subscription *cursor) {

@@ -31,6 +31,14 @@ bool replication_log_has(struct rt_bytes text, struct proto_ml_position position
 // is of an earlier snapshot, and its positions say nothing. False if that is not known. Pure.
 bool replication_log_is_older(struct rt_bytes text, uint64_t latest_ms);
 
+// The property by which it says where its log ended when it last began a refill (../refill.h). It
+// takes no snapshot from before, so reports have to name those entries.
+#define REPLICATION_REFILL_PROPERTY "geminga.refill"
+void replication_refill_describe(struct proto_ml_position end, struct rt_buf *text);
+void replication_lacks_note_producer(const struct broker_producer *producer);  // stores it
+bool replication_refuses_position(const struct broker_topic *topic, struct rt_bytes cluster,
+                                  struct proto_ml_position position);  // in that cluster's log
+
 // Takes a number, and the space behind it, from the front of such a text.
 bool replication_number_take(struct rt_bytes *text, int64_t *number);
 struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key);

@@ -367,6 +367,11 @@ void replication_positions_store_loss(struct broker_subscription *cursor) {
     managed_cursor_flush(cursor->cursor, &flush->op, on_loss_stored);
 }
 
+static void positions_joined(struct broker_part *part, struct broker_producer *producer) {
+    (void)part;
+    if (producer->is_replicator) replication_lacks_note_producer(producer);
+}
+
 // The next message of a restored cluster would hide what it has lost.
 bool broker_replication_admits(const struct broker_producer *producer,
                                struct proto_ml_position last, uint64_t latest_ms) {
@@ -518,6 +523,7 @@ const struct broker_part_kind broker_part_positions = {
     .drains = positions_drains,
     .trims = positions_trims,
     .look_after = positions_look_after,
+    .joined = positions_joined,
     .labels = positions_labels,
     .stored = positions_stored,
     .departs = positions_departs,
