@@ -123,6 +123,6 @@ class EqualOffsets(ValueRegions):
         west.ask("PUT", f"{self.path}/unload")
         self.assertEqual(west.write(topic, rows("c")), first + 1)
         west.create(topic + "new")
-        self.assertEqual(west.write(topic + "new", rows("a")), 0)
+        self.assertGreater(west.write(topic + "new", rows("a")), 1 << 32)  # east may have had it
         self.heal()
         self.assertEqual(self.expect_equal("abc"), [0, first, first + 1])

@@ -17,6 +17,7 @@ gem_sim_test(system
         standby/test_backlogs.c
         standby/test_jobs.c
         standby/test_kinship.c
+        standby/test_unsent.c
         standby/test_devices.c standby/test_offsets.c standby/test_restores.c
         standby/copies.c standby/losses.c standby/neighbour.c standby/plan_text.c standby/script.c
         standby/test_switches.c standby/topics.c

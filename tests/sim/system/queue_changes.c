@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/standby/standby.h"
 
 enum { CHANGE_MS = 1000 };  // until brokers and consumers have heard of a change
 
@@ -160,7 +161,9 @@ void dead_letters_send_back(const struct step *step) {
     for (unsigned i = 0; i < message_count && !uses(TIME_TO_LIVE) && !uses(QUOTAS); i++)
         is_owed[i] =
             messages[i].topic == place.topic && messages[i].in[place.region].is_dead_letter;
-    if (!is_all_sent_back(place)) return;
+    const bool is_complete = is_all_sent_back(place);
+    if (has_trait(STANDBY)) standby_note_sending_back(place.region, place.topic);
+    if (!is_complete) return;
     for (unsigned i = 0; i < message_count; i++) {
         if (is_owed[i]) oracle_sent_back(&messages[i], place);
     }

@@ -8,12 +8,13 @@ enum { ACK_TRAVEL_S = 2 };
 
 static struct {
     bool may_be_unsent;
-    bool may_be_lost;   // only the lost disks had the message
-    bool is_unsent[2];  // TOPIC-unsent of that region has it
-    bool is_late;       // it was published after the other region had been promoted
-    bool is_deleted;    // with its topic, in both regions
-    bool has_come;      // to a consumer of its topic
-    bool is_contested;  // unsent when its region, still deposed, was promoted again
+    bool may_be_lost;          // only the lost disks had the message
+    bool is_unsent[2];         // TOPIC-unsent of that region has it
+    bool is_late;              // it was published after the other region had been promoted
+    bool is_deleted;           // with its topic, in both regions
+    bool has_come;             // to a consumer of its topic
+    bool is_contested;         // unsent when its region, still deposed, was promoted again
+    uint64_t sent_back_ns[2];  // when that region may first have sent its dead letter back
 } notes[MESSAGES_MAX];
 static unsigned noted_count;
 
@@ -65,6 +66,17 @@ void standby_note_messages(void) {
         // A region that does not know of the promotion yet delivers it, too.
         for (unsigned r = 0; r < 2 && regions[!message->region].is_deposed; r++)
             message->in[r].may_be_twice |= message->is_half;
+    }
+}
+
+void standby_note_sending_back(unsigned region, unsigned topic) {
+    for (const struct message *m = messages; m < messages + message_count; m++) {
+        const struct presence *presence = &m->in[region];
+        uint64_t *since_ns = &notes[m - messages].sent_back_ns[region];
+        if (m->topic == topic && !*since_ns &&
+            (presence->is_dead_letter || presence->fates[SHARED].has_come ||
+             queue_may_have_expired(m)))
+            *since_ns = now_ns();
     }
 }
 
@@ -249,6 +261,15 @@ static void unsent_lack_find(struct lack *lack) {
     }
 }
 
+// A dead letter that is sent back is a new message of its region, with the number of the old one.
+static bool may_be_unsent(const struct message *message) {
+    const uint64_t *sent_back_ns = notes[message - messages].sent_back_ns;
+    for (unsigned r = 0; r < 2; r++) {
+        if (sent_back_ns[r] && standby_was_deposed_since(r, sent_back_ns[r])) return true;
+    }
+    return notes[message - messages].may_be_unsent || message->is_half;
+}
+
 void standby_rules_check(void) {
     for (unsigned i = 0; i < 2 * TOPICS; i++)
         unsent_reader_start((struct audience_place){i / TOPICS, i % TOPICS, READER},
@@ -262,7 +283,7 @@ void standby_rules_check(void) {
         run.verdict->standby_reached[STANDBY_HALF] += m->is_half && is_read(m, EAST);
         if (notes[m - messages].is_deleted && (is_read(m, EAST) || is_read(m, WEST)))
             rule_broken("a deleted topic stays deleted", "%s is back", message_text(m));
-        if (is_unsent && !notes[m - messages].may_be_unsent && !m->is_half)
+        if (is_unsent && !may_be_unsent(m))
             rule_broken("only a promotion sets messages aside", "%s is unsent", message_text(m));
         if (notes[m - messages].is_late && m->state == CONFIRMED && is_in_topic)
             rule_broken("an old epoch does not enter the topic", "%s is in it", message_text(m));

@@ -1,7 +1,11 @@
-// Fixed plans for Kafka's offsets in both regions.
+// Fixed plans and scripts for Kafka's offsets and groups in both regions.
 #include <criterion/criterion.h>
 
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/clients.h"
+#include "tests/sim/system/kafka/consumers.h"
+#include "tests/sim/system/kafka/offsets.h"
+#include "tests/sim/system/kafka/producers.h"
+#include "tests/sim/system/standby/script.h"
 
 static struct step step_of(const char *act, unsigned region, unsigned number, unsigned pause_ms) {
     return (struct step){standby_act_find(act), region, 0, number, .pause_ms = pause_ms};
@@ -53,4 +57,163 @@ Test(sim_system, offsets_stay_equal_when_a_transaction_ends_in_the_standby) {
     const struct verdict verdict = plan_judge(&plan, 0, true);
     cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
     cr_expect(verdict.standby_reached[STANDBY_OFFSET]);
+}
+
+// SCRIPTS. The model's rules of offsets and commits hold in them.
+
+enum { ROUNDS = 6, RETURN_S = 15 };
+
+static void records_publish(unsigned region) {
+    for (unsigned i = 0; i < ROUNDS; i++) idempotent_publish(region, 0, i);
+    standby_note_messages();
+    time_pass(SECONDS(3));
+    CHECK(messages[message_count - 1].state == CONFIRMED);
+}
+
+static void switch_note(unsigned to) {
+    standby_note_attempt(to);
+    CHECK(roles_request(to, to == EAST ? "switch?to=east" : "switch?to=west") == 200);
+    standby_note_switch(to);
+}
+
+static void promote_with_tail(void) {
+    regions_separate(true);
+    records_publish(EAST);
+    clients_stop(EAST, 0);
+    CHECK(standby_promote(WEST));
+}
+
+static void topic_replace(unsigned region) {
+    act_find("delete the topic and create it again")
+        ->run(&(struct step){.region = region, .number = 1});
+}
+
+static void promoted_without_topic(void) {
+    promote_with_tail();
+    topic_replace(WEST);
+    records_publish(WEST);
+}
+
+Test(sim_system, offsets_leap_in_a_topic_that_the_promoted_cluster_has_not_got) {
+    script_check(promoted_without_topic, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
+// West publishes nothing, and east forgets the end of its tail.
+static void leap_handed_over(void) {
+    records_publish(EAST);
+    promote_with_tail();
+    regions_separate(false);
+    time_pass(SECONDS(RETURN_S));
+    regions_separate(true);
+    topic_replace(EAST);
+    regions_separate(false);
+    time_pass(SECONDS(RETURN_S));
+    switch_note(EAST);
+    records_publish(EAST);
+}
+
+static void created_after_switch(void) {
+    CHECK(standby_promote(WEST));
+    time_pass(SECONDS(RETURN_S));
+    switch_note(EAST);
+    regions_separate(true);
+    for (unsigned r = 0; r < 2; r++) topic_replace(r);
+    regions_separate(false);
+    records_publish(EAST);
+    CHECK(offsets_end(&(struct channel){.process = &(struct kafka_process){.region = EAST}}) ==
+          message_count);
+}
+
+Test(sim_system, offsets_begin_at_0_again_after_the_switch_that_follows_a_promotion) {
+    script_check(created_after_switch, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
+Test(sim_system, offsets_leap_after_a_switch_if_no_message_has_since_the_promotion) {
+    script_check(leap_handed_over, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
+static const struct audience_place east_member = {EAST, 0, KAFKA_MEMBER};
+static const struct audience_place west_member = {WEST, 0, KAFKA_MEMBER};
+
+// A member that starts compares the group's offset with its last commit.
+static void member_restart(struct audience_place place) {
+    kafka_consumer_kill(place);
+    time_pass(SECONDS(RETURN_S));
+    kafka_consumer_grant(place, ALL_MESSAGES);
+    time_pass(SECONDS(3));
+}
+
+// The promotion puts east's group back, which has to wait for its member.
+static void commit_after_promotion(void) {
+    records_publish(EAST);
+    kafka_consumer_grant(east_member, 1);
+    time_pass(SECONDS(3));
+    regions_separate(true);
+    records_publish(EAST);
+    CHECK(standby_promote(WEST));
+    kafka_consumer_grant(east_member, 1);
+    time_pass(SECONDS(1));
+    regions_separate(false);
+    time_pass(SECONDS(6));
+    switch_note(EAST);
+    switch_note(WEST);
+    records_publish(WEST);
+    kafka_consumer_grant(east_member, ALL_MESSAGES);
+    time_pass(SECONDS(2 * RETURN_S));
+    switch_note(EAST);
+    member_restart(east_member);
+}
+
+Test(sim_system, offsets_that_a_member_commits_outlast_an_earlier_promotion) {
+    script_check(commit_after_promotion, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
+// East's only snapshot in front of the group is older than the refill, so west does not take it.
+static void group_before_refill(void) {
+    const struct audience_place roamer = roamer_place(0);
+    consumer_grant(roamer, ALL_MESSAGES);
+    records_publish(EAST);
+    records_publish(EAST);
+    consumer_stop(roamer);
+    switch_note(WEST);
+    kafka_consumer_grant(west_member, ALL_MESSAGES);
+    time_pass(SECONDS(3));
+    kafka_consumer_kill(west_member);
+    CHECK(backup_take(EAST));
+    records_publish(WEST);
+    backup_start(EAST);
+    adopt(EAST);
+    consumer_grant(roamer, 0);  // makes east look for the snapshot
+    time_pass(SECONDS(3));
+    CHECK(standby_promote(EAST));
+    time_pass(SECONDS(RETURN_S));
+    switch_note(WEST);
+    messages[0].in[WEST].fates[KAFKA_MEMBER].has_come = false;
+    member_restart(west_member);
+    CHECK(!messages[0].in[WEST].fates[KAFKA_MEMBER].has_come);
+}
+
+Test(sim_system, offsets_of_a_group_come_back_from_a_cluster_that_was_refilled) {
+    script_check(group_before_refill, WITHOUT_DEVICES,
+                 WITH(KAFKA) | WITH(REPLICATED_SUBSCRIPTIONS));
+}
+
+static void deletion_in_standby(void) {
+    const struct audience_place reader = {EAST, 0, KAFKA_READER};
+    records_publish(EAST);
+    regions_separate(true);
+    kafka_consumer_grant(west_member, ALL_MESSAGES);
+    time_pass(SECONDS(3));
+    CHECK(run.verdict->kafka_reached[KAFKA_PURGE]);
+    standby_note_end();
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable?force=true") == 200);
+    regions_separate(false);
+    time_pass(SECONDS(RETURN_S));
+    kafka_consumer_grant(reader, ALL_MESSAGES);
+    time_pass(SECONDS(3));
+    CHECK(messages[0].in[EAST].fates[KAFKA_READER].has_come);
+}
+
+Test(sim_system, offsets_that_a_standby_has_deleted_stay_in_the_other_cluster_after_the_mode) {
+    script_check(deletion_in_standby, WITHOUT_DEVICES, WITH(KAFKA) | WITH(KAFKA_PURGES));
 }

@@ -1,0 +1,111 @@
+// What becomes of the messages that a promotion sets aside.
+#include <criterion/criterion.h>
+
+#include "tests/sim/system/clients.h"
+#include "tests/sim/system/standby/script.h"
+
+enum { ROUNDS = 4, RETURN_S = 15, RECONNECT_S = 70 };
+
+// CHUNKS
+
+static const struct message *first_without_receipt(void) {
+    const struct message *first = messages;
+    while (first < messages + message_count && first->state == CONFIRMED) first++;
+    return first < messages + message_count ? first : NULL;
+}
+
+// East is killed while a chunked message waits for a new ledger, mostly with its first chunks
+// stored.
+static void publish_and_die(void) {
+    const struct message *waiting = NULL, *former;
+    unsigned number = message_count;
+    do {
+        former = waiting;
+        if (!waiting) producer_publish(EAST, 0, number++, false);
+        standby_note_messages();
+        time_pass(MILLISECONDS(2));
+        waiting = first_without_receipt();
+    } while (!waiting || waiting != former || waiting->size <= CHUNK_SIZE || waiting == messages ||
+             waiting[-1].confirmed_ns + MILLISECONDS(5) < now_ns());
+    oracle_fault(EAST, SECONDS(3), now_ns() + SECONDS(RECOVERY_S));
+    run.has_lost_server = true;
+    rt_sim_crash(region_broker(EAST, 0), RT_SIM_KILL);
+}
+
+static void front_set_aside(void) {
+    for (unsigned round = 0; round < ROUNDS && !first_without_receipt(); round++) {
+        regions_separate(true);
+        publish_and_die();
+        CHECK(standby_promote(WEST));
+        regions_separate(false);
+        start(EAST);
+        standby_note_attempt(EAST);
+        switch_to(EAST);
+        time_pass(SECONDS(RECONNECT_S));
+    }
+    const struct message *torn = first_without_receipt();
+    CHECK(torn && torn->state == UNKNOWN && torn->size > CHUNK_SIZE);
+    for (const struct message *m = torn + 1; m < messages + message_count; m++)
+        CHECK(m->state == CONFIRMED);
+}
+
+static void front_kept(void) {
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        publish_and_die();
+        start(EAST);
+        CHECK(!first_without_receipt());
+    }
+}
+
+Test(sim_system, unsent_first_chunks_leave_their_message_without_a_receipt) {
+    script_check(front_set_aside, WITHOUT_DEVICES, WITH(CHUNKS));
+    script_check(front_kept, WITHOUT_DEVICES, WITH(CHUNKS));
+}
+
+// TOPIC-unsent
+
+static void limits_spare_unsent(void) {
+    regions_separate(true);
+    CHECK(takes_message(EAST) && standby_promote(WEST));
+    regions_separate(false);
+    time_pass(SECONDS(RETURN_S));
+    for (unsigned r = 0; r < 2; r++) {
+        rest_insist(r, "POST", "1", SPACE_PATH "/messageTTL");
+        rest_insist(r, "POST", "{\"limitSize\":1,\"policy\":\"consumer_backlog_eviction\"}",
+                    SPACE_PATH "/backlogQuota");
+    }
+    time_pass(SECONDS(RETURN_S));
+    for (unsigned r = 0; r < 2; r++) {
+        CHECK(rest(r, "GET", NULL, TOPIC_PATH "/subscription/unsent/position/1", "orders-unsent") ==
+              200);
+        rest_insist(r, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=1", "orders-unsent");
+    }
+    time_pass(SECONDS(RETURN_S));
+    CHECK(rest(EAST, "GET", NULL, TOPIC_PATH "/subscription/unsent/position/1", "orders-unsent") ==
+          404);
+}
+
+Test(sim_system, unsent_messages_are_limited_only_by_the_policies_of_their_topic) {
+    script_check(limits_spare_unsent, WITHOUT_DEVICES, WITH(TIME_TO_LIVE) | WITH(QUOTAS));
+}
+
+Test(sim_system, unsent_messages_include_dead_letters_that_were_sent_back) {
+    const struct plan plan = {
+        .seed = 700087,
+        .features = STANDBY_FEATURES | WITH(QUEUES) | WITH(SPLIT) | WITH(RETRIES),
+        .traits = STANDBY,
+        .steps = {{standby_act_find("publish, mostly in the active region"), EAST, .number = 627,
+                   .pause_ms = 300},
+                  {standby_act_find("switch the namespace"), EAST, .number = 732},
+                  {standby_act_find("consume from the Shared subscription"), WEST, .number = 900,
+                   .pause_ms = 12000},
+                  {standby_act_find("cut the regions apart"), WEST, .number = 1,
+                   .duration_ms = 8000},
+                  {standby_act_find("send dead letters back, mostly in the active region"), WEST,
+                   .number = 578},
+                  {standby_act_find("promote the region"), EAST, .number = 914}},
+        .step_count = 6};
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    cr_expect(verdict.standby_reached[STANDBY_UNSENT]);
+}
