@@ -39,6 +39,7 @@ struct committing {
     uint32_t partial;  // likewise
     bool settles;      // nothing is left to commit, if the mirror shows the coordinator's offset
     bool is_undoing;   // a reset or deletion had arrived before it began
+    bool is_earlier;   // it repeats an earlier commit, and the latest one has to follow
     struct broker_offset_query query;
     struct broker_remote_call call;
 };
@@ -88,7 +89,7 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
     if (verdict == BROKER_MIRROR_ABSENT && (group.flags & REPLICATION_GROUP_IS_DELETED) &&
         !mirror->is_fenced)
         broker_topic_unsubscribe(mirror, NULL);
-    committing_end(self, verdict != BROKER_MIRROR_OUTDATED);
+    committing_end(self, verdict != BROKER_MIRROR_OUTDATED && !self->is_earlier);
 }
 
 static void coordinator_ask(struct committing *self, const struct broker_subscription *mirror) {
@@ -146,8 +147,9 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
         self->commit.shown = shown;
     }
     // The move for the last commit has not come yet, and has to be recognized.
-    if (group.arrived >= 0 && self->commit.act == BROKER_MIRROR_COMMITS)
-        self->commit.offset = offset < group.arrived ? offset : group.arrived;
+    self->is_earlier =
+        self->commit.act == BROKER_MIRROR_COMMITS && group.arrived >= 0 && group.arrived < offset;
+    if (self->is_earlier) self->commit.offset = group.arrived;
     if (self->commit.act == BROKER_MIRROR_COMMITS) group.arrived = self->commit.offset;
     replication_group_store(mirror, &group);
     coordinator_ask(self, mirror);
