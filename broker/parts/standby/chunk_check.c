@@ -6,8 +6,9 @@
 #include "broker/topic/chunks.h"
 
 enum { READ_COUNT = 500, READ_BYTES = 1 << 20, AGAIN_MS = 1000 };
-enum { KNOWN_MAX = 2048 };      // messages; then the older half is forgotten
-enum { SKEW_MAX_MS = 300000 };  // by which a producer's clock may be ahead
+enum { KNOWN_MAX = 2048 };            // messages; then the older half is forgotten
+enum { SKEW_MAX_MS = 300000 };        // by which a producer's clock may be ahead
+enum { SEARCH_BYTES_MAX = 1 << 30 };  // a chunk that lies further back counts as missing
 
 struct message {
     struct broker_chunk_key key;
@@ -24,6 +25,8 @@ struct chunk_check {
     struct broker_chunk wanted;
     uint64_t begin;        // the search ends at this ordinal
     uint64_t first, last;  // of the entries that are being read
+    uint64_t step;         // their largest number
+    uint64_t bytes;        // that the search has read
     struct managed_read read;
     struct rt_timer again;
 };
@@ -71,11 +74,12 @@ static bool is_wanted(const struct chunk_check *self, const struct managed_entry
            (!*self->unsent || unsent_sees(*self->unsent, entry, &facts) == BROKER_SIGHT_SENT);
 }
 
-// Returns false if all entries have been searched.
+// Returns false if all entries have been searched. The first ranges are short: chunks are large.
 static bool range_recede(struct chunk_check *self) {
     if (self->first <= self->begin) return false;
+    self->step = 2 * self->step < READ_COUNT ? 2 * self->step : READ_COUNT;
     self->last = self->first - 1;
-    self->first = self->first - self->begin > READ_COUNT ? self->first - READ_COUNT : self->begin;
+    self->first = self->first - self->begin > self->step ? self->first - self->step : self->begin;
     return true;
 }
 
@@ -95,8 +99,11 @@ static void on_read(struct managed_read *read, rt_err err) {
     struct broker_topic *topic = self->topic;
     uint64_t next = read->first + (err ? 0 : read->count);
     bool is_found = false;
-    for (unsigned i = 0; !err && !is_found && i < read->count; i++)
+    for (unsigned i = 0; !err && !is_found && i < read->count; i++) {
         is_found = is_wanted(self, &read->entries[i]);
+        self->bytes += read->entries[i].payload.size;
+    }
+    const bool goes_on = !is_found && self->bytes < SEARCH_BYTES_MAX;
     if (err == RT_ENOTFOUND && read->gone >= next) next = read->gone + 1;
     const bool has_failed = next == read->first;
     managed_read_fini(read);
@@ -104,9 +111,9 @@ static void on_read(struct managed_read *read, rt_err err) {
         search_end(self);
     } else if (has_failed) {
         rt_timer_after(&self->again, AGAIN_MS * RT_NS_PER_MS);
-    } else if (!is_found && next <= self->last) {
+    } else if (goes_on && next <= self->last) {
         read_begin(self, next);
-    } else if (!is_found && range_recede(self)) {
+    } else if (goes_on && range_recede(self)) {
         read_begin(self, self->first);
     } else {
         known_add(self, (struct message){self->wanted.key, !is_found});
@@ -128,6 +135,8 @@ static bool search_begin(struct chunk_check *self, struct broker_chunk chunk, ui
     self->wanted = chunk;
     self->wanted.index--;
     self->is_outdated = false;
+    self->bytes = 0;
+    self->step = 1;
     self->begin = begin_of(self->topic, publish_ms);
     self->first = broker_ledger_list_last(managed_ledger_spans(self->topic->log)) + 1;
     if (!range_recede(self)) return false;
