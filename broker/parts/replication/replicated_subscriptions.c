@@ -300,6 +300,7 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     struct broker_topic *topic = wait->topic;
     if (!err && replicated_subscription_mark(wait->subscription)) {
         sent_of(creation->owner, wait->subscription->name)->is_announced = true;
+        replication_group_note_copy(wait->subscription);
         replication_lacks_note_birth(wait->subscription);
     }
     if (!err) position_take(wait->subscription, creation->ordinal);

@@ -49,9 +49,7 @@ void arrival_created(const struct arrival *self, struct broker_subscription *sub
     if (!subscription->cursor || positions_class_of(subscription) != self->head.subscription.class)
         return;
     (void)tombstone_take(subscription);
-    struct replication_group group = replication_group_load(subscription);
-    group.epoch = 0;  // it takes that of the sender, also below the floor of the tombstones
-    replication_group_store(subscription, &group);
+    replication_group_note_copy(subscription);
     // Another cluster must not delete messages that it never had.
     if (!broker_mirror_is_of_log_start(subscription)) replication_lacks_note_birth(subscription);
     if (!replication_is_group(subscription)) {

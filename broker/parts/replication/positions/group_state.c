@@ -67,6 +67,10 @@ void replication_group_note_creation(struct broker_subscription *subscription, i
     replication_cursor_flush(subscription->cursor);  // no later move would set the flag again
 }
 
+void replication_group_note_copy(struct broker_subscription *subscription) {
+    number_set(subscription->cursor, EPOCH, 0, 0);
+}
+
 bool replication_group_is_tentative(const struct broker_subscription *subscription) {
     return number_of(subscription->cursor, FLAGS, 0) & REPLICATION_GROUP_IS_TENTATIVE;
 }

@@ -58,8 +58,11 @@ void replication_group_flag(struct broker_subscription *subscription, int64_t fl
 
 // A group of this cluster, which was born at this time, has created the subscription.
 void replication_group_note_creation(struct broker_subscription *subscription, int64_t born_ms);
-// Such a group uses it. Returns true if the group is old and has taken a tentative subscription for
-// itself; the caller then moves it to the group's own position.
+// Another cluster has created it. It takes the epoch of that one, also below the floor of the
+// tombstones here.
+void replication_group_note_copy(struct broker_subscription *subscription);
+// A group of this cluster uses it. Returns true if the group is old and has taken a tentative
+// subscription for itself; the caller then moves it to the group's own position.
 bool replication_group_claim(struct broker_subscription *subscription, int64_t born_ms);
 bool replication_group_is_tentative(const struct broker_subscription *subscription);
 

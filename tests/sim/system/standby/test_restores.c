@@ -396,7 +396,7 @@ static json_t *backlog_start(unsigned region, const char *name) {
 }
 
 static void tombstones_overflow(void) {
-    for (unsigned i = 0; i < 64; i++) {
+    for (unsigned i = 0; i <= 64; i++) {
         char name[16];
         snprintf(name, sizeof(name), "brief-%u", i);
         subscribe(EAST, name, "?replicated=true");
@@ -442,6 +442,20 @@ static void subscription_deleted_long_ago(void) {
 
 Test(sim_system, restores_a_standby_names_subscriptions_whose_tombstones_are_dropped) {
     script_check(subscription_deleted_long_ago, WITHOUT_DEVICES, 0);
+}
+
+// With a higher epoch, east would ignore the acknowledgements of west.
+static void subscription_of_the_standby(void) {
+    tombstones_overflow();
+    subscribe(WEST, "of-the-standby", "?replicated=true");
+    time_pass(SECONDS(10));
+    CHECK(rest(EAST, "GET", NULL, TOPIC_PATH "/internalStats", "orders") == 200);
+    const json_t *numbers = rest_json("cursors", "of-the-standby", "properties", NULL);
+    CHECK(json_object_size(numbers) && !json_object_get(numbers, "geminga.group.epoch"));
+}
+
+Test(sim_system, restores_dropped_tombstones_raise_no_epoch_of_a_copy) {
+    script_check(subscription_of_the_standby, WITHOUT_DEVICES, 0);
 }
 
 // KAFKA'S GROUPS
