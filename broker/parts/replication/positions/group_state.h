@@ -39,6 +39,8 @@ enum replication_group_flag {
     // It was created at the start of the log, in the active cluster of a standby namespace. Two
     // such of one name are one.
     REPLICATION_GROUP_IS_OF_ACTIVE = 1 << 13,
+    // Of a mirror: this cluster was on standby when a client last moved it here.
+    REPLICATION_GROUP_WAS_MOVED_ON_STANDBY = 1 << 14,
 };
 
 struct replication_group {

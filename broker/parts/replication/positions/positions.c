@@ -71,7 +71,9 @@ static void move_note(struct broker_subscription *subscription, bool goes_back) 
     int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
     // A share group is moved by each acknowledgement, which must not change this number each time.
     group.moved_ms = subscription->is_mirror ? now_ms : now_ms - now_ms % MS_PER_S;
-    group.flags &= ~REPLICATION_GROUP_IS_COPY;
+    group.flags &= ~(REPLICATION_GROUP_IS_COPY | REPLICATION_GROUP_WAS_MOVED_ON_STANDBY);
+    if (subscription->is_mirror && subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
+        group.flags |= REPLICATION_GROUP_WAS_MOVED_ON_STANDBY;
     if (goes_back) group.epoch = now_ms > group.epoch ? now_ms : group.epoch + 1;
     replication_group_store(subscription, &group);
     if (goes_back) {

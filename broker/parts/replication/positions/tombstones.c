@@ -10,7 +10,6 @@
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
-#include "broker/storage/offload/custody.h"
 
 #define PREFIX "geminga.deleted."
 
@@ -163,17 +162,10 @@ static void floor_apply(struct broker_topic *topic, uint64_t epoch) {
     }
 }
 
-// A tombstone has no time, so only a commit from before a restore counts as older. Until the
-// adoption that is one from before the topic was loaded.
+// A tombstone has no time, so a commit in the standby may be later than the deletion.
 static bool may_have_gone_on(const struct broker_subscription *subscription) {
-    const struct broker_topic *topic = subscription->topic;
-    const struct offload_storage *storage = topic->topics->storage->offload;
-    const struct replication_group group = replication_group_load(subscription);
-    const int64_t restored_ms = offload_custody_is_denied(storage)
-                                    ? (int64_t)topic->began_ms
-                                    : offload_custody_adopted_ms(storage);
-    return subscription->is_mirror && !(group.flags & REPLICATION_GROUP_IS_COPY) &&
-           group.moved_ms >= restored_ms;
+    const int64_t flags = replication_group_load(subscription).flags;
+    return (flags & REPLICATION_GROUP_WAS_MOVED_ON_STANDBY) && !(flags & REPLICATION_GROUP_IS_COPY);
 }
 
 struct broker_subscription *tombstone_apply(struct broker_topic *topic,
