@@ -431,24 +431,27 @@ static void producer_open(struct rt_task *task) {
     writer.producer = client_producer_open(writer.client, &options, &writer.owner);
 }
 
+static void transaction_tear(void) {
+    pair_build("--transactionCoordinatorEnabled=true", "--brokerDeduplicationEntriesInterval=1000");
+    ask(EAST, "POST", SPACE "/standby/enable?to=east", "");
+    ask(EAST, "PUT", TOPIC "/subscription/s", "");
+    caller_run(producer_open);
+    writer.last_size = 1;
+    caller_run(txn_run);
+    pass_s(5);
+    // The replicator stops in front of a message that is too large for the standby.
+    ask(WEST, "POST", TOPIC "/maxMessageSize", "500");
+    pass_s(2);
+    writer.last_size = 1000;
+    caller_run(txn_run);
+    pass_s(2);
+    link_cut();
+}
+
 Test(sim_replication, promotion_names_a_torn_transaction_after_an_unload_and_after_a_kill) {
     for (unsigned kills = 0; kills < 2; kills++) {
         char torn[128];
-        pair_build("--transactionCoordinatorEnabled=true",
-                   "--brokerDeduplicationSnapshotIntervalSeconds=3600");
-        ask(EAST, "POST", SPACE "/standby/enable?to=east", "");
-        ask(EAST, "PUT", TOPIC "/subscription/s", "");
-        caller_run(producer_open);
-        writer.last_size = 1;
-        caller_run(txn_run);
-        pass_s(5);
-        // The replicator stops in front of a message that is too large for the standby.
-        ask(WEST, "POST", TOPIC "/maxMessageSize", "500");
-        pass_s(2);
-        writer.last_size = 1000;
-        caller_run(txn_run);
-        pass_s(2);
-        link_cut();
+        transaction_tear();
         if (kills) rt_sim_crash(regions.items[WEST].broker.sim_node, RT_SIM_KILL);
         if (kills) rt_sim_start(regions.items[WEST].broker.sim_node);
         if (!kills) ask(WEST, "PUT", TOPIC "/unload", "");
@@ -459,4 +462,20 @@ Test(sim_replication, promotion_names_a_torn_transaction_after_an_unload_and_aft
                   caller.answer);
         rt_sim_free(regions.sim);
     }
+}
+
+Test(sim_replication, promotion_names_no_transaction_of_an_earlier_one_after_a_kill) {
+    transaction_tear();
+    cr_assert(strstr(ask(WEST, "POST", SPACE "/standby/promote", ""), writer.id));
+    rt_sim_heal_all(regions.sim);
+    pass_s(6);
+    ask(WEST, "DELETE", TOPIC "/maxMessageSize", "");
+    pass_s(6);
+    ask(WEST, "POST", SPACE "/standby/switch?to=east", "");
+    rt_sim_crash(regions.items[WEST].broker.sim_node, RT_SIM_KILL);
+    rt_sim_start(regions.items[WEST].broker.sim_node);
+    pass_s(20);
+    cr_expect(strstr(ask(WEST, "POST", SPACE "/standby/promote?force=true", ""), "\"torn\":{}"),
+              "%s", caller.answer);
+    rt_sim_free(regions.sim);
 }

@@ -163,13 +163,11 @@ static void keep(struct broker_dedup *self) {
     managed_cursor_flush(self->cursor, &self->keep->op, on_kept);
 }
 
-static void snapshot(struct broker_dedup *self) {
+void broker_dedup_snapshot_store(struct broker_dedup *self) {
     const struct broker_settings *settings = &self->part.topic->settings;
     uint64_t now = now_ms(self), idle_ms = settings->dedup_inactive_s * UINT64_C(1000);
     struct rt_arena arena = {0};
     size_t count;
-    self->saved_ms = now;
-    if (self->saved == self->known) return;
     broker_dedup_table_limit(&self->sequences, settings->dedup_producers_max,
                              now > idle_ms ? now - idle_ms : 0);
     const struct proto_ml_number *numbers =
@@ -181,6 +179,11 @@ static void snapshot(struct broker_dedup *self) {
     self->saved = self->known;
     rt_arena_fini(&arena);
     if (self->state == BROKER_DEDUP_ON) keep(self);
+}
+
+static void snapshot(struct broker_dedup *self) {
+    self->saved_ms = now_ms(self);
+    if (self->saved != self->known) broker_dedup_snapshot_store(self);
 }
 
 static bool dedup_saves(struct broker_part *part, struct managed_op *op, managed_op_done_fn *done) {

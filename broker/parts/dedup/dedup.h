@@ -63,4 +63,7 @@ struct broker_dedup {
     bool has_lasting;
 };
 
+// Stores a snapshot, also if no entry has come since the last one. The state must be ON.
+void broker_dedup_snapshot_store(struct broker_dedup *self);
+
 #endif

@@ -38,5 +38,8 @@ void broker_dedup_torn_print(const struct broker_topic *topic, struct rt_buf *te
 
 void broker_dedup_torn_forget(struct broker_topic *topic) {
     struct broker_dedup *dedup = dedup_of(topic);
-    if (dedup) torn_txns_clear(&dedup->torn);
+    if (!dedup || !dedup->torn.items.size) return;
+    torn_txns_clear(&dedup->torn);
+    // A replay would find them again.
+    if (dedup->state == BROKER_DEDUP_ON) broker_dedup_snapshot_store(dedup);
 }

@@ -197,6 +197,7 @@ static void on_noted(struct managed_op *op, rt_err err) {
     struct broker_topic *topic = self->part.topic;
     self->is_noting = false;
     if (err) broker_topic_close(topic);
+    if (topic->state == BROKER_TOPIC_READY) broker_dedup_torn_forget(topic);
     if (topic->state == BROKER_TOPIC_READY) broker_topic_admit(topic);
     broker_topic_drop(topic);
 }
@@ -287,8 +288,7 @@ static void standby_configure(struct broker_topic *topic) {
     if (role == BROKER_STANDBY_ACTIVE && has_log(topic) && record &&
         record->forced_epoch == record->epoch)
         promotion_note(self, record->epoch);
-    if (role == BROKER_STANDBY_OFF || role == BROKER_STANDBY_ACTIVE)
-        broker_dedup_torn_forget(topic);
+    if (!is_passive(self) && !self->is_noting) broker_dedup_torn_forget(topic);
     if (self->unsent) unsent_run(self->unsent);
     broker_topic_admit(topic);
 }
