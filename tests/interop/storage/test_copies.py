@@ -123,7 +123,9 @@ class Copies(StoreCase):
         self.assertIn("may be running", geminga(copy, "restore", "adopt", status=1))
         kept = [name for name in before if "-ledger-" in name]
         self.assertLessEqual(set(kept), {path.name for path in self.store.iterdir()})
+        self.assertIn("has not been adopted", geminga(copy, "restore", "finish", status=1))
         geminga(copy, "restore", "adopt", "--force")
+        self.assertIn("not held back", geminga(copy, "restore", "finish"))
         wait_until("the objects are deleted", lambda: not set(kept) & set(self.objects()))
         self.assertEqual(copy_problems(copy), [])
         offload(copy, "other")
