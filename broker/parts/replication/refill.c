@@ -22,6 +22,9 @@
 #define SOURCE "geminga.refill.source"
 #define OWED "geminga.refill.owed"
 #define CHECKED "geminga.refill.checked"
+// The prefixes of the adoptions here, and of the losses that the other cluster was told to adopt.
+#define ADOPTIONS "geminga.refill"
+#define LOSSES "geminga.refill.loss"
 
 // Replicators know the refusals by these texts.
 #define IS_UNSURE "This cluster was restored, or does not know yet whether it is still active"
@@ -34,6 +37,7 @@ struct claim {
     struct replication_holdings holdings;  // `theirs` is in front of the adopted messages
     struct broker_dedup_last last_copy;    // no ledger is meant that is newer than its date
     int64_t epoch;
+    int64_t lost_ms;  // the latest date of a ledger that the claiming cluster has lost; 0: none
 };
 
 static bool is_before(struct proto_ml_position a, struct proto_ml_position b) {
@@ -97,19 +101,19 @@ struct adoption_names {
     char end[40], kept[40], date[40], kept_date[40];
 };
 
-static struct adoption_names adoption_names_of(size_t index) {
+static struct adoption_names adoption_names_of(const char *prefix, size_t index) {
     struct adoption_names names;
-    snprintf(names.end, sizeof(names.end), "geminga.refill.adopted%u", (unsigned)index);
-    snprintf(names.kept, sizeof(names.kept), "geminga.refill.kept%u", (unsigned)index);
-    snprintf(names.date, sizeof(names.date), "geminga.refill.date%u", (unsigned)index);
-    snprintf(names.kept_date, sizeof(names.kept_date), "geminga.refill.keptDate%u",
-             (unsigned)index);
+    snprintf(names.end, sizeof(names.end), "%s.adopted%u", prefix, (unsigned)index);
+    snprintf(names.kept, sizeof(names.kept), "%s.kept%u", prefix, (unsigned)index);
+    snprintf(names.date, sizeof(names.date), "%s.date%u", prefix, (unsigned)index);
+    snprintf(names.kept_date, sizeof(names.kept_date), "%s.keptDate%u", prefix, (unsigned)index);
     return names;
 }
 
-static void adoptions_load(const struct managed_cursor *cursor, struct replication_adoptions *all) {
+static void adoptions_load(const struct managed_cursor *cursor, const char *prefix,
+                           struct replication_adoptions *all) {
     for (; all->count < REPLICATION_ADOPTIONS_MAX; all->count++) {
-        const struct adoption_names names = adoption_names_of(all->count);
+        const struct adoption_names names = adoption_names_of(prefix, all->count);
         int64_t date_ms, kept_ms = 0;
         if (!managed_cursor_number(cursor, names.date, &date_ms)) return;
         (void)managed_cursor_number(cursor, names.kept_date, &kept_ms);
@@ -119,10 +123,10 @@ static void adoptions_load(const struct managed_cursor *cursor, struct replicati
     }
 }
 
-static void adoptions_store(struct managed_cursor *cursor,
+static void adoptions_store(struct managed_cursor *cursor, const char *prefix,
                             const struct replication_adoptions *all) {
     for (size_t i = 0; i < REPLICATION_ADOPTIONS_MAX; i++) {
-        const struct adoption_names names = adoption_names_of(i);
+        const struct adoption_names names = adoption_names_of(prefix, i);
         const bool is_used = i < all->count;
         const int64_t date_ms = (int64_t)all->items[i].source_ms;
         const int64_t kept_ms = (int64_t)all->items[i].kept_ms;
@@ -141,8 +145,18 @@ struct replication_refill replication_refill_load(const struct broker_subscripti
     refill.state = (enum replication_refill_state)state;
     refill.end = replication_cursor_position(cursor->cursor, END);
     refill.source = replication_cursor_position(cursor->cursor, SOURCE);
-    adoptions_load(cursor->cursor, &refill.adoptions);
+    adoptions_load(cursor->cursor, ADOPTIONS, &refill.adoptions);
     return refill;
+}
+
+static struct replication_adoptions losses_load(const struct broker_subscription *cursor) {
+    struct replication_adoptions losses = {.count = 0};
+    if (cursor->cursor) adoptions_load(cursor->cursor, LOSSES, &losses);
+    return losses;
+}
+
+static uint64_t lost_ms_of(const struct replication_adoptions *losses) {
+    return losses->count ? losses->items[losses->count - 1].source_ms : 0;
 }
 
 struct replication_refill replication_refill_find(const struct broker_topic *topic,
@@ -230,13 +244,19 @@ static const struct replication_adoption *adoption_of(const struct replication_r
     return last->source_ms == copy.ledger_ms ? last : NULL;
 }
 
+static bool claim_read(const struct broker_producer *producer, struct claim *claim);
+
+// Behind a loss the other log goes on, and may look as if it had only been trimmed.
 bool replication_loss_is_new(const struct broker_subscription *cursor,
                              const struct broker_producer *producer) {
     const struct replication_refill refill = replication_refill_load(cursor);
     const struct broker_dedup_last copy = replication_last_copy_of(cursor);
     const struct rt_bytes log = replication_property_of(producer, REPLICATION_LOG_PROPERTY);
+    struct claim claim;
+    const bool may_be_forgotten =
+        copy.ledger_ms && claim_read(producer, &claim) && copy.ledger_ms <= (uint64_t)claim.lost_ms;
     return !adoption_of(&refill, copy) &&
-           (!replication_log_has(log, copy.position, copy.ledger_ms) ||
+           (may_be_forgotten || !replication_log_has(log, copy.position, copy.ledger_ms) ||
             replication_log_is_older(log, copy.ledger_ms));
 }
 
@@ -254,10 +274,12 @@ static struct claim claim_of(const struct broker_subscription *cursor,
     const struct proto_ml_position owed = replication_cursor_position(cursor->cursor, OWED);
     if (is_before(confirmed, owed) && replication_leads(cursor)) confirmed = owed;
     const struct broker_standby *record = record_of(cursor->topic);
+    const struct replication_adoptions losses = losses_load(cursor);
     return (struct claim){{confirmed, adoption ? adoption->kept : copy.position, date_ms,
                            adoption ? adoption->kept_ms : copy.ledger_ms},
                           copy,
-                          record ? (int64_t)record->epoch : 0};
+                          record ? (int64_t)record->epoch : 0,
+                          (int64_t)lost_ms_of(&losses)};
 }
 
 bool replication_has_claim(const struct broker_subscription *cursor,
@@ -297,17 +319,17 @@ void replication_claim_print(const struct broker_subscription *cursor,
     holdings_print(&claim.holdings, text);
     rt_buf_print(text, "%" PRId64 " ", claim.epoch);
     position_print(claim.last_copy.position, text);
-    rt_buf_print(text, "%" PRIu64 " ", claim.last_copy.ledger_ms);
+    rt_buf_print(text, "%" PRIu64 " %" PRId64 " ", claim.last_copy.ledger_ms, claim.lost_ms);
 }
 
 // Returns false if the producer makes none.
 static bool claim_read(const struct broker_producer *producer, struct claim *claim) {
     struct rt_bytes text = replication_property_of(producer, REPLICATION_CLAIM_PROPERTY);
     int64_t date_ms = 0;
-    const bool is_valid = holdings_take(&text, &claim->holdings) &&
-                          replication_number_take(&text, &claim->epoch) &&
-                          position_take(&text, &claim->last_copy.position) &&
-                          replication_number_take(&text, &date_ms);
+    const bool is_valid =
+        holdings_take(&text, &claim->holdings) && replication_number_take(&text, &claim->epoch) &&
+        position_take(&text, &claim->last_copy.position) &&
+        replication_number_take(&text, &date_ms) && replication_number_take(&text, &claim->lost_ms);
     claim->last_copy.ledger_ms = (uint64_t)date_ms;
     return is_valid;
 }
@@ -355,7 +377,7 @@ struct replication_refill replication_refill_begin(struct broker_subscription *c
     const int64_t state =
         holdings->ours.ledger < 0 || refill.state == REFILL_WHOLE ? REFILL_WHOLE : REFILL_IN_PART;
     replication_adoptions_renew(&refill.adoptions, holdings, copy, end);
-    adoptions_store(cursor->cursor, &refill.adoptions);
+    adoptions_store(cursor->cursor, ADOPTIONS, &refill.adoptions);
     if (lacks_own(holdings, copy.position, copy.ledger_ms)) {
         replication_cursor_position_set(cursor->cursor, SOURCE, copy.position);
         replication_lacks_note_lost(cursor, copy.position);
@@ -382,8 +404,8 @@ void replication_refill_end(struct broker_subscription *cursor, struct replicati
 // Finds the last of the claimed messages of this cluster that its log has, or has trimmed. After a
 // restore or a new installation, ledgers have later dates. If none is as new as the claimed one,
 // that is of another log, and its position says nothing.
-static void own_last_find(const struct broker_subscription *cursor,
-                          struct broker_dedup_last claimed, struct replication_holdings *held) {
+static void own_last_search(const struct broker_subscription *cursor,
+                            struct broker_dedup_last claimed, struct replication_holdings *held) {
     const struct managed_ledger *log = cursor->topic->log;
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
     held->theirs = none;
@@ -399,7 +421,40 @@ static void own_last_find(const struct broker_subscription *cursor,
         if (is_before(held->theirs, end)) held->theirs = end;
         if (held->theirs_ms < date_ms) held->theirs_ms = date_ms;
     }
+}
+
+// A cluster that was restored asks again about a loss, and gets the same answer.
+static void own_last_find(const struct broker_subscription *cursor,
+                          struct broker_dedup_last claimed, struct replication_holdings *held) {
+    const struct replication_adoptions losses = losses_load(cursor);
+    size_t at = claimed.ledger_ms ? 0 : losses.count;
+    while (at < losses.count && losses.items[at].source_ms < claimed.ledger_ms) at++;
+    if (at < losses.count) {
+        held->theirs = losses.items[at].kept;
+        held->theirs_ms = losses.items[at].kept_ms;
+    } else {
+        own_last_search(cursor, claimed, held);
+    }
     if (!lacks_own(held, claimed.position, claimed.ledger_ms)) held->theirs = claimed.position;
+}
+
+bool replication_claim_note_loss(struct broker_subscription *cursor,
+                                 const struct broker_producer *producer) {
+    struct replication_adoptions losses = losses_load(cursor);
+    struct replication_adoption *items = losses.items;
+    struct replication_holdings held = {.ours = none, .theirs = none};
+    struct claim claim;
+    if (!cursor->cursor || !claim_read(producer, &claim) ||
+        claim.last_copy.ledger_ms <= lost_ms_of(&losses))
+        return false;
+    own_last_search(cursor, claim.last_copy, &held);
+    if (!lacks_own(&held, claim.last_copy.position, claim.last_copy.ledger_ms)) return false;
+    if (losses.count == REPLICATION_ADOPTIONS_MAX)
+        memmove(items, items + 1, --losses.count * sizeof(*items));
+    items[losses.count++] =
+        (struct replication_adoption){none, held.theirs, claim.last_copy.ledger_ms, held.theirs_ms};
+    adoptions_store(cursor->cursor, LOSSES, &losses);
+    return true;
 }
 
 // Without the record, copies would not get the offsets that they name.

@@ -17,7 +17,8 @@
 //
 // Lost messages that the other cluster had itself published are adopted: they are sent, and named
 // in reports of positions, as if they had been published here. Its next message would hide that
-// loss, so its replicator is refused until the claim is answered.
+// loss, so its replicator is refused until the claim is answered. It remembers the answer, because
+// a restore makes this cluster forget the adoption.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REFILL_H
@@ -127,6 +128,10 @@ void replication_refill_end(struct broker_subscription *cursor, struct replicati
 
 // THE CLUSTER THAT ANSWERS
 
+// Notes which messages of its own this cluster has lost, if the claim of the producer shows new
+// ones. Returns true then, and the cursor of that producer's cluster has to be stored.
+bool replication_claim_note_loss(struct broker_subscription *cursor,
+                                 const struct broker_producer *producer);
 // Whether the producer of a replicator is refused for its claim. Then `why` has the reason, which
 // ends with a 0.
 bool replication_claim_refuses(const struct broker_topic *topic,

@@ -499,7 +499,12 @@ static void replication_arrives(struct broker_topic *topic,
     struct broker_replicator *claimant = claimant_of(producer);
     if (claimant) broker_replicator_claim_again(claimant);
     struct broker_replicator *counterpart = counterpart_of(producer);
-    if (counterpart) broker_replicator_meet(counterpart, producer);
+    if (!counterpart) return;
+    if (replication_claim_note_loss(counterpart->cursor, producer))
+        replication_positions_store_loss(counterpart->cursor);
+    // A producer whose claim fails describes its log by a position that this cluster has lost.
+    if (!replication_claim_refuses(topic, producer, &common_of(topic->topics)->refusal))
+        broker_replicator_meet(counterpart, producer);
 }
 
 static bool replication_refuses(const struct broker_topic *topic,

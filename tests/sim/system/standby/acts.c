@@ -329,8 +329,8 @@ static void disagreement_find(struct lack *lack) {
         lack_note(lack, "the regions agree on the active one", "one has %.200s", rest_text());
 }
 
-// Operators do what the refusal says, if the standby may have trimmed what a reset has brought
-// back, or if a restore has made the active region forget that it had refilled the other one.
+// Operators do what the refusal says, if a reset or a restore has brought back messages that were
+// trimmed. After a restore these were trimmed before the other region was refilled.
 static void doubted_topic_refill(unsigned region) {
     char name[64];
     if (!strstr(rest_text(), "a backlog that the standby lacks")) return;
@@ -339,7 +339,8 @@ static void doubted_topic_refill(unsigned region) {
         if (i / TOPICS >= partition_count(step.topic)) continue;
         snprintf(name, sizeof(name), "/%s:", partition_name(step.topic, i / TOPICS));
         if (!strstr(rest_text(), name)) continue;
-        if (!copies_loss_is_forgotten(region) && !resets_may_reach_trimmed(step.topic)) return;
+        const bool is_restored = !uses(RETENTION) && copies_loss_is_forgotten(region);
+        if (!is_restored && !resets_may_reach_trimmed(step.topic)) return;
         standby_note_passive(!region);
         roles_learn();
         time_pass(SECONDS(1));  // until no broker drains any more

@@ -89,3 +89,22 @@ Test(sim_system, backlogs_outlast_records_that_a_former_region_has_deleted) {
         "   9. east: consume by Kafka (orders, number 497)\n";
     text_check(text);
 }
+
+// East's backup is from before it has refilled west with west's own messages.
+Test(sim_system, backlogs_hold_no_switch_up_after_a_restore_that_has_forgotten_a_refill) {
+    static char text[] =
+        "seed 7:\n"
+        "  features: a standby, retention, replication, replicated subscriptions\n"
+        "   1. west: switch the namespace (orders, number 20)\n"
+        "   2. west: publish, mostly in the active region (orders, number 461), wait 1200 ms\n"
+        "   3. west: switch the namespace (orders, number 20)\n"
+        "   4. east: back up the running region (orders, number 459), wait 100 ms\n"
+        "   5. east: install the standby anew (orders, number 456), wait 12000 ms\n"
+        "   6. west: promote the region (orders, number 20), wait 8000 ms\n"
+        "   7. west: switch the namespace (orders, number 20)\n"
+        "   8. west: switch the namespace (orders, number 20)\n"
+        "   9. west: publish, mostly in the active region (orders, number 461), wait 1200 ms\n"
+        "  10. west: back up the standby, and restore it (orders, number 1), wait 1 ms\n"
+        "  11. west: switch the namespace (orders, number 20), wait 3000 ms\n";
+    text_check(text);
+}

@@ -80,6 +80,30 @@ Test(sim_system, switches_end_while_the_mode_is_turned_on_again) {
     script_check(checks_take_turns, WITHOUT_DEVICES, 0);
 }
 
+// West gets its own message again under a position of east, and has higher ledger ids afterwards.
+// The snapshot of east is from before that.
+static void snapshot_from_before_a_refill(void) {
+    subscribe(EAST, "keeps", "");
+    switch_to(WEST);
+    CHECK(takes_message(WEST));
+    switch_to(EAST);
+    snapshot_take(EAST);
+    CHECK(rest(WEST, "DELETE", NULL, TOPIC_PATH "?force=true", "orders") / 100 == 2);
+    time_pass(SECONDS(15));
+    switch_to(WEST);
+    CHECK(takes_message(WEST));
+    log_await("the active cluster lacks messages, which count as unsent topic=persistent://" SPACE
+              "/orders ");
+    snapshot_start(EAST);
+    CHECK(log_has_awaited());
+    switch_to(EAST);
+    switch_to(WEST);
+}
+
+Test(sim_system, switches_follow_a_restore_that_has_forgotten_a_refill) {
+    script_check(snapshot_from_before_a_refill, WITHOUT_DEVICES, 0);
+}
+
 // THE ROUNDS
 
 static void one_namespace_stays_restored(void) {
