@@ -21,8 +21,8 @@ struct copies {
     struct broker_part part;
     struct broker_producer producer;  // of markers; the topic does not know it
     json_t *senders;                  // the queue's id in each cluster whose replicator has come
-    json_t
-        *late;  // for each cluster whose removal was late: [when it was told so, its time], in ms
+    // For each cluster whose removal was late, in ms: [when it was told so, the removal's time].
+    json_t *late;
     struct feed_starts starts;
     struct rt_timer closing;  // of producers whose clusters have left the list
     uint64_t doubted_ns;      // when a sender was first missed; 0: never

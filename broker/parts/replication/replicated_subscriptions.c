@@ -342,7 +342,7 @@ static void on_update(struct replicated_subscriptions *self,
                                : replicated_subscriptions_own_ordinal(
                                      self, marker->positions[i].position, marker->ledger_ms[i]);
         struct broker_subscription *subscription = broker_topic_subscription(topic, marker->id);
-        if (subscription && topic->settings.standby)
+        if (subscription && topic->settings.standby == BROKER_STANDBY_FOLLOWS)
             (void)replicated_subscription_mark(subscription);
         if (subscription) return position_take(subscription, ordinal);
         if (topic->state != BROKER_TOPIC_READY || !broker_subscription_is_valid(marker->id) ||
