@@ -193,6 +193,10 @@ static void refill_begin(struct broker_replicator *self,
     const struct proto_ml_position last = replication_last_held(cursor, holdings);
     if (broker_position_compare(last, claimed) < 0) self->confirmed = last;
     uint64_t held = broker_ordinal_upto(spans, self->confirmed);
+    // A restore has made this cluster forget that it has passed these entries. A refill has then
+    // sent the adopted ones among them, unless they were gone.
+    if (holdings->ours_ms && broker_position_compare(last, self->confirmed) > 0)
+        held = done = broker_ordinal_upto(spans, last);
     broker_subscription_reset(cursor, broker_ledger_list_first(spans));
     (void)managed_cursor_ack_upto(cursor->cursor, held < done ? held : done);
     replication_compacted_confirm(&self->compacted, cursor, self->confirmed);

@@ -109,3 +109,28 @@ Test(sim_system, unsent_messages_include_dead_letters_that_were_sent_back) {
     cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
     cr_expect(verdict.standby_reached[STANDBY_UNSENT]);
 }
+
+// RESTORES
+
+// West's backup is older than east's refill, which has left a finished job out.
+Test(sim_system, unsent_messages_do_not_include_those_of_a_forgotten_refill) {
+    const struct act *change = standby_act_find("switch the namespace");
+    const struct act *restore = standby_act_find("back up the standby, and restore it");
+    const struct plan plan = {.seed = 1000135,
+                              .features = STANDBY_FEATURES | WITH(QUEUES) | WITH(HALVES),
+                              .traits = STANDBY,
+                              .steps = {{standby_act_find("lose the active region, and restore it"),
+                                         EAST, 1, .number = 734},
+                                        {change, EAST, .number = 460},
+                                        {standby_act_find("prepare, mostly in the active region"),
+                                         EAST, 1, .number = 117},
+                                        {restore, WEST, .number = 387},
+                                        {change, WEST, .number = 216},
+                                        {restore, EAST, .number = 246},
+                                        {change, EAST, 1, .number = 696},
+                                        {restore, WEST, .number = 972}},
+                              .step_count = 8};
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    cr_expect_eq(verdict.restores, 4);
+}
