@@ -1,7 +1,7 @@
 // The loop that owns a pool uses the pool's free lists without atomics. Other threads push slabs
 // onto a lock-free stack, which the owner takes as a whole when a free list is empty. A pool that
-// was freed exists until its last slab has been returned: `users` counts these slabs, plus one for
-// the owner.
+// was freed exists until its last slab has been returned: `held_bytes` counts these slabs, plus
+// OWNER_BYTES for the owner.
 #include "runtime/slab.h"
 
 #include <assert.h>
@@ -12,7 +12,7 @@
 #include "runtime/mem.h"
 #include "runtime/poison.h"
 
-enum { CLASS_COUNT = 5, RT_SLAB_LARGE = CLASS_COUNT };
+enum { CLASS_COUNT = 5, RT_SLAB_LARGE = CLASS_COUNT, OWNER_BYTES = 1 };
 
 static const size_t class_sizes[CLASS_COUNT] = {RT_SLAB_1K, RT_SLAB_4K, RT_SLAB_16K, RT_SLAB_64K,
                                                 RT_SLAB_256K};
@@ -20,15 +20,15 @@ static const size_t class_sizes[CLASS_COUNT] = {RT_SLAB_1K, RT_SLAB_4K, RT_SLAB_
 struct rt_slab_pool {
     struct rt_slab *free[CLASS_COUNT];
     size_t free_bytes_max;
-    atomic_size_t free_bytes;  // bytes in the lists above; written by the owner only
+    // Written by the owner only, so a load and a store change them.
+    atomic_size_t free_bytes;  // in the lists above
     atomic_uint_fast64_t taken, recycled;
 
     // Slabs returned by other threads, newest first.
     _Alignas(64) _Atomic(struct rt_slab *) returned;
     atomic_size_t returned_bytes;
     atomic_uint_fast64_t foreign_returns;
-    atomic_size_t in_use_bytes;
-    atomic_size_t users;
+    atomic_size_t held_bytes;
 };
 
 static _Thread_local struct rt_slab_pool *pool_current;
@@ -58,7 +58,7 @@ struct rt_slab_pool *rt_slab_pool_new(size_t free_bytes_max) {
     struct rt_slab_pool *pool = rt_alloc_aligned(64, sizeof(*pool));
     memset(pool, 0, sizeof(*pool));
     pool->free_bytes_max = free_bytes_max;
-    atomic_store(&pool->users, 1);
+    atomic_store(&pool->held_bytes, OWNER_BYTES);
     return pool;
 }
 
@@ -70,8 +70,8 @@ static void free_chain(struct rt_slab *slab) {
     }
 }
 
-static void pool_unuse(struct rt_slab_pool *pool) {
-    if (atomic_fetch_sub_explicit(&pool->users, 1, memory_order_acq_rel) > 1) return;
+static void pool_unuse(struct rt_slab_pool *pool, size_t bytes) {
+    if (atomic_fetch_sub_explicit(&pool->held_bytes, bytes, memory_order_acq_rel) > bytes) return;
     free_chain(atomic_load_explicit(&pool->returned, memory_order_relaxed));
     rt_free(pool);
 }
@@ -80,7 +80,7 @@ void rt_slab_pool_free(struct rt_slab_pool *pool) {
     if (!pool) return;
     rt_slab_pool_trim(pool);
     if (pool_current == pool) pool_current = NULL;
-    pool_unuse(pool);
+    pool_unuse(pool, OWNER_BYTES);
 }
 
 // Called by the owner only. Keeps the slab in a free list, unless the pool already has enough free
@@ -120,6 +120,11 @@ void rt_slab_pool_trim(struct rt_slab_pool *pool) {
     atomic_store_explicit(&pool->free_bytes, 0, memory_order_relaxed);
 }
 
+static void owner_count(atomic_uint_fast64_t *counter) {
+    uint64_t count = atomic_load_explicit(counter, memory_order_relaxed);
+    atomic_store_explicit(counter, count + 1, memory_order_relaxed);
+}
+
 static struct rt_slab *pool_take(struct rt_slab_pool *pool, unsigned class_index) {
     if (class_index == RT_SLAB_LARGE) return NULL;
     if (!pool->free[class_index]) pool_collect(pool);
@@ -127,8 +132,10 @@ static struct rt_slab *pool_take(struct rt_slab_pool *pool, unsigned class_index
     if (!slab) return NULL;
     RT_UNPOISON(slab->data, slab->capacity);
     pool->free[class_index] = slab->next_free;
-    atomic_fetch_sub_explicit(&pool->free_bytes, slab_footprint(slab), memory_order_relaxed);
-    atomic_fetch_add_explicit(&pool->recycled, 1, memory_order_relaxed);
+    size_t free_bytes = atomic_load_explicit(&pool->free_bytes, memory_order_relaxed);
+    atomic_store_explicit(&pool->free_bytes, free_bytes - slab_footprint(slab),
+                          memory_order_relaxed);
+    owner_count(&pool->recycled);
     return slab;
 }
 
@@ -147,9 +154,8 @@ static struct rt_slab *slab_get(struct rt_slab_pool *pool, unsigned class_index,
     atomic_store_explicit(&slab->budget, budget, memory_order_relaxed);
     slab->next_free = NULL;
     if (budget) rt_budget_charge(budget, slab_footprint(slab));
-    atomic_fetch_add_explicit(&pool->users, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&pool->in_use_bytes, slab_footprint(slab), memory_order_relaxed);
-    atomic_fetch_add_explicit(&pool->taken, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&pool->held_bytes, slab_footprint(slab), memory_order_relaxed);
+    owner_count(&pool->taken);
     return slab;
 }
 
@@ -204,13 +210,12 @@ static void slab_retire(struct rt_slab *slab) {
     struct rt_slab_pool *pool = slab->pool;
     size_t size = slab_footprint(slab);
     struct rt_budget *budget = slab->budget;
-    atomic_fetch_sub_explicit(&pool->in_use_bytes, size, memory_order_relaxed);
     if (pool_current == pool) {
         pool_keep(pool, slab);
     } else {
         return_foreign(pool, slab);
     }
-    pool_unuse(pool);
+    pool_unuse(pool, size);
     if (budget) rt_budget_release(budget, size);
 }
 
@@ -235,11 +240,6 @@ struct rt_slice rt_slice_static(struct rt_bytes bytes) {
     return (struct rt_slice){NULL, bytes.data, bytes.size};
 }
 
-struct rt_slice rt_slice_hold(struct rt_slice slice) {
-    if (slice.slab) rt_slab_hold(slice.slab);
-    return slice;
-}
-
 struct rt_slice rt_slice_sub(struct rt_slice slice, size_t offset, size_t size) {
     assert(offset <= slice.size && size <= slice.size - offset);
     rt_slice_hold(slice);
@@ -261,13 +261,9 @@ void rt_slice_drop(struct rt_slice *slice) {
     if (slab) rt_slab_drop(slab);
 }
 
-struct rt_bytes rt_slice_bytes(struct rt_slice slice) {
-    return RT_BYTES(slice.data, slice.size);
-}
-
 struct rt_slab_stats rt_slab_pool_stats(const struct rt_slab_pool *pool) {
     return (struct rt_slab_stats){
-        .in_use_bytes = atomic_load_explicit(&pool->in_use_bytes, memory_order_relaxed),
+        .in_use_bytes = atomic_load_explicit(&pool->held_bytes, memory_order_relaxed) - OWNER_BYTES,
         .free_bytes = atomic_load_explicit(&pool->free_bytes, memory_order_relaxed) +
                       atomic_load_explicit(&pool->returned_bytes, memory_order_relaxed),
         .taken = atomic_load_explicit(&pool->taken, memory_order_relaxed),

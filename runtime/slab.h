@@ -108,11 +108,19 @@ size_t rt_slab_charge_size(size_t size);  // charge of rt_slab_get for `size`
 struct rt_slice rt_slice_of_slab(struct rt_slab *slab, size_t offset,
                                  size_t size);           // adds a reference
 struct rt_slice rt_slice_static(struct rt_bytes bytes);  // the bytes are never freed
-struct rt_slice rt_slice_hold(struct rt_slice slice);    // one more reference
 struct rt_slice rt_slice_sub(struct rt_slice slice, size_t offset, size_t size);  // new reference
 struct rt_slice rt_slice_copy(struct rt_slab_pool *pool, struct rt_budget *budget, struct rt_bytes);
-void rt_slice_drop(struct rt_slice *slice);             // also empties the slice
-struct rt_bytes rt_slice_bytes(struct rt_slice slice);  // borrowed
+void rt_slice_drop(struct rt_slice *slice);  // also empties the slice
+
+// Inline, since a call copies the slice through the stack.
+static inline struct rt_slice rt_slice_hold(struct rt_slice slice) {  // one more reference
+    if (slice.slab) rt_slab_hold(slice.slab);
+    return slice;
+}
+
+static inline struct rt_bytes rt_slice_bytes(struct rt_slice slice) {  // borrowed
+    return RT_BYTES(slice.data, slice.size);
+}
 
 struct rt_slab_stats {
     size_t in_use_bytes, free_bytes;

@@ -36,7 +36,6 @@ static void raise_max(struct rt_histogram *histogram, uint64_t value) {
 void rt_histogram_record(struct rt_histogram *histogram, uint64_t value) {
     if (value > value_max) value = value_max;
     atomic_fetch_add_explicit(&histogram->buckets[bucket_index(value)], 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&histogram->count, 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&histogram->sum, value, memory_order_relaxed);
     raise_max(histogram, value);
 }
@@ -45,13 +44,18 @@ uint64_t rt_histogram_bucket_count(const struct rt_histogram *histogram, unsigne
     return atomic_load_explicit(&histogram->buckets[index], memory_order_relaxed);
 }
 
+static uint64_t count_of(const struct rt_histogram *histogram) {
+    uint64_t count = 0;
+    for (unsigned i = 0; i < RT_HISTOGRAM_BUCKETS; i++)
+        count += rt_histogram_bucket_count(histogram, i);
+    return count;
+}
+
 // Returns the largest value of the bucket that contains the quantile: never less than the true
 // quantile, and at most 6.25 % more.
 uint64_t rt_histogram_quantile(const struct rt_histogram *histogram, double quantile) {
     assert(quantile >= 0.0 && quantile <= 1.0);
-    uint64_t count = 0;
-    for (unsigned i = 0; i < RT_HISTOGRAM_BUCKETS; i++)
-        count += rt_histogram_bucket_count(histogram, i);
+    uint64_t count = count_of(histogram);
     if (count == 0) return 0;
     double wanted = quantile * (double)count;
     uint64_t rank = (uint64_t)wanted;
@@ -69,7 +73,7 @@ uint64_t rt_histogram_quantile(const struct rt_histogram *histogram, double quan
 }
 
 uint64_t rt_histogram_mean(const struct rt_histogram *histogram) {
-    uint64_t count = atomic_load_explicit(&histogram->count, memory_order_relaxed);
+    uint64_t count = count_of(histogram);
     uint64_t sum = atomic_load_explicit(&histogram->sum, memory_order_relaxed);
     return count ? sum / count : 0;
 }
@@ -78,20 +82,16 @@ void rt_histogram_reset(struct rt_histogram *histogram) {
     for (unsigned i = 0; i < RT_HISTOGRAM_BUCKETS; i++) {
         atomic_store_explicit(&histogram->buckets[i], 0, memory_order_relaxed);
     }
-    atomic_store_explicit(&histogram->count, 0, memory_order_relaxed);
     atomic_store_explicit(&histogram->sum, 0, memory_order_relaxed);
     atomic_store_explicit(&histogram->max, 0, memory_order_relaxed);
 }
 
 void rt_histogram_merge(struct rt_histogram *into, const struct rt_histogram *from) {
-    uint64_t count = 0;
     for (unsigned i = 0; i < RT_HISTOGRAM_BUCKETS; i++) {
         uint64_t more = rt_histogram_bucket_count(from, i);
         if (more == 0) continue;
         atomic_fetch_add_explicit(&into->buckets[i], more, memory_order_relaxed);
-        count += more;
     }
-    atomic_fetch_add_explicit(&into->count, count, memory_order_relaxed);
     atomic_fetch_add_explicit(&into->sum, atomic_load_explicit(&from->sum, memory_order_relaxed),
                               memory_order_relaxed);
     raise_max(into, atomic_load_explicit(&from->max, memory_order_relaxed));

@@ -81,7 +81,7 @@ struct rt_histogram {
     unsigned bound_count;
     double unit;  // recorded units per exposed unit: 1e9 for seconds from ns, 1e6 for ms
     atomic_uint_fast64_t buckets[RT_HISTOGRAM_BUCKETS];
-    atomic_uint_fast64_t count, sum, max;
+    atomic_uint_fast64_t sum, max;
 };
 
 // Exposed as a Prometheus histogram with `bounds` (le values in the exposed unit) and +Inf.

@@ -74,5 +74,6 @@ Test(runtime_histogram, reset_empties_the_histogram) {
     rt_histogram_record(&histogram, 5);
     rt_histogram_reset(&histogram);
     cr_assert_eq(rt_histogram_quantile(&histogram, 1), 0);
-    cr_assert_eq(atomic_load(&histogram.count), 0);
+    rt_histogram_record(&histogram, 3);
+    cr_assert_eq(rt_histogram_mean(&histogram), 3);
 }
