@@ -72,14 +72,18 @@ struct rt_bytes rt_arena_copy(struct rt_arena *arena, struct rt_bytes bytes) {
 }
 
 char *rt_arena_print(struct rt_arena *arena, const char *format, ...) {
+    char usual[256];
     va_list args, again;
     va_start(args, format);
     va_copy(again, args);
-    int length = vsnprintf(NULL, 0, format, args);
+    int length = vsnprintf(usual, sizeof(usual), format, args);
     va_end(args);
     assert(length >= 0);
     char *text = rt_arena_alloc(arena, (size_t)length + 1);
-    vsnprintf(text, (size_t)length + 1, format, again);
+    if ((size_t)length < sizeof(usual))
+        memcpy(text, usual, (size_t)length + 1);
+    else
+        vsnprintf(text, (size_t)length + 1, format, again);
     va_end(again);
     return text;
 }

@@ -15,6 +15,7 @@ rt_err rt_base64_decode(struct rt_bytes text, struct rt_buf *out) {
     size_t before = out->size;
     uint32_t word = 0;
     unsigned held = 0, padding = 0;  // held: digits in `word`
+    rt_buf_reserve(out, text.size / 4 * 3);
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
         if (c == ' ' || c == '\n' || c == '\r' || c == '\t') continue;
@@ -24,8 +25,8 @@ rt_err rt_base64_decode(struct rt_bytes text, struct rt_buf *out) {
         if (digit < 0 || padding) goto refuse;
         word = word << 6 | (uint32_t)digit;
         if (++held < 4) continue;
-        const uint8_t three[] = {(uint8_t)(word >> 16), (uint8_t)(word >> 8), (uint8_t)word};
-        rt_buf_append(out, RT_BYTES(three, sizeof(three)));
+        for (int shift = 16; shift >= 0; shift -= 8)
+            out->data[out->size++] = (uint8_t)(word >> shift);
         word = held = 0;
     }
     if (held == 1) goto refuse;

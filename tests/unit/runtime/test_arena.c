@@ -67,6 +67,15 @@ Test(runtime_arena, copies_do_not_share_memory_with_the_source) {
     rt_arena_fini(&arena);
 }
 
+Test(runtime_arena, a_printed_text_is_whole_at_any_length) {
+    struct rt_arena arena = {0};
+    for (int length = 1; length < 600; length++) {
+        const char *text = rt_arena_print(&arena, "%*d", length, 7);
+        cr_assert(strlen(text) == (size_t)length && text[length - 1] == '7');
+    }
+    rt_arena_fini(&arena);
+}
+
 Test(runtime_arena, an_empty_arena_can_be_cleared_and_freed_twice) {
     struct rt_arena arena = {0};
     rt_arena_clear(&arena);
