@@ -32,16 +32,20 @@ void managed_appends_fail(struct managed_ledger *ledger, rt_err err) {
 
 // THE CURRENT LEDGER
 
-bool managed_is_full(const struct managed_ledger *ledger) {
+static bool is_full_at(const struct managed_ledger *ledger, uint64_t now_ms) {
     const struct managed_options *options = &ledger->options;
     const struct broker_ledger_span *span =
         broker_ledger_list_at(&ledger->ledger_list, ledger->ledger_list.count - 1);
     uint64_t entries = span->entries + ledger->sent_count;
-    uint64_t age_ms = managed_now_ms(ledger) - ledger->current_since_ms;
+    uint64_t age_ms = now_ms - ledger->current_since_ms;
     if (entries && ledger->is_roll_wanted) return true;
     if (age_ms < options->age_min_ms || !entries) return false;
     return entries >= options->entries_max || age_ms >= options->age_max_ms ||
            (uint64_t)ledger_length(ledger->current->writer) >= options->bytes_max;
+}
+
+bool managed_is_full(const struct managed_ledger *ledger) {
+    return is_full_at(ledger, managed_now_ms(ledger));
 }
 
 bool managed_ledger_is_fenced(const struct managed_ledger *ledger) {
@@ -135,10 +139,10 @@ static void retry_when_bookies_have_room(struct managed_ledger *ledger) {
     if (!ledger->sent_count) rt_timer_after(&ledger->retry, ROOM_WAIT_MS * RT_NS_PER_MS);
 }
 
-static bool may_send(const struct managed_ledger *ledger) {
+static bool may_send(const struct managed_ledger *ledger, uint64_t now_ms) {
     bool is_paused = ledger->is_paused && !managed_mirror_is_open(ledger);
     return !is_paused && !ledger->lost && !rt_list_is_empty(&ledger->queue) &&
-           managed_is_writable(ledger) && (ledger->exceeds_limits || !managed_is_full(ledger));
+           managed_is_writable(ledger) && (ledger->exceeds_limits || !is_full_at(ledger, now_ms));
 }
 
 // Entries have waited too long for the next ledger, so the metadata service is slow or unavailable.
@@ -184,7 +188,9 @@ static bool has_turn(struct managed_ledger *ledger) {
 
 // RT_EBUSY: the bookies have no room. RT_EAGAIN: the tenant has to wait for its turn.
 static rt_err queue_send(struct managed_ledger *ledger) {
-    while (may_send(ledger)) {
+    if (rt_list_is_empty(&ledger->queue)) return RT_OK;
+    const uint64_t now_ms = managed_now_ms(ledger);
+    while (may_send(ledger, now_ms)) {
         if (!has_turn(ledger)) return RT_EAGAIN;
         struct managed_add *add = add_of(ledger->queue.next);
         rt_err err = managed_mirror_append(ledger, add);

@@ -16,8 +16,10 @@ static struct managed_entry *entry_at(const struct managed_tail *tail, size_t in
     return &tail->entries[(tail->first + index) & (tail->capacity - 1)];
 }
 
+// A copy of an entry in the smallest slab would be no smaller.
 static bool is_small(struct rt_slice payload) {
-    return payload.slab && payload.slab->capacity / PINNED_RATIO_MAX > payload.size;
+    return payload.slab && payload.slab->capacity > RT_SLAB_1K &&
+           payload.slab->capacity / PINNED_RATIO_MAX > payload.size;
 }
 
 // Bytes counted towards the limit of the loop. An entry counts as its whole slab, which neighbours

@@ -36,6 +36,17 @@ Test(managed_tail, entries_are_copied_unless_they_fill_whole_slabs) {
     rt_slab_pool_free(pool);
 }
 
+Test(managed_tail, an_entry_in_the_smallest_slab_is_not_copied) {
+    pool = rt_slab_pool_new(0);
+    tail.bytes_max = 1 << 20;
+    struct rt_slice payload = rt_slice_copy(pool, NULL, RT_BYTES_LITERAL("small"));
+    managed_tail_put(&tail, &(struct managed_entry){.ordinal = 1, .payload = payload}, pool);
+    cr_expect_eq(managed_tail_find(&tail, 1)->payload.slab, payload.slab);
+    rt_slice_drop(&payload);
+    managed_tail_fini(&tail);
+    rt_slab_pool_free(pool);
+}
+
 Test(managed_tail, entries_that_share_a_slab_count_it_once) {
     static struct managed_tails all = {.bytes_max = 1 << 20};
     pool = rt_slab_pool_new(0);
