@@ -594,11 +594,16 @@ static void dispatch_run(struct rt_flush *flush) {
     rt_account_work_end(account, loop);
 }
 
-void broker_dispatch_init(struct broker_subscription *subscription) {
-    const struct broker_part_kind *const *kinds = subscription->topic->topics->parts;
-    for (unsigned i = 0; kinds[i]; i++) {
+uint64_t broker_parts_seeing(const struct broker_topics *topics) {
+    uint64_t rows = 0;
+    for (unsigned i = 0; topics->parts[i]; i++) {
         assert(i < 64);
-        if (kinds[i]->sees) subscription->seeing_parts |= UINT64_C(1) << i;
+        if (topics->parts[i]->sees) rows |= UINT64_C(1) << i;
     }
+    return rows;
+}
+
+void broker_dispatch_init(struct broker_subscription *subscription) {
+    subscription->seeing_parts = broker_parts_seeing(subscription->topic->topics);
     rt_flush_init(&subscription->dispatch, dispatch_run, "broker.dispatch");
 }

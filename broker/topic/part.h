@@ -277,6 +277,8 @@ void *broker_producer_note(const struct broker_part *part, struct broker_produce
 
 // Returns the first ordinal at or after `from` that no feature keeps back (`next`).
 uint64_t broker_parts_next(const struct broker_subscription *subscription, uint64_t from);
+// Returns a bit for each row of the table of features that has `sees`.
+uint64_t broker_parts_seeing(const struct broker_topics *topics);
 
 // INTERNAL
 // These ask `accepts` and `cuts` of all features.

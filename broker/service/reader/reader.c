@@ -47,6 +47,7 @@ void broker_reader_init(struct broker_reader *reader, const struct broker_reader
 
 void broker_reader_attach(struct broker_reader *reader, struct broker_topic *topic) {
     reader->topic = topic;
+    reader->seeing_parts = broker_parts_seeing(topic->topics);
     broker_topic_hold(topic);
     broker_watcher_add(topic, &reader->watcher);
 }
@@ -103,14 +104,12 @@ static bool is_held(const struct broker_topic *topic, uint64_t ordinal) {
 enum broker_sight broker_reader_sees(struct broker_reader *reader, struct broker_subscription *view,
                                      const struct managed_entry *entry,
                                      const struct broker_entry_facts *facts, bool is_compacted) {
-    const struct broker_part_kind *const *kind = reader->topic->topics->parts;
     enum broker_sight sight = facts->is_marker ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
-    for (; *kind && !sight; kind++) {
-        if (!(*kind)->sees || (is_compacted && !(*kind)->sees_compacted) ||
-            !is_asked(reader, *kind))
-            continue;
-        sight = (*kind)->sees(view, entry, facts);
-        if (sight && *kind == &broker_part_offsets && is_held(reader->topic, entry->ordinal))
+    for (uint64_t rows = reader->seeing_parts; rows && !sight; rows &= rows - 1) {
+        const struct broker_part_kind *kind = reader->topic->topics->parts[__builtin_ctzll(rows)];
+        if ((is_compacted && !kind->sees_compacted) || !is_asked(reader, kind)) continue;
+        sight = kind->sees(view, entry, facts);
+        if (sight && kind == &broker_part_offsets && is_held(reader->topic, entry->ordinal))
             sight = BROKER_SIGHT_SENT;
     }
     reader->is_blocked = sight == BROKER_SIGHT_WAITS;

@@ -43,6 +43,7 @@ struct broker_reader {
 
     const struct broker_reader_kind *kind;  // for the kinds from here
     struct broker_topic *topic;             // NULL: it is not loaded, or has closed
+    uint64_t seeing_parts;                  // broker_parts_seeing()
     struct broker_watcher watcher;
     struct rt_timer timer;
     struct rt_account_wait memory_wait;
