@@ -33,6 +33,12 @@ struct rt_bytes rt_bytes_skip(struct rt_bytes bytes, size_t count) {
     return RT_BYTES(bytes.data + count, bytes.size - count);
 }
 
+bool rt_bytes_strip(struct rt_bytes *text, const char *prefix) {
+    if (!rt_bytes_starts_with(*text, rt_bytes_of(prefix))) return false;
+    *text = rt_bytes_skip(*text, strlen(prefix));
+    return true;
+}
+
 // BUFFERS
 
 enum { BUF_CAPACITY_MIN = 64 };

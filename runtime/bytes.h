@@ -28,6 +28,8 @@ bool rt_bytes_equal(struct rt_bytes a, struct rt_bytes b);
 int rt_bytes_compare(struct rt_bytes a, struct rt_bytes b);  // memcmp order, shorter first
 bool rt_bytes_starts_with(struct rt_bytes bytes, struct rt_bytes prefix);
 struct rt_bytes rt_bytes_skip(struct rt_bytes bytes, size_t count);  // count is limited to size
+// Removes the prefix. Returns false, and changes nothing, if the text does not begin with it.
+bool rt_bytes_strip(struct rt_bytes *text, const char *prefix);
 
 // A heap buffer that grows. A zero-initialised struct is an empty buffer; rt_buf_fini frees its
 // memory.

@@ -47,12 +47,6 @@ struct parts {
 
 // READING
 
-static bool prefix_skip(struct rt_bytes *text, const char *prefix) {
-    if (!rt_bytes_starts_with(*text, rt_bytes_of(prefix))) return false;
-    *text = rt_bytes_skip(*text, strlen(prefix));
-    return true;
-}
-
 // Returns 0 for a text that is not a number of up to nine digits.
 static uint32_t number_of(struct rt_bytes text) {
     uint32_t number = 0;
@@ -121,7 +115,7 @@ static bool mosquitto_read(struct rt_bytes rest, struct parts *parts) {
 
 // Reads "[rounds=N$]SALT$SUM" of crypt(3), which takes no fewer than 1,000 rounds.
 static bool sha_crypt_read(struct rt_bytes rest, size_t sum_size, struct parts *parts) {
-    if (prefix_skip(&rest, "rounds=") &&
+    if (rt_bytes_strip(&rest, "rounds=") &&
         (parts->rounds = number_of(proto_text_take(&rest, '$'))) < 1000)
         return false;
     return proto_text_take(&rest, '$').size <= CRYPT_SALT_MAX &&
@@ -171,10 +165,10 @@ static struct parts parts_of(struct rt_bytes hash) {
                               .salt = scram.salt,
                               .sum = scram.stored_key};
     if (is_crypt_text(hash, DES_SIZE, DES_SIZE)) return (struct parts){.form = FORM_CRYPT};
-    if (prefix_skip(&hash, "$")) {
+    if (rt_bytes_strip(&hash, "$")) {
         const struct rt_bytes name = proto_text_take(&hash, '$');
         parts.form = named_form_read(name, hash, &parts);
-    } else if (prefix_skip(&hash, "{SHA}") && base64_size(hash) == SHA1_SIZE) {
+    } else if (rt_bytes_strip(&hash, "{SHA}") && base64_size(hash) == SHA1_SIZE) {
         parts = (struct parts){.form = FORM_SALT_BEHIND, .digest = "SHA1", .sum = hash};
     }
     return parts;

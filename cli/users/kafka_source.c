@@ -4,7 +4,6 @@
 
 #include "broker/auth/hashes.h"
 #include "broker/listeners/kafka/security/acl_rules.h"
-#include "broker/service/identity/sasl.h"
 #include "proto/decimal.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/session.h"
@@ -144,10 +143,10 @@ static void on_challenge(struct talk *self, const void *answer) {
     uint8_t salted[RT_DIGEST_SIZE_MAX];
     size_t size = 0;
     long iterations =
-        broker_sasl_strip(&rest, "i=") ? strtol(rt_arena_text(self->arena, rest), NULL, 10) : 0;
+        rt_bytes_strip(&rest, "i=") ? strtol(rt_arena_text(self->arena, rest), NULL, 10) : 0;
     if (iterations >= BROKER_SCRAM_ITERATIONS_MIN && iterations <= BROKER_SCRAM_ITERATIONS_MAX &&
-        broker_sasl_strip(&nonce, "r=") && rt_bytes_starts_with(nonce, rt_bytes_of(self->nonce)) &&
-        broker_sasl_strip(&salt_text, "s=") && !rt_base64_decode(salt_text, &salt))
+        rt_bytes_strip(&nonce, "r=") && rt_bytes_starts_with(nonce, rt_bytes_of(self->nonce)) &&
+        rt_bytes_strip(&salt_text, "s=") && !rt_base64_decode(salt_text, &salt))
         size = rt_pbkdf2_of(self->scram->digest, rt_bytes_of(self->source->password),
                             rt_buf_bytes(&salt), (uint32_t)iterations, salted);
     rt_buf_fini(&salt);

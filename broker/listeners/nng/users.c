@@ -4,7 +4,6 @@
 
 #include "broker/service/identity.h"
 #include "broker/service/identity/role_account.h"
-#include "broker/service/identity/sasl.h"
 
 // ACCOUNTS
 
@@ -56,7 +55,7 @@ static struct broker_nng_login *login_add(struct broker_nng_server *server, cons
     struct broker_nng_login *login = RT_NEW(struct broker_nng_login);
     login->token = rt_strdup(token);
     struct rt_bytes bare = rt_bytes_of(login->token);
-    (void)broker_sasl_strip(&bare, "token:");
+    (void)rt_bytes_strip(&bare, "token:");
     if (principal->lists.client) login->role_list = rt_strdup(principal->lists.client);
     login->account = account_of(server, principal);
     login->user =

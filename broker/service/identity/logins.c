@@ -4,7 +4,6 @@
 #include "broker/auth/auth.h"
 #include "broker/auth/known_users.h"
 #include "broker/service/identity/password_queue.h"
-#include "broker/service/identity/sasl.h"
 #include "proto/decimal.h"
 
 enum { CHECKS_A_TURN = 32, ARENA_BYTES = 256 };
@@ -55,7 +54,7 @@ struct broker_login_check {
 // The providers answer at once for all methods but "basic".
 static rt_err method_prove(struct proof *proof, struct rt_bytes method, struct rt_bytes data) {
     const char *certificate = proof->login->certificate;
-    if (rt_bytes_equal(method, RT_BYTES_LITERAL("token"))) (void)broker_sasl_strip(&data, "token:");
+    if (rt_bytes_equal(method, RT_BYTES_LITERAL("token"))) (void)rt_bytes_strip(&data, "token:");
     const struct broker_credentials given = {method, data, certificate ? certificate : "",
                                              proof->login->uses_known_keys};
     rt_err err = broker_auth_identify(proof->logins->auth, &given, proof->arena, proof->identity,

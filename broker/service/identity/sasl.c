@@ -2,12 +2,6 @@
 
 #include "proto/decimal.h"
 
-bool broker_sasl_strip(struct rt_bytes *text, const char *prefix) {
-    if (!rt_bytes_starts_with(*text, rt_bytes_of(prefix))) return false;
-    *text = rt_bytes_skip(*text, strlen(prefix));
-    return true;
-}
-
 bool broker_sasl_name_unescape(struct rt_bytes *name, struct rt_arena *arena) {
     uint8_t *plain = rt_arena_alloc(arena, name->size + 1);
     size_t size = 0;
@@ -15,9 +9,9 @@ bool broker_sasl_name_unescape(struct rt_bytes *name, struct rt_arena *arena) {
         if (name->data[0] != '=') {
             plain[size++] = name->data[0];
             *name = rt_bytes_skip(*name, 1);
-        } else if (broker_sasl_strip(name, "=2C")) {
+        } else if (rt_bytes_strip(name, "=2C")) {
             plain[size++] = ',';
-        } else if (broker_sasl_strip(name, "=3D")) {
+        } else if (rt_bytes_strip(name, "=3D")) {
             plain[size++] = '=';
         } else {
             return false;
@@ -46,7 +40,7 @@ bool broker_sasl_external_read(struct rt_bytes message, struct broker_login *log
 struct rt_bytes broker_sasl_bearer_value(struct rt_bytes message, const char *prefix) {
     while (message.size) {
         struct rt_bytes pair = proto_text_take(&message, '\1');
-        if (broker_sasl_strip(&pair, prefix)) return pair;
+        if (rt_bytes_strip(&pair, prefix)) return pair;
     }
     return message;
 }
@@ -54,14 +48,14 @@ struct rt_bytes broker_sasl_bearer_value(struct rt_bytes message, const char *pr
 // An authorization id with a stray "=" was not escaped by its client, and counts as it is.
 bool broker_sasl_bearer_read(struct rt_bytes message, struct rt_arena *arena,
                              struct broker_login *login) {
-    if (!broker_sasl_strip(&message, "n,")) return false;
+    if (!rt_bytes_strip(&message, "n,")) return false;
     struct rt_bytes role = proto_text_take(&message, ',');
-    if (role.size && !broker_sasl_strip(&role, "a=")) return false;
+    if (role.size && !rt_bytes_strip(&role, "a=")) return false;
     login->wanted_role = role;
     if (broker_sasl_name_unescape(&role, arena)) login->wanted_role = role;
     login->method = RT_BYTES_LITERAL("token");
     login->data = broker_sasl_bearer_value(message, "auth=");
     bool is_bearer =
-        broker_sasl_strip(&login->data, "Bearer ") || broker_sasl_strip(&login->data, "bearer ");
+        rt_bytes_strip(&login->data, "Bearer ") || rt_bytes_strip(&login->data, "bearer ");
     return is_bearer && login->data.size > 0;
 }

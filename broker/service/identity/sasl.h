@@ -19,8 +19,6 @@ struct rt_bytes broker_sasl_bearer_value(struct rt_bytes message, const char *pr
 
 // PARTS OF MESSAGES
 
-// Removes `prefix` from `text`. Returns false if the text does not begin with it.
-bool broker_sasl_strip(struct rt_bytes *text, const char *prefix);
 // Replaces "=2C" and "=3D" in a name (RFC 5801, 4). Returns false if it has another "=".
 bool broker_sasl_name_unescape(struct rt_bytes *name, struct rt_arena *arena);
 

@@ -47,14 +47,14 @@ static bool is_text(struct rt_bytes message) {
 bool broker_scram_read_first(struct broker_scram *scram, struct rt_bytes message) {
     if (!is_text(message)) return false;
     struct rt_bytes rest = scram->header = rt_arena_copy(&scram->arena, message);
-    if (!broker_sasl_strip(&rest, "n,") && !broker_sasl_strip(&rest, "y,")) return false;
+    if (!rt_bytes_strip(&rest, "n,") && !rt_bytes_strip(&rest, "y,")) return false;
     struct rt_bytes acts_as = proto_text_take(&rest, ',');
     scram->header.size -= rest.size;
     scram->client_first = rest;
     struct rt_bytes name = proto_text_take(&rest, ',');
     scram->nonce = proto_text_take(&rest, ',');
-    if (!broker_sasl_strip(&name, "n=") || !broker_sasl_strip(&scram->nonce, "r=")) return false;
-    if (acts_as.size && !(broker_sasl_strip(&acts_as, "a=") && rt_bytes_equal(acts_as, name)))
+    if (!rt_bytes_strip(&name, "n=") || !rt_bytes_strip(&scram->nonce, "r=")) return false;
+    if (acts_as.size && !(rt_bytes_strip(&acts_as, "a=") && rt_bytes_equal(acts_as, name)))
         return false;
     scram->user = name;
     return scram->nonce.size && name.size && broker_sasl_name_unescape(&scram->user, &scram->arena);
@@ -98,7 +98,7 @@ struct rt_bytes broker_scram_challenge_user(struct broker_scram *scram,
 
 // librdkafka before 2.6.1 puts its own nonce in front of the whole one again.
 static bool nonce_is_repeated(const struct broker_scram *scram, struct rt_bytes field) {
-    return broker_sasl_strip(&field, "r=") && field.size >= scram->nonce.size &&
+    return rt_bytes_strip(&field, "r=") && field.size >= scram->nonce.size &&
            rt_bytes_equal(rt_bytes_skip(field, field.size - scram->nonce.size), scram->nonce);
 }
 
@@ -116,12 +116,12 @@ struct rt_bytes broker_scram_verify(struct broker_scram *scram, struct rt_bytes 
     const struct rt_bytes refusal = {0};
     struct rt_arena *arena = &scram->arena;
     struct rt_bytes rest = message, proof = {0};
-    if (!is_text(message) || !broker_sasl_strip(&rest, "c=")) return refusal;
+    if (!is_text(message) || !rt_bytes_strip(&rest, "c=")) return refusal;
     if (!rt_bytes_equal(bytes_of_base64(arena, proto_text_take(&rest, ',')), scram->header) ||
         !nonce_is_repeated(scram, proto_text_take(&rest, ',')))
         return refusal;
     while (rest.size) proof = proto_text_take(&rest, ',');
-    if (!broker_sasl_strip(&proof, "p=")) return refusal;
+    if (!rt_bytes_strip(&proof, "p=")) return refusal;
     message.size = (size_t)(proof.data - message.data) - strlen(",p=");
     const char *exchange = rt_arena_print(arena, "%.*s,%.*s,%.*s", TEXT(scram->client_first),
                                           TEXT(scram->server_first), TEXT(message));

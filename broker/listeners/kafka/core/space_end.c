@@ -1,6 +1,5 @@
 #include "broker/listeners/kafka/core/space_end.h"
 
-#include "broker/service/identity/sasl.h"
 #include "broker/service/manage/table_edits.h"
 
 // Each call of a group asks, so {"ms":N} is read without a parser.
@@ -11,7 +10,7 @@ uint64_t kafka_space_end_ms(const struct kafka_server *server, const char *space
                            RT_BYTES_LITERAL(""), rt_bytes_of(space), &entry))
         return 0;
     struct rt_bytes text = entry->text;
-    if (!broker_sasl_strip(&text, "{\"ms\":")) return 0;
+    if (!rt_bytes_strip(&text, "{\"ms\":")) return 0;
     for (size_t i = 0; i < text.size && text.data[i] >= '0' && text.data[i] <= '9'; i++)
         ms = 10 * ms + (text.data[i] - '0');
     return ms;
