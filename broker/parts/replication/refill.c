@@ -37,7 +37,7 @@ struct claim {
     struct replication_holdings holdings;  // `theirs` is in front of the adopted messages
     struct broker_dedup_last last_copy;    // no ledger is meant that is newer than its date
     int64_t epoch;
-    int64_t lost_ms;  // the latest date of a ledger that the claiming cluster has lost; 0: none
+    struct replication_adoptions losses;  // of the claiming cluster's own messages
 };
 
 static bool is_before(struct proto_ml_position a, struct proto_ml_position b) {
@@ -155,8 +155,17 @@ static struct replication_adoptions losses_load(const struct broker_subscription
     return losses;
 }
 
-static uint64_t lost_ms_of(const struct replication_adoptions *losses) {
-    return losses->count ? losses->items[losses->count - 1].source_ms : 0;
+// Returns false if no loss reaches the date of this message. Otherwise sets what the cluster had
+// kept of its own messages at the first such loss.
+static bool kept_find(const struct replication_adoptions *losses, struct broker_dedup_last message,
+                      struct replication_holdings *held) {
+    for (size_t i = 0; message.ledger_ms && i < losses->count; i++) {
+        if (losses->items[i].source_ms < message.ledger_ms) continue;
+        held->theirs = losses->items[i].kept;
+        held->theirs_ms = losses->items[i].kept_ms;
+        return true;
+    }
+    return false;
 }
 
 struct replication_refill replication_refill_find(const struct broker_topic *topic,
@@ -253,10 +262,11 @@ bool replication_loss_is_new(const struct broker_subscription *cursor,
     const struct broker_dedup_last copy = replication_last_copy_of(cursor);
     const struct rt_bytes log = replication_property_of(producer, REPLICATION_LOG_PROPERTY);
     struct claim claim;
-    const bool may_be_forgotten =
-        copy.ledger_ms && claim_read(producer, &claim) && copy.ledger_ms <= (uint64_t)claim.lost_ms;
+    struct replication_holdings held;
+    const bool is_named = claim_read(producer, &claim) && kept_find(&claim.losses, copy, &held) &&
+                          lacks_own(&held, copy.position, copy.ledger_ms);
     return !adoption_of(&refill, copy) &&
-           (may_be_forgotten || !replication_log_has(log, copy.position, copy.ledger_ms) ||
+           (is_named || !replication_log_has(log, copy.position, copy.ledger_ms) ||
             replication_log_is_older(log, copy.ledger_ms));
 }
 
@@ -274,12 +284,11 @@ static struct claim claim_of(const struct broker_subscription *cursor,
     const struct proto_ml_position owed = replication_cursor_position(cursor->cursor, OWED);
     if (is_before(confirmed, owed) && replication_leads(cursor)) confirmed = owed;
     const struct broker_standby *record = record_of(cursor->topic);
-    const struct replication_adoptions losses = losses_load(cursor);
     return (struct claim){{confirmed, adoption ? adoption->kept : copy.position, date_ms,
                            adoption ? adoption->kept_ms : copy.ledger_ms},
                           copy,
                           record ? (int64_t)record->epoch : 0,
-                          (int64_t)lost_ms_of(&losses)};
+                          losses_load(cursor)};
 }
 
 bool replication_has_claim(const struct broker_subscription *cursor,
@@ -319,17 +328,33 @@ void replication_claim_print(const struct broker_subscription *cursor,
     holdings_print(&claim.holdings, text);
     rt_buf_print(text, "%" PRId64 " ", claim.epoch);
     position_print(claim.last_copy.position, text);
-    rt_buf_print(text, "%" PRIu64 " %" PRId64 " ", claim.last_copy.ledger_ms, claim.lost_ms);
+    rt_buf_print(text, "%" PRIu64 " ", claim.last_copy.ledger_ms);
+    for (size_t i = 0; i < claim.losses.count; i++) {
+        const struct replication_adoption *loss = &claim.losses.items[i];
+        position_print(loss->kept, text);
+        rt_buf_print(text, "%" PRIu64 " %" PRIu64 " ", loss->kept_ms, loss->source_ms);
+    }
+}
+
+static void losses_take(struct rt_bytes *text, struct replication_adoptions *losses) {
+    struct proto_ml_position kept;
+    int64_t kept_ms, lost_ms;
+    for (losses->count = 0; losses->count < REPLICATION_ADOPTIONS_MAX &&
+                            position_take(text, &kept) && replication_number_take(text, &kept_ms) &&
+                            replication_number_take(text, &lost_ms);)
+        losses->items[losses->count++] =
+            (struct replication_adoption){none, kept, (uint64_t)lost_ms, (uint64_t)kept_ms};
 }
 
 // Returns false if the producer makes none.
 static bool claim_read(const struct broker_producer *producer, struct claim *claim) {
     struct rt_bytes text = replication_property_of(producer, REPLICATION_CLAIM_PROPERTY);
     int64_t date_ms = 0;
-    const bool is_valid =
-        holdings_take(&text, &claim->holdings) && replication_number_take(&text, &claim->epoch) &&
-        position_take(&text, &claim->last_copy.position) &&
-        replication_number_take(&text, &date_ms) && replication_number_take(&text, &claim->lost_ms);
+    const bool is_valid = holdings_take(&text, &claim->holdings) &&
+                          replication_number_take(&text, &claim->epoch) &&
+                          position_take(&text, &claim->last_copy.position) &&
+                          replication_number_take(&text, &date_ms);
+    losses_take(&text, &claim->losses);
     claim->last_copy.ledger_ms = (uint64_t)date_ms;
     return is_valid;
 }
@@ -427,14 +452,7 @@ static void own_last_search(const struct broker_subscription *cursor,
 static void own_last_find(const struct broker_subscription *cursor,
                           struct broker_dedup_last claimed, struct replication_holdings *held) {
     const struct replication_adoptions losses = losses_load(cursor);
-    size_t at = claimed.ledger_ms ? 0 : losses.count;
-    while (at < losses.count && losses.items[at].source_ms < claimed.ledger_ms) at++;
-    if (at < losses.count) {
-        held->theirs = losses.items[at].kept;
-        held->theirs_ms = losses.items[at].kept_ms;
-    } else {
-        own_last_search(cursor, claimed, held);
-    }
+    if (!kept_find(&losses, claimed, held)) own_last_search(cursor, claimed, held);
     if (!lacks_own(held, claimed.position, claimed.ledger_ms)) held->theirs = claimed.position;
 }
 
@@ -444,11 +462,16 @@ bool replication_claim_note_loss(struct broker_subscription *cursor,
     struct replication_adoption *items = losses.items;
     struct replication_holdings held = {.ours = none, .theirs = none};
     struct claim claim;
-    if (!cursor->cursor || !claim_read(producer, &claim) ||
-        claim.last_copy.ledger_ms <= lost_ms_of(&losses))
+    if (!cursor->cursor || !claim_read(producer, &claim) || !claim.last_copy.ledger_ms ||
+        kept_find(&losses, claim.last_copy, &held))
         return false;
     own_last_search(cursor, claim.last_copy, &held);
     if (!lacks_own(&held, claim.last_copy.position, claim.last_copy.ledger_ms)) return false;
+    // The date of a copy from an earlier release is a guess, and the last ledger may still grow.
+    const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
+    if (!is_before(held.theirs, claim.last_copy.position) &&
+        !is_before(held.theirs, broker_position_of(spans, broker_ledger_list_last(spans))))
+        return false;
     if (losses.count == REPLICATION_ADOPTIONS_MAX)
         memmove(items, items + 1, --losses.count * sizeof(*items));
     items[losses.count++] =

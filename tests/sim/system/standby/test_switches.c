@@ -100,8 +100,26 @@ static void snapshot_from_before_a_refill(void) {
     switch_to(WEST);
 }
 
+// East's backup has none of the messages that west loses, so east needs no claim for its refill.
+static void backup_from_before_the_lost_messages(void) {
+    switch_to(WEST);
+    CHECK(takes_message(WEST));
+    CHECK(backup_take(EAST));
+    snapshot_take(WEST);
+    CHECK(takes_message(WEST));
+    switch_to(EAST);
+    snapshot_start(WEST);
+    switch_to(WEST);
+    CHECK(takes_message(WEST));
+    log_await("the standby has all messages again topic=persistent://" SPACE
+              "/orders cluster=east");
+    backup_start(EAST);
+    CHECK(log_has_awaited());
+}
+
 Test(sim_system, switches_follow_a_restore_that_has_forgotten_a_refill) {
     script_check(snapshot_from_before_a_refill, WITHOUT_DEVICES, 0);
+    script_check(backup_from_before_the_lost_messages, WITHOUT_DEVICES, 0);
 }
 
 // THE ROUNDS
