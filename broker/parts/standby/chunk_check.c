@@ -5,7 +5,7 @@
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/chunks.h"
 
-enum { READ_COUNT = 500, READ_BYTES = 1 << 20, AGAIN_MS = 1000 };
+enum { READ_COUNT = 500, READ_BYTES = 1 << 20, AGAIN_MS = 1000, PENDING_MS = 5 };
 enum { KNOWN_MAX = 2048 };            // messages; then the older half is forgotten
 enum { SKEW_MAX_MS = 300000 };        // by which a producer's clock may be ahead
 enum { SEARCH_BYTES_MAX = 1 << 30 };  // a chunk that lies further back counts as missing
@@ -20,7 +20,7 @@ struct chunk_check {
     struct unsent *const *unsent;
     struct rt_buf known;  // messages that have begun here or were searched, oldest first
 
-    bool is_searching;  // also during the pause after an error
+    bool is_searching;  // also while `again` is armed
     bool is_outdated;   // the search began in another role
     struct broker_chunk wanted;
     uint64_t begin;        // the search ends at this ordinal
@@ -54,12 +54,13 @@ static void known_add(struct chunk_check *self, struct message message) {
 
 // THE SEARCH goes back from the end of the log, one range of entries at a time.
 
-// Returns the first ordinal of the last ledger that was created before the message.
+// Returns the first ordinal of the last ledger that is known to be older than the message.
 static uint64_t begin_of(const struct broker_topic *topic, uint64_t publish_ms) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     for (size_t i = spans->count; i-- > 0;) {
         const int64_t ledger = broker_ledger_list_at(spans, i)->ledger;
-        if (managed_ledger_date_of(topic->log, ledger) + SKEW_MAX_MS < publish_ms)
+        const uint64_t date_ms = managed_ledger_date_of(topic->log, ledger);
+        if (date_ms && date_ms + SKEW_MAX_MS < publish_ms)
             return broker_ordinal_upto(spans, (struct proto_ml_position){ledger, -1}) + 1;
     }
     return broker_ledger_list_first(spans) + 1;
@@ -131,13 +132,20 @@ static void read_begin(struct chunk_check *self, uint64_t first) {
 }
 
 // Returns false if the log has no entry that could be the chunk before this one.
-static bool search_begin(struct chunk_check *self, struct broker_chunk chunk, uint64_t publish_ms) {
+static bool search_begin(struct chunk_check *self, struct broker_chunk chunk,
+                         const struct broker_publish *publish) {
+    // That one may still be being stored.
+    if (publish->producer->publishes.next != &publish->link) {
+        self->is_searching = true;
+        rt_timer_after(&self->again, PENDING_MS * RT_NS_PER_MS);
+        return true;
+    }
     self->wanted = chunk;
     self->wanted.index--;
     self->is_outdated = false;
     self->bytes = 0;
     self->step = 1;
-    self->begin = begin_of(self->topic, publish_ms);
+    self->begin = begin_of(self->topic, publish->facts->publish_ms);
     self->first = broker_ledger_list_last(managed_ledger_spans(self->topic->log)) + 1;
     if (!range_recede(self)) return false;
     read_begin(self, self->first);
@@ -152,7 +160,7 @@ enum broker_turn chunk_check_publish(struct chunk_check *self, struct broker_pub
     if (!chunk.index) known_add(self, (struct message){chunk.key, false});
     const struct message *known = known_find(self, &chunk.key);
     if (known && !known->is_torn) return BROKER_TURN_GOES_ON;
-    if (!known && (self->is_searching || search_begin(self, chunk, publish->facts->publish_ms)))
+    if (!known && (self->is_searching || search_begin(self, chunk, publish)))
         return BROKER_TURN_WAITS;
     // With this reason clients fail the message, and do not send the chunk again.
     publish->refusal = (struct broker_refusal){
