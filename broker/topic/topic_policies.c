@@ -109,7 +109,9 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
 
 void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings) {
     const bool space_replicates = settings->replicates;
-    if (broker_standby_creates(settings->standby, &topic->name)) unsent_settings_default(settings);
+    if (settings->standby && broker_standby_exempts(&topic->name) &&
+        !broker_name_is_system(&topic->name))
+        unsent_settings_default(settings);
     overrides_apply(topic, settings);
     if (broker_topic_is_queue(topic)) settings->replicates = space_replicates;
     if (settings->standby) standby_settings_force(&topic->name, settings);

@@ -64,7 +64,7 @@ Test(sim_system, unsent_first_chunks_leave_their_message_without_a_receipt) {
 
 // TOPIC-unsent
 
-static void limits_spare_unsent(void) {
+static void limits_spare(const char *partition) {
     regions_separate(true);
     CHECK(takes_message(EAST) && standby_promote(WEST));
     regions_separate(false);
@@ -76,17 +76,25 @@ static void limits_spare_unsent(void) {
     }
     time_pass(SECONDS(RETURN_S));
     for (unsigned r = 0; r < 2; r++) {
-        CHECK(rest(r, "GET", NULL, TOPIC_PATH "/subscription/unsent/position/1", "orders-unsent") ==
-              200);
+        CHECK(rest(r, "GET", NULL, TOPIC_PATH "/subscription/unsent/position/1", partition) == 200);
         rest_insist(r, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=1", "orders-unsent");
     }
     time_pass(SECONDS(RETURN_S));
-    CHECK(rest(EAST, "GET", NULL, TOPIC_PATH "/subscription/unsent/position/1", "orders-unsent") ==
-          404);
+    CHECK(rest(EAST, "GET", NULL, TOPIC_PATH "/subscription/unsent/position/1", partition) == 404);
+}
+
+static void limits_spare_unsent(void) {
+    limits_spare("orders-unsent");
+}
+
+static void limits_spare_partition(void) {
+    rest_insist(EAST, "PUT", "1", TOPIC_PATH "/partitions", "orders-unsent");
+    limits_spare("orders-unsent-partition-0");
 }
 
 Test(sim_system, unsent_messages_are_limited_only_by_the_policies_of_their_topic) {
     script_check(limits_spare_unsent, WITHOUT_DEVICES, WITH(TIME_TO_LIVE) | WITH(QUOTAS));
+    script_check(limits_spare_partition, WITHOUT_DEVICES, WITH(TIME_TO_LIVE) | WITH(QUOTAS));
 }
 
 Test(sim_system, unsent_messages_include_dead_letters_that_were_sent_back) {
