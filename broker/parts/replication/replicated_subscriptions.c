@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/restore_hold.h"
 #include "broker/parts/replication/snapshot_search.h"
@@ -71,6 +72,7 @@ bool replicated_subscription_mark(struct broker_subscription *subscription) {
     if (!subscription->cursor || broker_subscription_is_replicated(subscription) ||
         replication_is_group(subscription))
         return false;
+    replication_late_note(subscription);
     const struct proto_ml_number *old =
         managed_cursor_position_properties(subscription->cursor, &count);
     struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));

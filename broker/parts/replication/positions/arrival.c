@@ -131,7 +131,8 @@ static bool plain_admit(const struct arrival *self, struct broker_subscription *
         broker_topic_unsubscribe(subscription, NULL);
     if (self->deleted_ms || epoch >= INT64_MAX) return false;
     // Without the mark it would travel as another class once this cluster is active.
-    if (subscription->topic->settings.standby) (void)replicated_subscription_mark(subscription);
+    if (subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
+        (void)replicated_subscription_mark(subscription);
     if ((int64_t)epoch <= group.epoch)
         return (int64_t)epoch == group.epoch || !subscription->topic->settings.standby;
     group.epoch = (int64_t)epoch;
@@ -177,7 +178,8 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
                                    (int64_t)head->subscription.moved_ms))
         return false;
     const bool is_common = is_same(self, subscription);
-    const bool is_older = replication_precedes(subscription, head->subscription.late_epoch);
+    const bool is_older =
+        replication_precedes(subscription, head, positions_epoch_min(subscription->topic));
     if (!is_older) class_follow(self, subscription, is_common);
     if (is_older || positions_class_of(subscription) != head->subscription.class) {
         replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, !self->deleted_ms);

@@ -3,10 +3,13 @@
 #include "broker/catalog/policies/standby.h"
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/storage/log/cursor_numbers.h"
+#include "broker/topic/queue_topic.h"
 #include "broker/topic/topic.h"
 
 #define LATE "geminga.group.late"
 #define FOLLOWS_SINCE "geminga.group.followsSince"
+
+enum { SHARED_FLAGS = REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_OF_ACTIVE };
 
 static const struct broker_standby *record_of(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
@@ -29,12 +32,22 @@ uint64_t replication_late_epoch(const struct broker_subscription *subscription) 
     return epoch_load(subscription, LATE);
 }
 
-void replication_late_note(struct broker_subscription *subscription, bool is_late) {
-    const struct broker_standby *record = is_late ? record_of(subscription) : NULL;
-    const uint64_t epoch = record && record->forced_epoch == record->epoch ? record->epoch : 0;
-    if (epoch == replication_late_epoch(subscription)) return;
-    epoch_store(subscription, LATE, epoch);
-    replication_cursor_flush(subscription->cursor);
+// The standby of a restored cluster can have later copies from the same epoch. The feed of a queue
+// begins in each cluster by itself (../feed_starts.h).
+void replication_late_note(struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    const struct broker_standby *record = topic->settings.standby ? record_of(subscription) : NULL;
+    if (!record || broker_subscription_feeds_queue(subscription) ||
+        (replication_group_load(subscription).flags & SHARED_FLAGS) ||
+        broker_subscription_acks(subscription)->done <=
+            broker_ledger_list_first(managed_ledger_spans(topic->log)))
+        return;
+    const bool is_restored = topic->settings.standby == BROKER_STANDBY_ASKS && record->is_restored;
+    epoch_store(subscription, LATE, record->epoch + is_restored);
+}
+
+void replication_late_forget(struct broker_subscription *subscription) {
+    epoch_store(subscription, LATE, 0);
 }
 
 void replication_follower_note(struct broker_subscription *subscription) {
@@ -42,8 +55,16 @@ void replication_follower_note(struct broker_subscription *subscription) {
     if (record) epoch_store(subscription, FOLLOWS_SINCE, record->epoch);
 }
 
-// A third cluster in the list of the topic has no record.
-bool replication_precedes(const struct broker_subscription *subscription, uint64_t late_epoch) {
+// A third cluster in the list of the topic has no record. A successor of a deleted subscription has
+// a higher epoch. A crash can leave a copy without any mark.
+bool replication_precedes(const struct broker_subscription *subscription,
+                          const struct report_item *head, int64_t epoch_min) {
+    const uint64_t late_epoch = head->subscription.late_epoch;
     const struct broker_standby *record = late_epoch ? record_of(subscription) : NULL;
-    return record && record->epoch && epoch_load(subscription, FOLLOWS_SINCE) < late_epoch;
+    if (!record || !record->epoch) return false;
+    const struct replication_group group = replication_group_load(subscription);
+    if (head->subscription.epoch > (uint64_t)(group.epoch > epoch_min ? group.epoch : epoch_min))
+        return false;
+    return (replication_position_travels(subscription) || (group.flags & SHARED_FLAGS)) &&
+           epoch_load(subscription, FOLLOWS_SINCE) < late_epoch;
 }

@@ -1,19 +1,26 @@
-// A subscription is LATE if a promoted cluster has created it behind some entries. It counts them
-// as acknowledged, and they may be the backlog of a namesake that had not arrived. So the other
-// cluster takes its positions only for a subscription from the time of that promotion or later.
+// A subscription of a standby namespace is LATE if it begins to travel behind some entries. It
+// counts them as acknowledged, and they may be the backlog of a namesake in the other cluster that
+// had not arrived. So that cluster takes its positions and its deletion only for a subscription
+// that it has made as a follower since: as a copy, or for a client of the standby.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LATE_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LATE_H
 
+#include "broker/parts/replication/positions/report.h"
 #include "broker/topic/subscription.h"
 
-// Returns the epoch of the namespace in which it was created, or 0 if it is not late.
+// Returns the epoch of the namespace in which it began to travel, or 0 if it is not late.
 uint64_t replication_late_epoch(const struct broker_subscription *subscription);
-void replication_late_note(struct broker_subscription *subscription, bool is_late);
-// The other cluster has just created the subscription, or a client has on the standby.
+// It begins to travel. To be called before the cursor is stored with that mark.
+void replication_late_note(struct broker_subscription *subscription);
+void replication_late_forget(struct broker_subscription *subscription);  // it was reset
+// The other cluster has just created the subscription, or a client has while this one is not
+// active.
 void replication_follower_note(struct broker_subscription *subscription);
-// Whether the subscription is older than a late one of the other cluster.
-bool replication_precedes(const struct broker_subscription *subscription, uint64_t late_epoch);
+// Whether the subscription is older than the late one that `head` or a tombstone names.
+// `epoch_min`: see positions_epoch_min.
+bool replication_precedes(const struct broker_subscription *subscription,
+                          const struct report_item *head, int64_t epoch_min);
 
 #endif

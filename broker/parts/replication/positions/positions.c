@@ -100,7 +100,7 @@ static void deletion_tell(struct broker_subscription *subscription) {
 static void positions_moved(struct broker_subscription *subscription) {
     struct traveller *self = traveller_find(subscription);
     if (self) traveller_moved(self);
-    replication_late_note(subscription, false);
+    replication_late_forget(subscription);
     const struct positions *positions = ready_of(subscription);
     if (positions && !positions->is_resetting && !subscription->is_mirror &&
         positions_lead(subscription->topic))

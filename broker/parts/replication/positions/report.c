@@ -14,7 +14,7 @@ static const struct {
                              [REPORT_REQUEST] = {.numbers = 1},
                              [REPORT_CONFIRMATION] = {.numbers = 1},
                              [REPORT_START] = {.has_origin = true, .numbers = 1},
-                             [REPORT_ABSENT] = {.has_bytes = true, .numbers = 2},
+                             [REPORT_ABSENT] = {.has_bytes = true, .numbers = 5},
                              [REPORT_KEEPS] = {.numbers = 1},
                              [REPORT_COUNT] = {.has_origin = true, .numbers = 1},
                              [REPORT_COUNTED] = {.has_origin = true, .numbers = 2}};

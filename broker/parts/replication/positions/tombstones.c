@@ -7,12 +7,14 @@
 // the epoch that the subscription had. The floor is a tombstone without a name, which has the
 // highest epoch of those that were dropped.
 #include "broker/own_names.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 
 #define PREFIX "geminga.deleted."
 
+#define LATE_PREFIX "geminga.deletedLate."  // beside the tombstone of a late one (late.h)
 #define FLOOR PREFIX "0."
 
 enum { TOMBSTONES_MAX = 64 };  // of mirrors, and as many of other subscriptions
@@ -22,10 +24,25 @@ static bool has_tombstones(const struct report_item *item) {
            item->subscription.epoch < INT64_MAX - 1 && broker_subscription_is_valid(item->bytes);
 }
 
-static const char *name_print(const struct report_item *item, struct rt_buf *name) {
-    rt_buf_print(name, PREFIX "%u.%.*s%c", (unsigned)item->subscription.class,
+static const char *name_print(const char *prefix, const struct report_item *item,
+                              struct rt_buf *name) {
+    rt_buf_print(name, "%s%u.%.*s%c", prefix, (unsigned)item->subscription.class,
                  (int)item->bytes.size, (const char *)item->bytes.data, 0);
     return (const char *)name->data;
+}
+
+// Stores the tombstone, or removes it.
+static void tombstone_set(struct managed_cursor *cursor, const struct report_item *item,
+                          bool is_set) {
+    const int64_t epoch = (int64_t)item->subscription.epoch;
+    const int64_t late_epoch = (int64_t)item->subscription.late_epoch;
+    struct rt_buf name = {0}, late_name = {0};  // the item may borrow from the cursor
+    (void)name_print(LATE_PREFIX, item, &late_name);
+    managed_cursor_set_number(cursor, name_print(PREFIX, item, &name), is_set ? &epoch : NULL);
+    managed_cursor_set_number(cursor, (const char *)late_name.data,
+                              is_set && late_epoch ? &late_epoch : NULL);
+    rt_buf_fini(&name);
+    rt_buf_fini(&late_name);
 }
 
 // Returns false if the number is no tombstone.
@@ -66,7 +83,6 @@ static void floor_raise(struct managed_cursor *cursor, uint64_t epoch) {
 // Numbers are kept in the order in which they were set.
 static void oldest_drop(struct managed_cursor *cursor, bool of_mirrors) {
     struct report_item item, oldest = {.kind = REPORT_ABSENT};
-    struct rt_buf name = {0};
     size_t count, found = 0;
     const struct proto_ml_number *numbers = managed_cursor_position_properties(cursor, &count);
     for (size_t i = 0; i < count; i++) {
@@ -75,27 +91,24 @@ static void oldest_drop(struct managed_cursor *cursor, bool of_mirrors) {
             oldest = item;
     }
     if (found <= TOMBSTONES_MAX) return;
-    managed_cursor_set_number(cursor, name_print(&oldest, &name), NULL);
+    tombstone_set(cursor, &oldest, false);
     floor_raise(cursor, oldest.subscription.epoch);
-    rt_buf_fini(&name);
 }
 
-// Returns the epoch of the tombstone; -1: there is none.
-static int64_t epoch_of(const struct managed_cursor *cursor, const struct report_item *item) {
+// Returns an epoch of the tombstone; -1: there is none.
+static int64_t epoch_of(const struct managed_cursor *cursor, const char *prefix,
+                        const struct report_item *item) {
     struct rt_buf name = {0};
     int64_t epoch = -1;
-    (void)managed_cursor_number(cursor, name_print(item, &name), &epoch);
+    (void)managed_cursor_number(cursor, name_print(prefix, item, &name), &epoch);
     rt_buf_fini(&name);
     return epoch;
 }
 
 void tombstone_note(struct broker_topic *topic, const struct report_item *item) {
     struct managed_cursor *cursor = cursor_of(topic);
-    const int64_t epoch = (int64_t)item->subscription.epoch;
-    struct rt_buf name = {0};
     if (!cursor || !has_tombstones(item)) return;
-    managed_cursor_set_number(cursor, name_print(item, &name), &epoch);
-    rt_buf_fini(&name);
+    tombstone_set(cursor, item, true);
     oldest_drop(cursor, item->subscription.class == REPORT_OF_MIRROR);
     // A standby stores it later, so that the deletion is stored first.
     if (positions_lead(topic)) replication_cursor_flush(cursor);
@@ -104,11 +117,9 @@ void tombstone_note(struct broker_topic *topic, const struct report_item *item) 
 int64_t tombstone_take(const struct broker_subscription *subscription) {
     struct managed_cursor *cursor = cursor_of(subscription->topic);
     struct report_item item = {.bytes = rt_bytes_of(subscription->name)};
-    struct rt_buf name = {0};
     item.subscription.class = positions_class_of(subscription);
-    const int64_t epoch = cursor ? epoch_of(cursor, &item) : -1;
-    if (epoch >= 0) managed_cursor_set_number(cursor, name_print(&item, &name), NULL);
-    rt_buf_fini(&name);
+    const int64_t epoch = cursor ? epoch_of(cursor, PREFIX, &item) : -1;
+    if (epoch >= 0) tombstone_set(cursor, &item, false);
     return epoch;
 }
 
@@ -139,8 +150,10 @@ void tombstones_tell(struct broker_topic *topic, struct report_writer *report) {
     const struct proto_ml_number *numbers =
         cursor ? managed_cursor_position_properties(cursor, &count) : NULL;
     for (size_t i = 0; i < count; i++) {
-        if (number_read(&numbers[i], &item) && !subscription_of(topic, &item))
-            report_add(report, &item);
+        if (!number_read(&numbers[i], &item) || subscription_of(topic, &item)) continue;
+        const int64_t late_epoch = epoch_of(cursor, LATE_PREFIX, &item);
+        item.subscription.late_epoch = late_epoch > 0 ? (uint64_t)late_epoch : 0;
+        report_add(report, &item);
     }
 }
 
@@ -174,7 +187,7 @@ struct broker_subscription *tombstone_apply(struct broker_topic *topic,
     if (topic->settings.standby != BROKER_STANDBY_FOLLOWS || !cursor) return NULL;
     if (!item->bytes.size) floor_apply(topic, item->subscription.epoch);
     if (!item->bytes.size || !has_tombstones(item) ||
-        epoch_of(cursor, item) >= (int64_t)item->subscription.epoch)
+        epoch_of(cursor, PREFIX, item) >= (int64_t)item->subscription.epoch)
         return NULL;
     struct broker_subscription *subscription = subscription_of(topic, item);
     if (subscription && (subscription->is_fenced || may_have_gone_on(subscription))) return NULL;
@@ -183,5 +196,7 @@ struct broker_subscription *tombstone_apply(struct broker_topic *topic,
         replication_group_load(subscription).epoch > (int64_t)item->subscription.epoch)
         return NULL;
     tombstone_note(topic, item);
+    if (subscription && replication_precedes(subscription, item, positions_epoch_min(topic)))
+        return NULL;
     return subscription && follows_deletions(subscription) ? subscription : NULL;
 }

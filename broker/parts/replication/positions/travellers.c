@@ -45,6 +45,7 @@ static void travel_begin(struct broker_subscription *subscription) {
     static const int64_t yes = 1;
     const struct positions_common *common = positions_common_of(subscription->topic->topics);
     size_t property_count = 0;
+    replication_late_note(subscription);
     managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
     replication_cursor_flush(subscription->cursor);
     (void)managed_cursor_properties(subscription->cursor, &property_count);
@@ -64,12 +65,13 @@ static bool may_begin_to_travel(const struct broker_subscription *subscription) 
 bool positions_note_creation(struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     if (topic->state != BROKER_TOPIC_READY || !may_begin_to_travel(subscription)) return false;
-    if (topic->settings.standby == BROKER_STANDBY_FOLLOWS) replication_follower_note(subscription);
-    if (!positions_lead(topic)) return false;
-    if (broker_subscription_acks(subscription)->done >
-        broker_ledger_list_first(managed_ledger_spans(topic->log))) {
-        replication_late_note(subscription, true);
-    } else if (!replication_awaits_promotion(topic)) {
+    if (!positions_lead(topic)) {
+        replication_follower_note(subscription);
+        return false;
+    }
+    if (!replication_awaits_promotion(topic) &&
+        broker_subscription_acks(subscription)->done <=
+            broker_ledger_list_first(managed_ledger_spans(topic->log))) {
         replication_group_flag(subscription, REPLICATION_GROUP_IS_OF_ACTIVE, true);
         replication_cursor_flush(subscription->cursor);
     }

@@ -138,6 +138,29 @@ static void created_again_at_the_end(void) {
     CHECK(shows(EAST, STATUS_OF("audit"), "true"));
 }
 
+// Consumers move before the promotion. Later a client makes "brief" in west, and deletes it.
+static void created_before_the_promotion(void) {
+    CHECK(takes_message(EAST));
+    regions_separate(true);
+    subscribe(EAST, "audit", "?replicated=true");
+    subscribe(EAST, "brief", "?replicated=true");
+    subscribe_at_end(WEST, "audit", "?replicated=true");
+    subscribe_at_end(WEST, "new", "?replicated=true");
+    promote(WEST);
+    subscribe_at_end(WEST, "brief", "?replicated=true");
+    CHECK(rest(WEST, "DELETE", NULL, ORDERS "/subscription/brief") / 100 == 2);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(EAST);
+    CHECK(backlog_of(EAST, "new") < backlog_of(EAST, "audit"));
+    CHECK(backlog_of(EAST, "new") < backlog_of(EAST, "brief"));
+    CHECK(shows(EAST, STATUS_OF("new"), "true"));
+}
+
+Test(sim_system, kinship_of_a_late_subscription_holds_on_the_standby_and_in_its_tombstone) {
+    script_check(created_before_the_promotion, WITHOUT_DEVICES, 0);
+}
+
 Test(sim_system, kinship_of_a_late_subscription_spares_the_backlog_of_its_namesake) {
     script_check(created_again_at_the_end, WITHOUT_DEVICES, 0);
 }
