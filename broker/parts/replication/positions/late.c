@@ -56,15 +56,15 @@ void replication_follower_note(struct broker_subscription *subscription) {
 }
 
 // A third cluster in the list of the topic has no record. A successor of a deleted subscription has
-// a higher epoch. A crash can leave a copy without any mark.
+// a higher epoch, but so has any subscription behind a promotion. A crash can leave a copy without
+// any mark.
 bool replication_precedes(const struct broker_subscription *subscription,
                           const struct report_item *head, int64_t epoch_min) {
     const uint64_t late_epoch = head->subscription.late_epoch;
     const struct broker_standby *record = late_epoch ? record_of(subscription) : NULL;
     if (!record || !record->epoch) return false;
     const struct replication_group group = replication_group_load(subscription);
-    if (head->subscription.epoch > (uint64_t)(group.epoch > epoch_min ? group.epoch : epoch_min))
-        return false;
+    if (group.epoch >= epoch_min && head->subscription.epoch > (uint64_t)group.epoch) return false;
     return (replication_position_travels(subscription) || (group.flags & SHARED_FLAGS)) &&
            epoch_load(subscription, FOLLOWS_SINCE) < late_epoch;
 }

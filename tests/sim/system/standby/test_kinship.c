@@ -138,22 +138,27 @@ static void created_again_at_the_end(void) {
     CHECK(shows(EAST, STATUS_OF("audit"), "true"));
 }
 
-// Consumers move before the promotion. Later a client makes "brief" in west, and deletes it.
+// Consumers move before the promotion. Later a client deletes two subscriptions in west.
 static void created_before_the_promotion(void) {
     CHECK(takes_message(EAST));
     regions_separate(true);
     subscribe(EAST, "audit", "?replicated=true");
     subscribe(EAST, "brief", "?replicated=true");
+    subscribe(EAST, "twice", "?replicated=true");
     subscribe_at_end(WEST, "audit", "?replicated=true");
     subscribe_at_end(WEST, "new", "?replicated=true");
     promote(WEST);
     subscribe_at_end(WEST, "brief", "?replicated=true");
     CHECK(rest(WEST, "DELETE", NULL, ORDERS "/subscription/brief") / 100 == 2);
+    subscribe_at_end(WEST, "twice", "?replicated=true");
+    CHECK(rest(WEST, "DELETE", NULL, ORDERS "/subscription/twice") / 100 == 2);
+    subscribe_at_end(WEST, "twice", "?replicated=true");
     regions_separate(false);
     time_pass(SECONDS(RECOVERY_S));
     switch_to(EAST);
     CHECK(backlog_of(EAST, "new") < backlog_of(EAST, "audit"));
     CHECK(backlog_of(EAST, "new") < backlog_of(EAST, "brief"));
+    CHECK(backlog_of(EAST, "new") < backlog_of(EAST, "twice"));
     CHECK(shows(EAST, STATUS_OF("new"), "true"));
 }
 
