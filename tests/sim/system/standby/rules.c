@@ -8,13 +8,14 @@ enum { ACK_TRAVEL_S = 2 };
 
 static struct {
     bool may_be_unsent;
-    bool may_be_lost;          // only the lost disks had the message
-    bool is_unsent[2];         // TOPIC-unsent of that region has it
-    bool is_late;              // it was published after the other region had been promoted
-    bool is_deleted;           // with its topic, in both regions
-    bool has_come;             // to a consumer of its topic
-    bool is_contested;         // unsent when its region, still deposed, was promoted again
-    uint64_t sent_back_ns[2];  // when that region may first have sent its dead letter back
+    bool may_have_unsent_copy;  // besides the one that the promoted region has delivered
+    bool may_be_lost;           // only the lost disks had the message
+    bool is_unsent[2];          // TOPIC-unsent of that region has it
+    bool is_late;               // it was published after the other region had been promoted
+    bool is_deleted;            // with its topic, in both regions
+    bool has_come;              // to a consumer of its topic
+    bool is_contested;          // unsent when its region, still deposed, was promoted again
+    uint64_t sent_back_ns[2];   // when that region may first have sent its dead letter back
 } notes[MESSAGES_MAX];
 static unsigned noted_count;
 
@@ -175,6 +176,14 @@ void standby_note_end(void) {
     for (unsigned r = 0; r < 2; r++) standby_note_attempt(r);
 }
 
+// Without deduplication a producer that a fault has left without a receipt stores a second copy.
+static bool may_lack_second_copy(const struct message *message, unsigned region) {
+    const uint64_t until_ns = message->state == CONFIRMED ? message->confirmed_ns : now_ns();
+    return !oracle_is_stored_once(message, message->region) &&
+           !region_was_calm(message->region, message->queued_ns, until_ns) &&
+           !copies_exist_in(region, copies_origin_of(message));
+}
+
 // A half message is delivered in whichever region gets its commit.
 void standby_note_promotion(unsigned to) {
     standby_note_attempt(to);
@@ -187,6 +196,7 @@ void standby_note_promotion(unsigned to) {
         if (m->region == to) notes[m - messages].is_late = false;
         notes[m - messages].is_contested |= regions[to].is_deposed && !is_stored_in(m, !to);
         if (m->is_half || !is_stored_in(m, to)) unsent_allow(m);
+        notes[m - messages].may_have_unsent_copy |= may_lack_second_copy(m, to);
     }
 }
 
@@ -267,7 +277,8 @@ static bool may_be_unsent(const struct message *message) {
     for (unsigned r = 0; r < 2; r++) {
         if (sent_back_ns[r] && standby_was_deposed_since(r, sent_back_ns[r])) return true;
     }
-    return notes[message - messages].may_be_unsent || message->is_half;
+    return notes[message - messages].may_be_unsent ||
+           notes[message - messages].may_have_unsent_copy || message->is_half;
 }
 
 void standby_rules_check(void) {
