@@ -296,17 +296,23 @@ void commit_fetch(struct kafka_process *process, unsigned partition, channel_ans
 // record that was neither consumed nor deleted. Returns the commit that it stands for, or NULL.
 static const struct commit *commit_find_travelled(const struct kafka_process *process,
                                                   unsigned partition, int64_t offset) {
+    const struct channel *channel = &process->channels[partition];
+    const struct commit *latest = NULL;
     for (const struct commit *c = commits + commit_count; c-- > commits;) {
         if (c->partition != partition || strcmp(c->group, process->group) != 0 ||
-            c->offset > offset || (c->txn && c->txn->state == TXN_ABORTED))
+            (c->txn && c->txn->state == TXN_ABORTED))
             continue;
-        const struct channel *channel = &process->channels[partition];
+        if (!latest) latest = c;
+        if (c->offset > offset) continue;
         const int64_t purged = log_of(channel)->purged;
         if (!offsets_may_be_purged(channel, c->offset, offset))
             offsets_check_gap(channel, c->offset > purged ? c->offset : purged, offset);
         return c;
     }
-    return NULL;
+    // A group that has passed no record, but only markers and unsent ones, travels at the start.
+    if (offset || !latest) return NULL;
+    offsets_check_gap(channel, 0, latest->offset);
+    return latest;
 }
 
 // A commit without a response may take effect at any later time, unless it is in a transaction.
