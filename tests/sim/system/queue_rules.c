@@ -185,6 +185,10 @@ static void letter_check_once(struct message *message, struct audience_place pla
     if (is_sent_back) origin = rt_crc32c(origin, delivered->replicated_from);
     bool is_excused =
         presence->may_die_twice || presence->may_be_twice || oracle_is_lenient(message, place);
+    for (unsigned r = 0; is_sent_back && r < run.regions; r++) {
+        if (rt_bytes_equal(delivered->replicated_from, rt_bytes_of(region_names[r])))
+            is_excused |= message->in[r].may_die_twice;
+    }
     if (last->position.is_known && last->origin == origin && !position_is_at(last->position, id) &&
         !is_excused)
         rule_broken("a letter is stored once", "%s %s at %lld:%lld, and before at %lld:%lld",
