@@ -48,6 +48,11 @@ static const struct broker_standby *record_of(const struct broker_topic *topic) 
     return broker_namespace_standby(&topic->topics->spaces, &topic->name);
 }
 
+static struct proto_ml_position end_of(const struct broker_subscription *cursor) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
+    return broker_position_of(spans, broker_ledger_list_last(spans));
+}
+
 // Whether the answering cluster lacks its own message at this position, in a ledger of this date.
 static bool lacks_own(const struct replication_holdings *held, struct proto_ml_position position,
                       uint64_t date_ms) {
@@ -322,8 +327,9 @@ static bool holdings_take(struct rt_bytes *text, struct replication_holdings *ho
     return is_valid;
 }
 
-void replication_claim_print(const struct broker_subscription *cursor,
-                             struct proto_ml_position confirmed, struct rt_buf *text) {
+struct replication_claimed replication_claim_print(const struct broker_subscription *cursor,
+                                                   struct proto_ml_position confirmed,
+                                                   struct rt_buf *text) {
     const struct claim claim = claim_of(cursor, confirmed);
     holdings_print(&claim.holdings, text);
     rt_buf_print(text, "%" PRId64 " ", claim.epoch);
@@ -334,6 +340,7 @@ void replication_claim_print(const struct broker_subscription *cursor,
         position_print(loss->kept, text);
         rt_buf_print(text, "%" PRIu64 " %" PRIu64 " ", loss->kept_ms, loss->source_ms);
     }
+    return (struct replication_claimed){claim.last_copy, end_of(cursor)};
 }
 
 static void losses_take(struct rt_bytes *text, struct replication_adoptions *losses) {
@@ -394,20 +401,19 @@ struct proto_ml_position replication_last_held(const struct broker_subscription 
 }
 
 struct replication_refill replication_refill_begin(struct broker_subscription *cursor,
+                                                   const struct replication_claimed *claimed,
                                                    const struct replication_holdings *holdings) {
-    const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
-    const struct proto_ml_position end = broker_position_of(spans, broker_ledger_list_last(spans));
-    const struct broker_dedup_last copy = replication_last_copy_of(cursor);
+    const struct broker_dedup_last copy = claimed->copy;
     struct replication_refill refill = replication_refill_load(cursor);
     const int64_t state =
         holdings->ours.ledger < 0 || refill.state == REFILL_WHOLE ? REFILL_WHOLE : REFILL_IN_PART;
-    replication_adoptions_renew(&refill.adoptions, holdings, copy, end);
+    replication_adoptions_renew(&refill.adoptions, holdings, copy, claimed->end);
     adoptions_store(cursor->cursor, ADOPTIONS, &refill.adoptions);
     if (lacks_own(holdings, copy.position, copy.ledger_ms)) {
         replication_cursor_position_set(cursor->cursor, SOURCE, copy.position);
         replication_lacks_note_lost(cursor, copy.position);
     }
-    replication_cursor_position_set(cursor->cursor, END, end);
+    replication_cursor_position_set(cursor->cursor, END, end_of(cursor));
     replication_cursor_position_set(cursor->cursor, OWED, none);
     managed_cursor_set_number(cursor->cursor, STATE, &state);
     return replication_refill_load(cursor);

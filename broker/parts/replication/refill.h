@@ -111,8 +111,14 @@ bool replication_active_has_lost(const struct broker_subscription *cursor,
 // Whether the other cluster must have any message.
 bool replication_has_claim(const struct broker_subscription *cursor,
                            struct proto_ml_position confirmed);
-void replication_claim_print(const struct broker_subscription *cursor,
-                             struct proto_ml_position confirmed, struct rt_buf *text);
+// What this log had when a claim was made. The answer says nothing of copies that arrive later.
+struct replication_claimed {
+    struct broker_dedup_last copy;  // the last one
+    struct proto_ml_position end;
+};
+struct replication_claimed replication_claim_print(const struct broker_subscription *cursor,
+                                                   struct proto_ml_position confirmed,
+                                                   struct rt_buf *text);
 // Whether this is the reason of a refusal by replication_claim_refuses, or one of those above.
 bool replication_claim_is_refused(const char *why);
 // Returns false if that reason names no holdings, because the other cluster lacks the record.
@@ -122,6 +128,7 @@ struct proto_ml_position replication_last_held(const struct broker_subscription 
                                                const struct replication_holdings *holdings);
 // Changes the numbers of the cursor. The caller moves it in the same turn.
 struct replication_refill replication_refill_begin(struct broker_subscription *cursor,
+                                                   const struct replication_claimed *claimed,
                                                    const struct replication_holdings *holdings);
 // The cursor has passed refill->end.
 void replication_refill_end(struct broker_subscription *cursor, struct replication_refill *refill);

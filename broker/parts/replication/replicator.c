@@ -187,7 +187,7 @@ static void refill_begin(struct broker_replicator *self,
     struct broker_subscription *cursor = self->cursor;
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     uint64_t done = broker_subscription_acks(cursor)->done;
-    self->refill = replication_refill_begin(cursor, holdings);
+    self->refill = replication_refill_begin(cursor, &self->claimed, holdings);
     const struct proto_ml_position claimed =
         self->confirmed.ledger < 0 ? replication_lacks_older(cursor) : self->confirmed;
     const struct proto_ml_position last = replication_last_held(cursor, holdings);
@@ -394,7 +394,7 @@ static void producer_open(struct broker_replicator *self) {
     if (self->topic->log)
         replication_log_describe(self->topic, self->confirmed, self->confirmed_ms, &log);
     if (broker_replicator_claims(self))
-        replication_claim_print(self->cursor, self->confirmed, &claim);
+        self->claimed = replication_claim_print(self->cursor, self->confirmed, &claim);
     struct proto_pulsar_property properties[7];
     size_t count = 0;
     char run[24];

@@ -87,11 +87,12 @@ struct broker_replicator {
     uint64_t refused;  // the entry that an active cluster has refused last; 0: none
     uint64_t passed;   // markers up to this ordinal are over, though the cursor was reset
     struct replication_compacted_backlog compacted;
-    bool leads;                        // the other cluster is this one's standby
-    uint64_t unchecked_epoch;          // see replication_unchecked_epoch
-    struct proto_ml_position doubted;  // the last copy for which it has claimed again
-    int64_t run, partner_run;          // of this broker, and of the last producer from there
-    bool suspects_loss;                // in the active cluster, until that has accepted a claim
+    bool leads;                          // the other cluster is this one's standby
+    uint64_t unchecked_epoch;            // see replication_unchecked_epoch
+    struct proto_ml_position doubted;    // the last copy for which it has claimed again
+    int64_t run, partner_run;            // of this broker, and of the last producer from there
+    bool suspects_loss;                  // in the active cluster, until that has accepted a claim
+    struct replication_claimed claimed;  // by its producer
     struct replication_refill refill;
     struct {  // the offsets of the last entry without a stamp that a standby was to get
         struct broker_offset_query query;

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/kafka/producers.h"
 #include "tests/sim/system/standby/script.h"
 
 enum { ROUNDS = 4, RETURN_S = 15, RECONNECT_S = 70 };
@@ -141,4 +142,51 @@ Test(sim_system, unsent_messages_do_not_include_those_of_a_forgotten_refill) {
     const struct verdict verdict = plan_judge(&plan, 0, true);
     cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
     cr_expect_eq(verdict.restores, 4);
+}
+
+static unsigned set_aside_count;
+
+static void unsent_count(struct audience_place place, struct rt_bytes data) {
+    const struct message *message = oracle_identify(place, data);
+    if (message->region == WEST)
+        rule_broken("only a promotion sets messages aside", "%s", message_text(message));
+    set_aside_count++;
+}
+
+static void address_of_west_set(const char *record) {
+    rest_insist(EAST, "POST", record, "/admin/v2/clusters/west");
+}
+
+// West's new messages reach east all the time, also between east's claim and its refusal.
+static void copies_during_claim(void) {
+    enum { ONE_RECORD = 191, RECORDS = 150, PAUSE_MS = 80 };
+    const struct rt_sim_link far = {.latency_min_ns = MILLISECONDS(100),
+                                    .latency_max_ns = MILLISECONDS(100)};
+    char record[1000];
+    CHECK(backup_take(WEST) && takes_message(EAST));
+    const unsigned lost_count = message_count;
+    rest_insist(EAST, "GET", NULL, "/admin/v2/clusters/west");
+    snprintf(record, sizeof(record), "%s", rest_text());
+    address_of_west_set(
+        "{\"serviceUrl\":\"http://x1.west:1\",\"brokerServiceUrl\":\"pulsar://x1.west:1\"}");
+    backup_start(WEST);
+    adopt(WEST);
+    CHECK(standby_promote(WEST));
+    time_pass(SECONDS(RETURN_S));
+    for (unsigned r = 0; r < 2; r++)
+        rt_sim_link_set(run.sim, region_broker(r, 0), region_broker(!r, 0), &far);
+    for (unsigned i = 0; i < RECORDS; i++) {
+        if (i == RECORDS / 10) address_of_west_set(record);
+        idempotent_publish(WEST, 0, ONE_RECORD);
+        standby_note_messages();
+        time_pass(MILLISECONDS(PAUSE_MS));
+    }
+    time_pass(SECONDS(RETURN_S));
+    unsent_reader_start((struct audience_place){EAST, 0, READER}, topic_names[0], unsent_count);
+    time_pass(SECONDS(3));
+    CHECK(set_aside_count == lost_count);
+}
+
+Test(sim_system, unsent_messages_do_not_include_copies_that_arrive_during_a_claim) {
+    script_check(copies_during_claim, WITHOUT_DEVICES, WITH(KAFKA));
 }
