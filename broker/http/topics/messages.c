@@ -7,6 +7,7 @@
 #include "broker/http/call/fields.h"
 #include "broker/http/topics/topic_call.h"
 #include "broker/parts/queues/split/piece_search.h"
+#include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/figures.h"
 #include "broker/storage/log/absence.h"
 #include "broker/storage/log/managed_stats.h"
@@ -387,12 +388,14 @@ static void get_id_of_time(struct admin_call *call) {
 
 static void last_read(struct topic_call *self, uint64_t last);
 
-// Readers get no markers and no messages of aborted transactions.
-static bool is_hidden(const struct broker_topic *topic, const struct broker_entry_facts *facts) {
+// Readers get no markers, no messages of aborted transactions, and no unsent ones.
+static bool is_hidden(const struct broker_topic *topic, const struct managed_entry *entry,
+                      const struct broker_entry_facts *facts) {
     struct proto_ml_position first;
     bool is_aborted = false;
     if (facts->has_txn) (void)broker_txn_on_topic(topic, &facts->txn, &first, &is_aborted);
-    return facts->is_marker || is_aborted;
+    return facts->is_marker || is_aborted ||
+           broker_standby_sight(topic, entry, facts) == BROKER_SIGHT_SKIPPED;
 }
 
 static void on_last(struct managed_read *read, rt_err err) {
@@ -400,7 +403,7 @@ static void on_last(struct managed_read *read, rt_err err) {
     struct broker_entry_facts facts;
     if (err) return topic_refuse(self, 500, "Failed to read the last message");
     err = broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts);
-    if (!err && is_hidden(self->topic, &facts)) {
+    if (!err && is_hidden(self->topic, &read->entries[0], &facts)) {
         managed_read_fini(read);
         return last_read(self, read->first - 1);
     }

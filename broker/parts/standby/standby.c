@@ -295,12 +295,18 @@ static void standby_configure(struct broker_topic *topic) {
 
 // READERS
 
+enum broker_sight broker_standby_sight(const struct broker_topic *topic,
+                                       const struct managed_entry *entry,
+                                       const struct broker_entry_facts *facts) {
+    const struct standby *self = standby_of(topic);
+    if (self && unsent_record_find(&self->source, entry, facts)) return BROKER_SIGHT_SKIPPED;
+    return self && self->unsent ? unsent_sees(self->unsent, entry, facts) : BROKER_SIGHT_SENT;
+}
+
 static enum broker_sight standby_sees(struct broker_subscription *subscription,
                                       const struct managed_entry *entry,
                                       const struct broker_entry_facts *facts) {
-    const struct standby *self = standby_of(subscription->topic);
-    if (self && unsent_record_find(&self->source, entry, facts)) return BROKER_SIGHT_SKIPPED;
-    return self && self->unsent ? unsent_sees(self->unsent, entry, facts) : BROKER_SIGHT_SENT;
+    return broker_standby_sight(subscription->topic, entry, facts);
 }
 
 // Positions come to rest during a switch.

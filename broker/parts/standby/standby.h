@@ -25,6 +25,10 @@ const char *broker_standby_surplus(const struct broker_topic *topic);
 // yet; NULL: it has.
 const char *broker_standby_tell_subscriptions(struct broker_topic *topic);
 
+// BROKER_SIGHT_SKIPPED: the entry is in an unsent tail. BROKER_SIGHT_WAITS: that is being stored.
+enum broker_sight broker_standby_sight(const struct broker_topic *topic,
+                                       const struct managed_entry *entry,
+                                       const struct broker_entry_facts *facts);
 // Returns the first ordinal of an unsent tail that TOPIC-unsent lacks; 0: none. `*trouble`: why
 // copying stands still, valid in this turn; "": it does not.
 uint64_t broker_standby_first_uncopied(const struct broker_topic *topic, const char **trouble);

@@ -3,9 +3,11 @@
 #include <assert.h>
 
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/filters/filters.h"
 #include "broker/parts/queues/retries/sent_back.h"
 #include "broker/parts/queues/split/piece_search.h"
+#include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/pending_acks.h"
 #include "broker/service/attach/consumer_state.h"
 #include "broker/service/attach/request.h"
@@ -250,9 +252,9 @@ static uint32_t messages_delivered(const struct last_request *self,
         .accepted;
 }
 
-// Readers never get markers, messages of aborted transactions, dead letters that were sent back,
-// and messages that their filter rejects. If the last message was one, they would wait for it for
-// ever.
+// Readers never get markers, messages of aborted transactions, unsent messages, deleted records,
+// dead letters that were sent back, and messages that their filter rejects. If the last message was
+// one, they would wait for it for ever.
 static void on_last_read(struct managed_read *read, rt_err err) {
     struct last_request *self = rt_container_of(read, struct last_request, read);
     struct broker_topic *topic = self->request.topic;
@@ -269,9 +271,17 @@ static void on_last_read(struct managed_read *read, rt_err err) {
                             "Failed to read the last message");
     enum broker_sight sight =
         facts.is_marker ? BROKER_SIGHT_SKIPPED : broker_txn_sight(topic, &read->entries[0], &facts);
+    if (sight == BROKER_SIGHT_SENT) sight = broker_standby_sight(topic, &read->entries[0], &facts);
     if (sight == BROKER_SIGHT_WAITS)
         return rt_timer_after(&self->retry, LAST_WAIT_MS * RT_NS_PER_MS);
     if (sight == BROKER_SIGHT_SKIPPED) return last_read(self, read->first - 1);
+    struct broker_subscription *subscription = request_find_subscription(&self->request);
+    const uint32_t deleted =
+        subscription ? broker_offsets_count_deleted(topic, subscription, &read->entries[0], &facts)
+                     : 0;
+    // All earlier records are deleted, too.
+    if (deleted && deleted == facts.messages)
+        return last_answer(self, (struct proto_ml_position){-1, -1}, -1);
     uint32_t messages = messages_delivered(self, &facts);
     self->rejected += !messages;
     if (!messages) return last_read(self, read->first - 1);

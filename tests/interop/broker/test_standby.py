@@ -236,6 +236,7 @@ class StandbyTest(unittest.TestCase):
                 region.ask("POST", f"namespaces/{self.space}/autoTopicCreation", policy)
                 region.ask("PUT", f"persistent/{self.space}/t")
             self.turn_on()
+            self.east.ask("PUT", f"persistent/{self.space}/t/subscription/keeps")
         values = [b"0", b"1", b"2"]
         with self.separated():
             for self.space in spaces:
@@ -248,6 +249,10 @@ class StandbyTest(unittest.TestCase):
                 self.assertEqual(region.ask("GET", f"persistent/{self.space}/partitioned"), [])
                 unsent = self.subscribe(region, f"{self.space}/t-unsent", "unsent")
                 self.assertEqual([unsent.receive(PATIENCE_MS).data() for _ in values], values)
+            # The topic ends with hidden messages, for which no reader may wait.
+            reader = self.client(self.east).create_reader(f"{self.space}/t", pulsar.MessageId.earliest)
+            self.assertFalse(reader.has_message_available())
+            self.assertEqual(self.east.ask("GET", f"persistent/{self.space}/t/lastMessageId")["entryId"], -1)
 
     def status(self, region):
         return next(space for space in region.ask("GET", "region/status")["namespaces"] if space["name"] == self.space)

@@ -99,6 +99,13 @@ class StandaloneTest(OffsetsCase):
             with self.assertRaisesRegex(KafkaException, "out of range"):
                 self.read(offset)
 
+    def test_a_reader_waits_for_no_deleted_record(self):
+        self.create()
+        self.produce({"value": b"%d" % number} for number in range(3))
+        self.manage("delete_records", [TopicPartition(self.topic, 0, 3)])
+        with self.pulsar() as client:
+            self.assertFalse(client.create_reader(self.topic, pulsar.MessageId.earliest).has_message_available())
+
     def test_a_chunked_message_is_one_record_at_its_last_chunk(self):
         self.create()
         large = [random.Random(seed).randbytes(400_000) for seed in range(3)]
