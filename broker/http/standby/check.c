@@ -24,11 +24,13 @@ static const struct check {
     enum broker_standby_check of_topic;
     bool wants_no_halves;  // open half messages do not survive turning the mode on or off
     bool wants_no_lack;
+    bool wants_no_doubt;  // of the cluster's role
     // Also before positions are handed over: a subscription without its settings takes no retries.
     bool wants_definitions;
     bool lists_ends, tells_subscriptions;  // in place of a check
 } checks[] = {
     {"open", .of_topic = BROKER_STANDBY_OPEN},
+    {"sure", .of_topic = BROKER_STANDBY_OPEN, .wants_no_doubt = true},
     {"near", .of_topic = BROKER_STANDBY_NEAR, .wants_no_lack = true, .wants_definitions = true},
     {"sent", .of_topic = BROKER_STANDBY_SENT, .wants_no_lack = true, .wants_definitions = true},
     {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true},
@@ -102,6 +104,8 @@ static void each_check(struct topic_call *call) {
         objection_note(self, topic->full, broker_standby_tell_subscriptions(topic));
         return topic_next(call);
     }
+    if (self->check->wants_no_doubt && topic->settings.standby == BROKER_STANDBY_ASKS)
+        objection_note(self, topic->full, "its broker still doubts its role");
     if (self->check->wants_no_lack) objection_note(self, topic->full, broker_standby_lack(topic));
     objection_note(self, topic->full, broker_standby_objection(topic, self->check->of_topic));
     transaction_note(self, topic);
@@ -233,7 +237,8 @@ static void get_check(struct admin_call *call) {
         if (strcmp(word, checks[i].word) == 0) self->check = &checks[i];
     }
     if (!self->check)
-        return admin_refuse(call, 400, "Give check=open|near|sent|alone|settled|ends|told|whole");
+        return admin_refuse(call, 400,
+                            "Give check=open|sure|near|sent|alone|settled|ends|told|whole");
     if (!admin_name_is_valid(admin_param(call, "tenant")) ||
         !admin_name_is_valid(admin_param(call, "namespace")))
         return admin_refuse(call, 412, "A standby namespace is named TENANT/NAMESPACE");

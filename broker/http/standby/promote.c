@@ -6,6 +6,7 @@
 #include "broker/http/standby/job.h"
 
 enum { ENDS_TRIES = 10, ALONE_TRIES = 20, PAUSE_MS = 50 };
+enum { SURE_MS = 3000, SURE_PAUSE_MS = 200 };
 // An active cluster that goes on without its standby gets ahead of all beats that it may have lost.
 #define BEAT_LEAP (UINT64_C(1) << 30)
 
@@ -13,6 +14,7 @@ struct promote_call {
     struct standby_call base;
     bool is_forced;  // also if the other cluster answers, or objects
     unsigned tries;
+    uint64_t sure_by_ns;  // the end of the wait for the brokers; 0: the cluster was not active
 };
 
 static struct promote_call *promote_of(struct standby_job *job) {
@@ -59,12 +61,27 @@ static void ends_ask(struct standby_job *job) {
     standby_check(job, "ends", on_ends);
 }
 
+static void doubts_await(struct standby_job *job);
+
+static void on_sure(struct standby_job *job) {
+    struct promote_call *self = promote_of(job);
+    if (self->base.objection && rt_loop_now(job->site->topics->loop) < self->sure_by_ns)
+        return standby_pause(job, SURE_PAUSE_MS, doubts_await);
+    ends_ask(job);
+}
+
+// A broker that waits in the present epoch notices the promotion only with its next visit.
+static void doubts_await(struct standby_job *job) {
+    if (!promote_of(job)->sure_by_ns || !standby_is_active_here(job)) return ends_ask(job);
+    standby_check(job, "sure", on_sure);
+}
+
 static void promote(struct standby_job *job);
 
 static void on_promoted(struct standby_job *job) {
     if (!job->is_stored) return promote(job);
-    if (job->trouble[0]) return ends_ask(job);
-    standby_exchange(job, ends_ask);
+    if (job->trouble[0]) return doubts_await(job);
+    standby_exchange(job, doubts_await);
 }
 
 // A refusal comes from a cluster that runs. A gateway's error says that it has reached none.
@@ -79,6 +96,9 @@ static bool peer_is_silent(const struct standby_job *job) {
 static void promote(struct standby_job *job) {
     struct broker_standby wanted = job->record;
     if (!is_on(job)) return;
+    promote_of(job)->sure_by_ns =
+        standby_is_active_here(job) ? rt_loop_now(job->site->topics->loop) + SURE_MS * RT_NS_PER_MS
+                                    : 0;
     if (!standby_is_active_here(job)) {
         // A restored cluster accepts no producers, and waits for this promotion.
         bool is_forced =

@@ -6,6 +6,7 @@
 #include "tests/sim/mqtt/device.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/kafka/process.h"
+#include "tests/sim/system/standby/jobs.h"
 #include "tests/sim/system/standby/script.h"
 
 // THE ACTIVE CLUSTER
@@ -76,6 +77,22 @@ static void promoted_and_restored(void) {
 
 Test(sim_system, restores_an_active_cluster_makes_its_standby_set_nothing_aside) {
     script_check(promoted_and_restored, WITHOUT_DEVICES, 0);
+}
+
+static void wait_ended(void) {
+    static const struct step job = {.region = EAST};
+    halt(EAST, DISKS_BACK_UP);
+    halt(WEST, DISKS_ERASE);
+    start(EAST);
+    CHECK(roles_request(EAST, "promote") == 200);
+    jobs_publish(&job);
+    time_pass(SECONDS(1));
+    CHECK(job_identify(rt_bytes_of("0"))->is_confirmed);
+}
+
+// AMQP's publishers are disconnected while a broker doubts its role.
+Test(sim_system, restores_a_promotion_that_ends_a_wait_returns_when_producers_are_taken) {
+    script_check(wait_ended, WITHOUT_DEVICES, 0);
 }
 
 static void snapshot_from_before_the_switch(void) {
