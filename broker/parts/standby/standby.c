@@ -186,7 +186,11 @@ static enum broker_turn standby_publish(struct broker_part *part, struct broker_
     if (strcmp(self->active, part->topic->topics->spaces.cluster) != 0 ||
         !may_have_tail(part->topic))
         return BROKER_TURN_GOES_ON;
-    publish->refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, REPLICATION_OLD_EPOCH};
+    // The sender begins an unsent tail, unless it may be the next one to be promoted.
+    publish->refusal =
+        (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, self->role == BROKER_STANDBY_ASKS
+                                                               ? (const char *)self->refusal.data
+                                                               : REPLICATION_OLD_EPOCH};
     return BROKER_TURN_REFUSED;
 }
 

@@ -108,3 +108,24 @@ Test(sim_system, backlogs_hold_no_switch_up_after_a_restore_that_has_forgotten_a
         "  11. west: switch the namespace (orders, number 20), wait 3000 ms\n";
     text_check(text);
 }
+
+// Both regions are restored. West then waits for a promotion, and lacks messages that east sends.
+Test(sim_system, backlogs_outlast_the_refusals_of_a_restored_region) {
+    static char text[] =
+        "seed 1001106:\n"
+        "  features: a standby, chunks, retention, replication, replicated subscriptions, shadows, "
+        "fetches\n"
+        "   1. west: switch the namespace (orders, number 25), faults for 3000 ms, wait 3 ms\n"
+        "   2. east: install the standby anew (orders, number 811), faults for 8000 ms\n"
+        "   3. east: promote the region (orders-eu, number 701), faults for 3000 ms\n"
+        "   4. west: back up the running region (orders-eu, number 209), wait 1200 ms\n"
+        "   5. west: publish, mostly in the active region (orders, number 126)\n"
+        "   6. east: publish, mostly in the active region (orders, number 582), wait 300 ms\n"
+        "   7. east: publish, mostly in the active region (orders, number 841), wait 10 ms\n"
+        "   8. west: consume all on every subscription (orders, number 929)\n"
+        "   9. east: lose the active region, and restore it (orders, number 307), faults for 1 ms, "
+        "wait 100 ms\n"
+        "  10. west: lose the active region, and restore it (orders, number 802), faults for 100 "
+        "ms, wait 1 ms\n";
+    text_check(text);
+}
