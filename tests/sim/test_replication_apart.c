@@ -367,6 +367,57 @@ Test(sim_replication, restored_region_holds_new_subscriptions_until_the_operator
     rt_sim_free(regions.sim);
 }
 
+Test(sim_replication, cluster_that_was_adopted_without_partners_holds_nothing_from_a_later_one) {
+    has_old_partners = true;
+    pair_build(NULL, NULL);
+    char east[400];
+    snprintf(east, sizeof(east), "%.390s", ask(WEST, "GET", "/admin/v2/clusters/east", ""));
+    ask(WEST, "POST", SPACE "/replication", "[\"west\"]");
+    ask(WEST, "POST", "/admin/v2/tenants/public", "{\"allowedClusters\":[\"west\"]}");
+    ask(WEST, "DELETE", "/admin/v2/clusters/east", "");
+    west_adopt();
+    pass_s(5);
+    ask(WEST, "PUT", "/admin/v2/clusters/east", east);
+    ask(WEST, "POST", "/admin/v2/tenants/public", "{\"allowedClusters\":[\"east\",\"west\"]}");
+    ask(WEST, "POST", SPACE "/replication", "[\"east\",\"west\"]");
+    ask(EAST, "PUT", TOPIC "/subscription/s?replicated=true", "");
+    east_publish();
+    consume_in(WEST);
+    cr_expect_eq(repeats_in(EAST), 0);
+    rt_sim_free(regions.sim);
+}
+
+// West stores messages whose receipts are lost. East skips and trims them while west is away.
+Test(sim_replication, standby_sets_nothing_aside_that_the_active_cluster_has_sent_and_trimmed) {
+    struct rt_sim_node *west;
+    pair_build(NULL, NULL);
+    west = regions.items[WEST].broker.sim_node;
+    ask(EAST, "POST", SPACE "/standby/enable?to=east", "");
+    ask(EAST, "POST", SPACE "/retention", "{\"retentionTimeInMinutes\":0,\"retentionSizeInMB\":0}");
+    regions.messages = 5;
+    east_publish();
+    rt_sim_crash(regions.items[EAST].writer.sim_node, RT_SIM_KILL);
+    pass_s(5);
+    rt_sim_cut(regions.sim, west, regions.items[EAST].broker.sim_node);
+    regions.messages = 6;
+    rt_sim_start(regions.items[EAST].writer.sim_node);
+    pass_s(2);
+    cr_assert(strstr(ask(WEST, "GET", TOPIC "/stats", ""), "\"msgInCounter\":6"), "%s",
+              caller.answer);
+    rt_sim_crash(west, RT_SIM_KILL);
+    pass_s(20);
+    ask(EAST, "POST", TOPIC "/subscription/pulsar.repl.west/skip_all", "");
+    ask(EAST, "PUT", TOPIC "/unload", "");
+    pass_s(10);
+    ask(EAST, "POST", TOPIC "/trim", "");
+    pass_s(5);
+    rt_sim_heal_all(regions.sim);
+    rt_sim_start(west);
+    pass_s(60);
+    cr_expect_not(strstr(ask(WEST, "GET", "/admin/v2/persistent/public/default", ""), "unsent"));
+    rt_sim_free(regions.sim);
+}
+
 // TORN TRANSACTIONS
 
 static struct {

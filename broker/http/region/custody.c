@@ -8,20 +8,36 @@
 struct adopt_call {
     struct admin_call call;
     struct offload_custody_ask ask;
+    bool has_partners;
 };
 
 static bool adopt(struct admin_call *call, json_t *record) {
     struct rt_why why;
-    if (!offload_custody_adopt(call->site->topics->storage->offload, record,
-                               admin_query_is_true(call, "force", false), &why))
-        return true;
-    admin_refuse(call, 409, "Not adopted: %s", why.text);
-    return false;
+    const struct offload_storage *storage = call->site->topics->storage->offload;
+    if (offload_custody_adopt(storage, record, admin_query_is_true(call, "force", false), &why)) {
+        admin_refuse(call, 409, "Not adopted: %s", why.text);
+        return false;
+    }
+    // No other cluster has subscriptions that this one may have lost.
+    if (!rt_container_of(call, struct adopt_call, call)->has_partners)
+        (void)offload_custody_finish(storage, record);
+    return true;
 }
 
 // A cluster without a record may still meet the claim of its original, so it gets an epoch, too.
-static void adoption_store(struct admin_call *call) {
+static void on_clusters(struct admin_call *call, rt_err err) {
+    if (err && err != RT_ENOTFOUND) return admin_finish(call, err);
+    for (size_t i = 0; !err && i < call->steps.record.name_count; i++) {
+        const struct rt_bytes name = call->steps.record.names[i];
+        rt_container_of(call, struct adopt_call, call)->has_partners |=
+            !rt_bytes_equal(name, rt_bytes_of(call->site->cluster)) &&
+            !rt_bytes_equal(name, RT_BYTES_LITERAL("global"));
+    }
     if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update_or_create(call, adopt, admin_finish);
+}
+
+static void adoption_store(struct admin_call *call) {
+    if (admin_path(call, "/admin/clusters")) admin_list(call, on_clusters);
 }
 
 // The custody has noted the time of the claim.

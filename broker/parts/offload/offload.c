@@ -200,9 +200,8 @@ static bool is_same_place(const struct proto_ml_offload_driver *a,
     return is_same;
 }
 
-// The cluster claims every store in which it could delete objects of the topic, also if an earlier
-// release has written them. A snapshot of its disks could delete in the same, and must meet it
-// there.
+// The cluster claims every store that the record of the topic names, also if an earlier release
+// has filled it. A snapshot of its disks could delete there, and must meet the claim.
 static void stores_follow(struct broker_offload *self) {
     struct offload_storage *storage = self->part.topic->topics->storage->context.offload;
     const struct proto_ml_info *info = managed_ledger_stored(self->part.topic->log);
@@ -217,7 +216,8 @@ static void stores_follow(struct broker_offload *self) {
         last = place;
         offload_routes_find(storage, self->settings, place, &routes);
         for (unsigned r = 0; r < routes.count; r++) {
-            if (routes.items[r].store) offload_custody_follow(storage, routes.items[r].store);
+            if (routes.items[r].store && routes.items[r].is_recorded)
+                offload_custody_follow(storage, routes.items[r].store);
         }
     }
 }

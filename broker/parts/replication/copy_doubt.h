@@ -8,13 +8,16 @@
 
 #include "broker/storage/log/cursor.h"
 
+// A position: the last message that was sent to a standby, and has got no receipt.
+#define REPLICATION_UNANSWERED_SEND "geminga.unanswered"
+
 void replication_doubt_store(struct managed_cursor *cursor, bool doubts,
                              struct proto_ml_position confirmed);
 // The last message that the other cluster has confirmed. Unchanged if the cursor names none.
 void replication_confirmed_load(const struct managed_cursor *cursor,
                                 struct proto_ml_position *confirmed);
-// The latest date of the ledgers of all confirmed messages; 0: not known. It tells this log from
-// another continuation of the same snapshot, also after those ledgers are trimmed.
+// The latest date of the ledgers of all confirmed or unanswered messages; 0: not known. It tells
+// this log from another continuation of the same snapshot, also after those ledgers are trimmed.
 uint64_t replication_confirmed_date(const struct managed_cursor *cursor);
 void replication_confirmed_date_store(struct managed_cursor *cursor, uint64_t date_ms);
 bool replication_doubt_is_stored(const struct managed_cursor *cursor);

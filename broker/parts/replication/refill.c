@@ -36,7 +36,7 @@ static const struct proto_ml_position none = {-1, -1};
 struct claim {
     struct replication_holdings holdings;  // `theirs` is in front of the adopted messages
     struct broker_dedup_last last_copy;    // no ledger is meant that is newer than its date
-    int64_t epoch;
+    int64_t epoch, beat;
     struct replication_adoptions losses;  // of the claiming cluster's own messages
 };
 
@@ -293,6 +293,7 @@ static struct claim claim_of(const struct broker_subscription *cursor,
                            adoption ? adoption->kept_ms : copy.ledger_ms},
                           copy,
                           record ? (int64_t)record->epoch : 0,
+                          record ? (int64_t)record->beat : 0,
                           losses_load(cursor)};
 }
 
@@ -332,7 +333,7 @@ struct replication_claimed replication_claim_print(const struct broker_subscript
                                                    struct rt_buf *text) {
     const struct claim claim = claim_of(cursor, confirmed);
     holdings_print(&claim.holdings, text);
-    rt_buf_print(text, "%" PRId64 " ", claim.epoch);
+    rt_buf_print(text, "%" PRId64 " %" PRId64 " ", claim.epoch, claim.beat);
     position_print(claim.last_copy.position, text);
     rt_buf_print(text, "%" PRIu64 " ", claim.last_copy.ledger_ms);
     for (size_t i = 0; i < claim.losses.count; i++) {
@@ -359,6 +360,7 @@ static bool claim_read(const struct broker_producer *producer, struct claim *cla
     int64_t date_ms = 0;
     const bool is_valid = holdings_take(&text, &claim->holdings) &&
                           replication_number_take(&text, &claim->epoch) &&
+                          replication_number_take(&text, &claim->beat) &&
                           position_take(&text, &claim->last_copy.position) &&
                           replication_number_take(&text, &date_ms);
     losses_take(&text, &claim->losses);
@@ -442,6 +444,11 @@ static void own_last_search(const struct broker_subscription *cursor,
     held->theirs = none;
     replication_confirmed_load(cursor->cursor, &held->theirs);
     held->theirs_ms = replication_confirmed_date(cursor->cursor);
+    const struct proto_ml_position unanswered =
+        replication_cursor_position(cursor->cursor, REPLICATION_UNANSWERED_SEND);
+    if (is_before(held->theirs, unanswered)) held->theirs = unanswered;
+    // Geminga 0.3 has stored no date, and the ledgers that are left may be older.
+    if (!held->theirs_ms && !is_before(held->theirs, claimed.position)) return;
     for (size_t i = 0; i < spans->count; i++) {
         const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
         const struct proto_ml_position end = {span->ledger, (int64_t)span->entries - 1};
@@ -508,7 +515,11 @@ bool replication_claim_refuses(const struct broker_topic *topic,
         !lacks_own(&held, claim.holdings.theirs, claim.holdings.theirs_ms))
         return false;
     // The other cluster would set its messages aside, and may be the next one to be promoted.
-    if (topic->settings.standby == BROKER_STANDBY_ASKS) {
+    // A higher beat there shows a snapshot, also before this cluster has compared the records.
+    const bool is_behind = topic->settings.standby == BROKER_STANDBY_ACTIVE &&
+                           record->epoch == (uint64_t)claim.epoch &&
+                           record->beat < (uint64_t)claim.beat;
+    if (topic->settings.standby == BROKER_STANDBY_ASKS || is_behind) {
         rt_buf_print(why, IS_UNSURE "%c", 0);
         return true;
     }

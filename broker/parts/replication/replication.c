@@ -247,7 +247,9 @@ static void subscriptions_fire(struct rt_timer *timer) {
     rt_list_each (node, &self->replicators) {
         struct broker_replicator *replicator =
             rt_container_of(node, struct broker_replicator, link);
-        if (replicator->is_idle && replication_hold_is_undecided(replicator->cursor))
+        // One that was never connected waits for a queue.
+        if (replicator->is_idle && replicator->busy_ns &&
+            replication_hold_is_undecided(replicator->cursor))
             broker_replicator_renew(replicator);
         is_connected &= replicator->state == REPLICATOR_STARTED || replicator->is_idle;
         // A snapshot from before the adoption must not be told either.

@@ -10,6 +10,7 @@
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
+#include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
@@ -81,6 +82,7 @@ static void on_stopped(struct rt_task *task) {
 
 static void stop(struct broker_replicator *self) {
     if (self->state == REPLICATOR_WAITING || self->state == REPLICATOR_STOPPING) return;
+    replicator_unanswered_note(self);
     bool was_preparing = self->state == REPLICATOR_PREPARING;
     self->state = REPLICATOR_STOPPING;
     self->connected_ms = 0;
@@ -124,6 +126,7 @@ static void patience_fire(struct rt_timer *timer) {
     bool waits = self->in_flight || replication_schemas_are_busy(&self->schemas);
     if (self->is_idle || (self->state == REPLICATOR_STARTED && !waits)) return;
     if (rt_loop_now(self->loop) < end_ns) return rt_timer_at(timer, end_ns);
+    replicator_unanswered_note(self);
     const char *why = broker_replicator_trouble(self);
     bool has_no_client = self->state == REPLICATOR_WAITING && !self->standstill.failures;
     replication_standstill_begin(&self->standstill,
@@ -195,8 +198,15 @@ static void refill_begin(struct broker_replicator *self,
     uint64_t held = broker_ordinal_upto(spans, self->confirmed);
     // A restore has made this cluster forget that it has passed these entries. A refill has then
     // sent the adopted ones among them, unless they were gone.
-    if (holdings->ours_ms && broker_position_compare(last, self->confirmed) > 0)
+    if (holdings->ours_ms && broker_position_compare(last, self->confirmed) > 0) {
         held = done = broker_ordinal_upto(spans, last);
+        const struct proto_ml_position passed = broker_position_of(spans, held);
+        if (held > broker_ledger_list_first(spans) &&
+            broker_position_compare(passed, self->confirmed) > 0) {
+            self->confirmed = passed;
+            replicator_date_raise(self, managed_ledger_date_of(self->topic->log, passed.ledger));
+        }
+    }
     broker_subscription_reset(cursor, broker_ledger_list_first(spans));
     (void)managed_cursor_ack_upto(cursor->cursor, held < done ? held : done);
     replication_compacted_confirm(&self->compacted, cursor, self->confirmed);
@@ -540,6 +550,7 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
 }
 
 void broker_replicator_close(struct broker_replicator *self) {
+    replicator_unanswered_note(self);
     self->is_closing = true;
     self->leads = self->suspects_loss = false;
     self->unchecked_epoch = 0;

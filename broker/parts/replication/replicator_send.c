@@ -7,6 +7,7 @@
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/entry_sight.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/delivery.h"
@@ -23,13 +24,33 @@ static void doubt_set(struct broker_replicator *self, bool doubts) {
     replication_doubt_store(self->cursor->cursor, doubts, self->confirmed);
 }
 
+void replicator_date_raise(struct broker_replicator *self, uint64_t date_ms) {
+    if (date_ms <= self->confirmed_ms) return;
+    self->confirmed_ms = date_ms;
+    replication_confirmed_date_store(self->cursor->cursor, date_ms);
+}
+
+void replicator_unanswered_note(struct broker_replicator *self) {
+    const struct replicated_send *last = NULL;
+    if (!self->leads || !self->cursor) return;
+    rt_list_each (node, &self->sends) {
+        const struct replicated_send *sent = rt_container_of(node, struct replicated_send, link);
+        if (!sent->is_marker && sent->ordinal) last = sent;
+    }
+    struct managed_cursor *cursor = self->cursor->cursor;
+    if (!last ||
+        broker_position_compare(
+            last->position, replication_cursor_position(cursor, REPLICATION_UNANSWERED_SEND)) <= 0)
+        return;
+    replication_cursor_position_set(cursor, REPLICATION_UNANSWERED_SEND, last->position);
+    replicator_date_raise(self, last->ledger_ms);
+}
+
 static void confirmed_raise(struct broker_replicator *self, const struct replicated_send *sent) {
     if (broker_position_compare(sent->position, self->confirmed) <= 0 || !self->cursor) return;
     self->confirmed = sent->position;
     replication_doubt_store(self->cursor->cursor, self->doubts_copies, sent->position);
-    if (sent->ledger_ms <= self->confirmed_ms) return;
-    self->confirmed_ms = sent->ledger_ms;
-    replication_confirmed_date_store(self->cursor->cursor, sent->ledger_ms);
+    replicator_date_raise(self, sent->ledger_ms);
 }
 
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal) {

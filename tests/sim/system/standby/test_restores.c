@@ -201,6 +201,32 @@ Test(sim_system, restores_nothing_is_set_aside_for_a_waiting_cluster_or_a_delete
     script_check(topic_deleted_in_the_active_cluster, WITHOUT_DEVICES, 0);
 }
 
+static unsigned reunion_ms;
+
+// The snapshot takes producers until it meets the standby, whose claim may come before its beat.
+static void snapshot_of_an_outage(void) {
+    regions_separate(true);
+    time_pass(SECONDS(RECOVERY_S));
+    snapshot_take(EAST);
+    regions_separate(false);
+    time_pass(SECONDS(15));
+    CHECK(takes_message(EAST));
+    regions_separate(true);
+    snapshot_start(EAST);
+    const unsigned first = message_count;
+    CHECK(takes_message(EAST));
+    time_pass(MILLISECONDS(reunion_ms));
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(roles_request(WEST, "promote") == 200);
+    messages_check(0, first, message_count);
+}
+
+Test(sim_system, restores_a_snapshot_learns_its_role_before_it_answers_a_claim) {
+    for (reunion_ms = 0; reunion_ms < 4000; reunion_ms += 2000)
+        script_check(snapshot_of_an_outage, WITHOUT_DEVICES, 0);
+}
+
 // TWO SNAPSHOTS. After the first one has started, its messages get positions that the second has.
 
 // Returns the first message that the second snapshot lacks.

@@ -135,7 +135,7 @@ Test(sim_system, unsent_messages_do_not_include_those_of_a_forgotten_refill) {
                                          EAST, 1, .number = 117},
                                         {restore, WEST, .number = 387},
                                         {change, WEST, .number = 216},
-                                        {restore, EAST, .number = 246},
+                                        {restore, EAST, .number = 246, .pause_ms = 3500},
                                         {change, EAST, 1, .number = 696},
                                         {restore, WEST, .number = 972}},
                               .step_count = 8};
