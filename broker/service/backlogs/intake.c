@@ -127,9 +127,23 @@ void backlog_intake_end(struct broker_backlog *self) {
 
 // DELIVERIES
 
+// The entries that the subscription has read and not dispatched.
+static size_t bytes_at_hand(const struct broker_subscription *subscription) {
+    if (!subscription->has_entries) return 0;
+    const struct managed_read *read = &subscription->reading->read;
+    size_t bytes = 0;
+    for (unsigned i = subscription->read_at; i < read->count; i++)
+        bytes += read->entries[i].payload.size;
+    return bytes;
+}
+
+// An empty intake does not count the entries at hand, or a very large one would never fit.
 static bool lacks_memory(const struct broker_backlog *self) {
-    return self->intake.bytes + self->census.mean_size > SMALL_BYTES && self->topic &&
-           rt_budget_is_tight(backlog_budget(self));
+    if (self->intake.bytes + self->census.mean_size <= SMALL_BYTES || !self->topic) return false;
+    const struct rt_budget *budget = backlog_budget(self);
+    if (!rt_budget_is_tight(budget)) return false;
+    const size_t own = self->intake.count ? 0 : bytes_at_hand(self->subscription);
+    return rt_budget_used(budget) > rt_budget_room(budget) / 4 * 3 + own + own / 4;
 }
 
 bool backlog_intake_is_full(const struct broker_backlog *self) {

@@ -1,6 +1,7 @@
 """AMQP connections that are too fast, too slow, too many or silent, and the stop of the broker."""
 
 import signal
+import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.interop.support.amqp_frames import method_frame
@@ -25,6 +26,23 @@ class MemoryTest(AmqpCase):
         self.assertTrue([channel.receive().body for _ in bodies] == expected)
         channel.call("basic.recover", requeue=True)
         self.assertTrue([channel.receive().body for _ in bodies] == expected)
+
+
+class OversizedTest(unittest.TestCase):
+    def test_a_message_that_fills_the_memory_is_delivered_and_redelivered(self):
+        with AmqpStandalone(flags=("--memory", "16M")) as server, server.connect() as client:
+            channel, bodies = client.channel(confirms=True), [bytes([n]) * 16 * KIB * KIB for n in range(3)]
+            channel.declare("large")
+            for body in bodies:
+                channel.publish("", "large", body)
+            self.assertEqual(channel.wait_confirms(), [])
+            for count in (1, len(bodies)):
+                with server.connect() as other:
+                    reader = other.channel()
+                    reader.qos(count)
+                    reader.consume("large")
+                    self.assertTrue([reader.receive().body for _ in range(count)] == bodies[:count])
+                wait_until("the return of the messages", lambda: channel.count("large") == len(bodies))
 
 
 class PressureTest(AmqpCase):

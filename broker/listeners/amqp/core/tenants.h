@@ -31,6 +31,7 @@ struct amqp_tenant {
         struct rt_timer review;
     } queues;
 
+    uint64_t oversized_deliveries;                // beyond its memory (session/subscribers.c)
     struct amqp_relayed *relayed, *last_relayed;  // uthash (queue/relayed.c)
 
     UT_hash_handle hh;  // private from here

@@ -36,6 +36,12 @@ static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bo
     return NULL;
 }
 
+// The backlog's first message cannot be read beside such a body, to compare their priorities.
+static bool fills_memory(const struct amqp_queue *queue, const struct amqp_taken *returned) {
+    return returned && returned->message && returned->message->body.size > AMQP_LARGE_BYTES &&
+           amqp_tenant_is_tight(queue->tenant, AMQP_POOL_FLIGHT);
+}
+
 enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
                                     struct amqp_head *head) {
     struct amqp_backlog *backlog = queue->backlog;
@@ -51,7 +57,8 @@ enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
         *head = (struct amqp_head){.traits = amqp_traits_of(queue, item), .message = item->message};
         if (!returned || amqp_traits_precede(&head->traits, &returned->traits))
             return AMQP_HEAD_FOUND;
-    } else if (!is_returned_first && backlog->kind->counts(backlog).ready) {
+    } else if (!is_returned_first && backlog->kind->counts(backlog).ready &&
+               !fills_memory(queue, returned)) {
         return AMQP_HEAD_UNREAD;
     }
     if (!returned) return AMQP_HEAD_NONE;

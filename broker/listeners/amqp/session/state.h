@@ -102,6 +102,7 @@ struct amqp_conn {
     size_t uncommitted_bytes;
     struct amqp_channel *announcer;      // Its large body has no memory yet. NULL: none.
     struct rt_account_wait memory_wait;  // for large deliveries
+    uint64_t memory_turn;  // the number of the tenant's oversized delivery that it may make
     struct rt_account_wait turn_wait;
     size_t appends;       // unanswered publishes to stored queues
     size_t orphans;       // unanswered publishes without confirms whose channel has closed

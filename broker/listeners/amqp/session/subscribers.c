@@ -170,7 +170,8 @@ static void recall_begin(struct amqp_subscriber *subscriber) {
 // DELIVERIES
 
 static void on_memory(struct rt_account_wait *wait) {
-    const struct amqp_conn *conn = rt_container_of(wait, struct amqp_conn, memory_wait);
+    struct amqp_conn *conn = rt_container_of(wait, struct amqp_conn, memory_wait);
+    conn->memory_turn = conn->tenant->oversized_deliveries + 1;
     for (struct amqp_channel *channel = conn->channels; channel; channel = channel->hh.next) {
         for (struct amqp_subscriber *at = channel->consumers; at; at = at->hh.next)
             at->awaits_memory = false;
@@ -180,12 +181,19 @@ static void on_memory(struct rt_account_wait *wait) {
 }
 
 // The output is a copy of the message, which many connections may get at once. The message
-// itself may be what makes the memory tight, so it does not count.
+// itself may be what makes the memory tight, so it does not count. Its entry may not fit beside it
+// at all. So one of the connections that have waited for memory delivers in any case.
 static bool output_has_memory(struct amqp_subscriber *subscriber, size_t size) {
     struct amqp_conn *conn = subscriber->channel->conn;
     const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
     if (size <= AMQP_LARGE_BYTES) return true;
+    const bool has_turn = conn->memory_turn > conn->tenant->oversized_deliveries;
+    conn->memory_turn = 0;
     if (rt_budget_used(flight) <= rt_budget_room(flight) / 4 * 3 + size + size / 4) return true;
+    if (has_turn) {
+        conn->tenant->oversized_deliveries++;
+        return true;
+    }
     subscriber->awaits_memory = true;
     rt_account_await_memory(conn->tenant->account, conn->server->loop, &conn->memory_wait,
                             on_memory);
