@@ -71,6 +71,9 @@ static void backlogs_excuse(struct message *message, unsigned region) {
     for (unsigned a = 0; a < AUDIENCES; a++)
         message->in[region].fates[a].is_excused |= !audience_rows[a].is_reader;
     EACH_OTHER(r, region) message->in[r].is_excused |= message->region == region;
+    // The active region has a copy of the standby's share group, and tells what that has dropped.
+    if (has_trait(STANDBY) && region <= WEST && !standby_is_passive_since(region, now_ns()))
+        message->in[!region].fates[KAFKA_SHARER].is_excused = true;
 }
 
 void oracle_limits_apply(void) {
