@@ -127,6 +127,11 @@ bool rt_budget_is_scarce(const struct rt_budget *budget) {
     return rt_budget_used(budget) > rt_budget_room(budget) / 2;
 }
 
+bool rt_budget_is_tight_without(const struct rt_budget *budget, size_t own) {
+    return rt_budget_is_tight(budget) &&
+           rt_budget_used(budget) > rt_budget_room(budget) / 4 * 3 + own + own / 4;
+}
+
 bool rt_budget_is_tight(const struct rt_budget *budget) {
     size_t room = rt_budget_room(budget);
     return rt_budget_used(budget) > room - room / 4 || !room;

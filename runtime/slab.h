@@ -62,6 +62,9 @@ bool rt_budget_is_scarce(const struct rt_budget *budget);
 // More than three quarters are used: nothing is read ahead. Below that, one piece of any size may
 // be charged, so that a piece that is larger than the room does not wait for ever.
 bool rt_budget_is_tight(const struct rt_budget *budget);
+// The same for a caller that is to pass on `own` charged bytes, which would else wait for
+// themselves.
+bool rt_budget_is_tight_without(const struct rt_budget *budget, size_t own);
 // The rule of shares for a pool that has counters of its own: whether a party that holds `own` of
 // the `used` bytes may take `more`. It never exceeds the limit.
 bool rt_share_admits(size_t limit, size_t used, size_t own, size_t more);

@@ -26,6 +26,7 @@ struct consumer {
     struct rt_buf lease_prefix;
     struct rt_list waiters;       // oldest first
     struct rt_account_wait room;  // for the replies
+    size_t popped_bytes;          // the subscriber keeps the last message until the next pop
     struct rt_list leases;
     struct holder *holders;  // uthash by route, without the id of the request
     size_t ack_count;        // under way
@@ -195,6 +196,12 @@ static void on_room(struct rt_account_wait *room) {
     waiters_serve(CONSUMER_OF(room, room));
 }
 
+// The consumer's own messages do not count, or a very large one would wait for itself.
+static bool lacks_memory(const struct consumer *consumer, const struct rt_budget *flight) {
+    return rt_budget_is_tight_without(
+        flight, broker_subscriber_held_bytes(consumer->subscriber) + consumer->popped_bytes);
+}
+
 // A reply is a copy, which stays until its peer has read it.
 static void waiters_serve(struct consumer *consumer) {
     struct rt_loop *loop = consumer->handle.server->loop;
@@ -205,11 +212,12 @@ static void waiters_serve(struct consumer *consumer) {
             broker_nng_call_abandon(waiter_remove(waiter));
             continue;
         }
-        if (rt_budget_is_tight(rt_flight_budget(loop, memory)))
+        if (lacks_memory(consumer, rt_flight_budget(loop, memory)))
             return rt_account_await_memory(memory, loop, &consumer->room, on_room);
         const struct broker_message *message = broker_subscriber_pop(consumer->subscriber);
         while (message && message->is_damaged)
             message = broker_subscriber_pop(consumer->subscriber);
+        consumer->popped_bytes = message ? message->payload.size : 0;
         if (!message) return;
         waiter_serve(waiter, message);
     }

@@ -142,8 +142,8 @@ static bool lacks_memory(const struct broker_backlog *self) {
     if (self->intake.bytes + self->census.mean_size <= SMALL_BYTES || !self->topic) return false;
     const struct rt_budget *budget = backlog_budget(self);
     if (!rt_budget_is_tight(budget)) return false;
-    const size_t own = self->intake.count ? 0 : bytes_at_hand(self->subscription);
-    return rt_budget_used(budget) > rt_budget_room(budget) / 4 * 3 + own + own / 4;
+    return self->intake.count ||
+           rt_budget_is_tight_without(budget, bytes_at_hand(self->subscription));
 }
 
 bool backlog_intake_is_full(const struct broker_backlog *self) {

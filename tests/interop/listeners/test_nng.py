@@ -424,3 +424,22 @@ class NoUrlTest(unittest.TestCase):
         self.assertEqual(server.end(signal.SIGTERM), 0)
         self.assertEqual([name for name in threads if name.startswith("nng")], [])
         self.assertNotIn("nng", Path(server.folder.name, "log").read_text().replace(server.folder.name, ""))
+
+
+class OversizedTest(unittest.TestCase):
+    class Server(NngStandalone):
+        def command(self):
+            return [*super().command(), "--memory", "16M"]
+
+    def test_messages_that_fill_the_memory_are_received(self):
+        server = self.Server(("maxMessageSize=33554432",))
+        server.start()
+        self.addCleanup(server.stop)
+        with Requester(server.ipc) as requester:
+            payloads = [bytes([n]) * (24 << 20) for n in range(3)]
+            topic = "/admin/v2/persistent/public/default/large"
+            self.assertEqual(request(server.http_port, "PUT", f"{topic}/subscription/s", {})[0], 204)
+            for payload in payloads:
+                requester.must("publish large", payload)
+            self.assertEqual(request(server.http_port, "PUT", f"{topic}/unload")[0], 204)  # empties the cache
+            self.assertTrue([requester.consume("large").payload for _ in payloads] == payloads)

@@ -38,8 +38,10 @@ static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bo
 
 // The backlog's first message cannot be read beside such a body, to compare their priorities.
 static bool fills_memory(const struct amqp_queue *queue, const struct amqp_taken *returned) {
-    return returned && returned->message && returned->message->body.size > AMQP_LARGE_BYTES &&
-           amqp_tenant_is_tight(queue->tenant, AMQP_POOL_FLIGHT);
+    const struct rt_budget *flight = queue->tenant->budgets[AMQP_POOL_FLIGHT];
+    const size_t size = returned && returned->message ? returned->message->body.size : 0;
+    return size > AMQP_LARGE_BYTES && rt_budget_is_tight(flight) &&
+           !rt_budget_is_tight_without(flight, size);
 }
 
 enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,

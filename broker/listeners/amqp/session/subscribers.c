@@ -189,7 +189,7 @@ static bool output_has_memory(struct amqp_subscriber *subscriber, size_t size) {
     if (size <= AMQP_LARGE_BYTES) return true;
     const bool has_turn = conn->memory_turn > conn->tenant->oversized_deliveries;
     conn->memory_turn = 0;
-    if (rt_budget_used(flight) <= rt_budget_room(flight) / 4 * 3 + size + size / 4) return true;
+    if (!rt_budget_is_tight_without(flight, size)) return true;
     if (has_turn) {
         conn->tenant->oversized_deliveries++;
         return true;
