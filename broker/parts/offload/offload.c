@@ -216,7 +216,7 @@ static void stores_follow(struct broker_offload *self) {
         last = place;
         offload_routes_find(storage, self->settings, place, &routes);
         for (unsigned r = 0; r < routes.count; r++) {
-            if (routes.items[r].store && routes.items[r].is_recorded)
+            if (routes.items[r].store && (r == 0 || routes.items[r].is_recorded))
                 offload_custody_follow(storage, routes.items[r].store);
         }
     }
