@@ -15,7 +15,7 @@ struct standby_loading {
     json_t *retries;
     json_t *waiting;  // by namespace: the standby's `resumedBeat`
 
-    char *space;  // NULL: it rests
+    char *space;  // NULL: it is idle
     uint64_t epoch, resumed_beat;
     char failure[600];  // the first one; "": none
     // The current request, to the own admin API.

@@ -170,7 +170,7 @@ static void difference_end(struct equal_offsets *self, int64_t offset) {
 
 // BEFORE A SWITCH the standby is told the end. A time to live, a quota or an operator may have
 // moved the replicator's cursor over the last messages, whose offsets must not be used again.
-// A leap that no message has made yet goes along.
+// The end marker includes a leap that no message has made yet.
 
 static const char *equal_drains(struct broker_part *part) {
     struct equal_offsets *self = equal_of(part);

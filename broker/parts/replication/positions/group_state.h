@@ -28,7 +28,7 @@ enum replication_group_flag {
     REPLICATION_GROUP_ADVANCES = 1 << 6,
     REPLICATION_GROUP_GOES_BACK = 1 << 7,
     REPLICATION_GROUP_IS_DELETED = 1 << 8,
-    REPLICATION_GROUP_HAS_WAITED = 1 << 9,      // the next move is newer than those two
+    REPLICATION_GROUP_HAS_WAITED = 1 << 9,      // the next move is newer than the reset or deletion
     REPLICATION_GROUP_HAS_COMMITTED = 1 << 10,  // the coordinator has stored `arrived`
     // It was created for a group of Kafka in another cluster, which lacks IS_COMMON. It follows
     // that group until it turns out whether this cluster has an old group of that name, too.
