@@ -6,8 +6,9 @@ bookies and an auto-recovery process. Ledgers have an ensemble of 3 bookies, wri
     python3 tests/interop/chaos.py --minutes 10 --seed 1
 
 At most one metadata server and two bookies are down or paused at the same time, and all of them come back. One bookie
-is dead while the ledgers are read. The seed decides which process is killed or paused and for how long, but not what
-the writers are doing at that moment. So two runs with the same seed differ.
+is dead while the ledgers are read: the one with a torn write if there is one, and none if there are several. The seed
+decides which process is killed or paused and for how long, but not what the writers are doing at that moment. So two
+runs with the same seed differ.
 """
 
 import argparse
@@ -39,6 +40,7 @@ PROMPT_S = 0.05  # interval of polling
 BLACKOUT_S = 0.5
 READ_S = 120  # time limit for opening a ledger after all servers are back
 LOST_MAX = 5  # a reader stops after this number of faulty ledgers
+TORN = "the last write before a crash does not verify"
 MENDED = "replication_replication_worker_NUM_FULL_OR_PARTIAL_LEDGERS_REPLICATED"
 
 
@@ -327,6 +329,13 @@ def verify(cluster, ledgers, folder):
     return sum(readers[0].entries.values()), lost
 
 
+def torn_bookies(cluster):
+    """The bookies whose last write a kill has torn. Such a bookie cannot say that an open ledger lacks an entry, so the
+    recovery of that ledger needs both other replicas (docs/guarantees.md)."""
+    return [index for index, bookie in enumerate(cluster.bookies)
+            if TORN in (bookie.folder / "log").read_text(errors="replace")]
+
+
 def listed(counts):
     return ", ".join(f"{count} {name}" for name, count in sorted(counts.items())) or "none"
 
@@ -349,7 +358,9 @@ def run(minutes, seed, writer_count=4, gigabytes=3, out=sys.stderr):
             ledgers = [ledger for writer in writers for ledger in writer.ledgers]
             mended = recovery.count()
             recovery.end()
-            cluster.kill(draw.randrange(BOOKIES))
+            torn = torn_bookies(cluster)
+            if len(torn) <= 1:
+                cluster.kill(torn[0] if torn else draw.randrange(BOOKIES))
             entries, lost = verify(cluster, ledgers, folder)
         finally:
             for writer in writers:
@@ -360,7 +371,8 @@ def run(minutes, seed, writer_count=4, gigabytes=3, out=sys.stderr):
     print(f"seed {seed}, {minutes * 60:.0f} s, {writer_count} writers\n"
           f"  ledgers            {len(ledgers)} ({listed(endings)})\n"
           f"  acknowledged       {sum(ledger.acked for ledger in ledgers)} entries\n"
-          f"  read back          {entries} entries, by both clients, one bookie dead\n"
+          f"  read back          {entries} entries, by both clients, {'no' if len(torn) > 1 else 'one'} bookie dead\n"
+          f"  torn writes        in {len(torn)} bookies\n"
           f"  killed             {listed(storm.kills)}\n"
           f"  paused             {listed(storm.pauses)}\n"
           f"  re-replicated      {mended} ledgers\n"
