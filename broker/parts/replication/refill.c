@@ -481,9 +481,8 @@ bool replication_claim_note_loss(struct broker_subscription *cursor,
     own_last_search(cursor, claim.last_copy, &held);
     if (!lacks_own(&held, claim.last_copy.position, claim.last_copy.ledger_ms)) return false;
     // The date of a copy from an earlier release is a guess, and the last ledger may still grow.
-    const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
     if (!is_before(held.theirs, claim.last_copy.position) &&
-        !is_before(held.theirs, broker_position_of(spans, broker_ledger_list_last(spans))))
+        !is_before(held.theirs, end_of(cursor)))
         return false;
     if (losses.count == REPLICATION_ADOPTIONS_MAX)
         memmove(items, items + 1, --losses.count * sizeof(*items));

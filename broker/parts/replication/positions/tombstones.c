@@ -5,7 +5,7 @@
 //
 // A tombstone is the number geminga.deleted.CLASS.NAME of the replicator's cursor, and its value is
 // the epoch that the subscription had. The floor is a tombstone without a name, which has the
-// highest epoch of those that were dropped.
+// highest epoch of the dropped tombstones.
 #include "broker/own_names.h"
 #include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
