@@ -85,7 +85,7 @@ static void stage_open(struct stage *stage) {
     stage->topic = (struct broker_topic){.topics = &stage->topics,
                                          .loop = hand_loop(&stage->hand, 0),
                                          .state = BROKER_TOPIC_READY,
-                                         .name = {.local = RT_BYTES_LITERAL("t")}};
+                                         .name = {.local = RT_BYTES_LITERAL("t"), .partition = -1}};
     stage->context = (struct managed_context){.loop = stage->topic.loop};
     stage->topic.log = managed_ledger_fleeting(&stage->context, "t");
     broker_settings_init(&stage->topic.settings);
