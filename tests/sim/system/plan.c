@@ -8,10 +8,12 @@
 
 enum { STEPS_MIN = 8, PRODUCTION_PERCENT = 55, THREE_REPLICAS_PERCENT = 35 };
 enum { THIRD_REGION_PERCENT = 20 };  // of the seeds with replication
+enum { DISTANCE_PERCENT = 50 };
 static_assert(FEATURES <= 64, "a plan has one bit for each feature");
 
 const char *const trait_names[TRAIT_COUNT] = {"production's shape", "three replicas",
-                                              "authorization", "a third region", "a standby"};
+                                              "authorization",      "a third region",
+                                              "a standby",          "a distance"};
 
 static const struct act *row_find(const struct act *rows, unsigned count, const char *name) {
     for (const struct act *act = rows; act < rows + count; act++) {
@@ -95,6 +97,10 @@ void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_feature
     if (may_have_third && plan->features & WITH(REPLICATION) &&
         is_chosen(seed, trait_names[3], THIRD_REGION_PERCENT))
         plan->traits |= THIRD_REGION;
+}
+
+void plan_draw_distance(struct plan *plan) {
+    if (is_chosen(plan->seed, trait_names[5], DISTANCE_PERCENT)) plan->traits |= DISTANCE;
 }
 
 unsigned plan_regions(const struct plan *plan) {

@@ -90,7 +90,8 @@ enum trait {
     AUTHORIZATION = 1 << 2,
     THIRD_REGION = 1 << 3,  // with replication; beside a standby it has another namespace
     STANDBY = 1 << 4,       // never drawn: one test gives it to all its seeds
-    TRAIT_COUNT = 5
+    DISTANCE = 1 << 5,      // between the regions; drawn only beside a standby
+    TRAIT_COUNT = 6
 };
 extern const char *const trait_names[TRAIT_COUNT];
 
@@ -278,6 +279,7 @@ void plan_draw(struct plan *plan, uint64_t seed, uint64_t given_features);
 // The two halves of plan_draw. Unless `own` is NULL, its acts replace all but the general ones.
 void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_features);
 void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_count);
+void plan_draw_distance(struct plan *plan);                         // it changes no other draw
 void plan_remove_feature(struct plan *plan, enum feature feature);  // with all that need it
 void plan_remove_trait(struct plan *plan, unsigned trait);
 unsigned plan_regions(const struct plan *plan);

@@ -149,6 +149,7 @@ bool flag_await(const bool *flag, uint64_t limit_ns) {
 static void system_build(void) {
     store_open();
     for (unsigned r = 0; r < run.regions; r++) region_create(r);
+    distance_set(EAST, WEST);
     for (unsigned r = 0; r < run.regions; r++) region_found(r);
     neighbour_found();
     for (unsigned r = 0; r < run.regions; r++) space_prepare(r);

@@ -258,6 +258,17 @@ struct rt_sim_node *region_bookie_named(unsigned region, unsigned number) {
     return NULL;
 }
 
+unsigned region_servers(unsigned region, struct rt_sim_node *nodes[SERVERS_MAX]) {
+    unsigned count = 0;
+    for (unsigned i = 0; i < region_broker_count(); i++) nodes[count++] = region_broker(region, i);
+    for (unsigned i = 0; i < region_member_count(); i++) nodes[count++] = region_member(region, i);
+    for (unsigned i = 0; i < region_bookie_count(region); i++)
+        nodes[count++] = region_bookie(region, i);
+    nodes[count++] = regions[region].recovery_node;
+    if (uses(PROXY)) nodes[count++] = region_proxy(region);
+    return count;
+}
+
 void region_bookie_retire(unsigned region, struct rt_sim_node *bookie) {
     struct region *self = &regions[region];
     unsigned at = 0;

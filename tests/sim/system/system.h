@@ -25,6 +25,7 @@
 
 enum { EAST, WEST, NORTH };
 enum { BROKERS_MAX = 2, BOOKIES_MAX = 3, MEMBERS_MAX = 3 };
+enum { SERVERS_MAX = BROKERS_MAX + BOOKIES_MAX + MEMBERS_MAX + 2 };  // with proxy and auto-recovery
 enum { PARTITIONS_AT_FIRST = 2, PARTITIONS_MAX = 4 };
 
 // run.c
@@ -153,6 +154,7 @@ void region_start(unsigned region);
 void region_found(unsigned region);  // on empty disks; starts it
 enum disk_job { DISKS_BACK_UP, DISKS_RESTORE, DISKS_ERASE, DISKS_BACK_UP_2, DISKS_RESTORE_2 };
 void region_disks(unsigned region, enum disk_job job);  // kills the region first
+unsigned region_servers(unsigned region, struct rt_sim_node *nodes[SERVERS_MAX]);  // their count
 unsigned region_broker_count(void);
 struct rt_sim_node *region_broker(unsigned region, unsigned number);
 void region_broker_stop(unsigned region, unsigned number);        // orderly; it then starts again

@@ -301,6 +301,7 @@ void standby_plan_draw(struct plan *plan, uint64_t seed) {
     plan_draw_features(
         plan, seed, (STANDBY_FEATURES & ~drawn) | third[seed % 3] | (seed % 4 ? 0 : WITH(QUEUES)));
     plan->traits |= STANDBY;
+    plan_draw_distance(plan);
     plan_draw_steps(plan, rows, COUNT_OF(rows));
 }
 

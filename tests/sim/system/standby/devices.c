@@ -108,7 +108,7 @@ static void travel_await(void) {
     const uint64_t began_ns = now_ns();
     unsigned confirmed = 0;
     while (confirmed < news_count && news[confirmed].is_confirmed) confirmed++;
-    time_pass(SECONDS(TRAVEL_S));
+    time_pass(SECONDS(TRAVEL_S) + round_trips_ns(1));
     if (was_promoted || !standby_was_calm(began_ns)) return;
     for (unsigned i = 0; i < confirmed; i++) news[i].has_travelled = true;
 }
@@ -193,7 +193,7 @@ void devices_prepare(void) {
     lack_await(business_find);
     device_leave(&devices[SLEEPER], DEVICE_DISCONNECTS);
     news_publish(3);
-    time_pass(SECONDS(TRAVEL_S));
+    time_pass(SECONDS(TRAVEL_S) + round_trips_ns(1));
 }
 
 static void news_lack_find(struct lack *lack) {

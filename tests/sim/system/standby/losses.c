@@ -62,7 +62,7 @@ void active_restore(const struct step *step) {
     lost = standby_active();
     if (!backup_provide(step, lost) || !roles_are_agreed() || standby_active() != lost) return;
     if (step->number / 12 % 2) {
-        time_pass(MILLISECONDS(CATCH_UP_MS));
+        time_pass(MILLISECONDS(CATCH_UP_MS) + round_trips_ns(1));
         copies_ask_status(lost);
     }
     const bool starts_first = backup_is_in_bucket(lost) && order != 0;

@@ -39,6 +39,7 @@ void neighbour_prepare_space(unsigned region) {
 void neighbour_found(void) {
     if (!has_neighbour()) return;
     region_create(NORTH);
+    for (unsigned r = 0; r < NORTH; r++) distance_set(r, NORTH);
     region_found(NORTH);
     neighbour_prepare_space(NORTH);
 }

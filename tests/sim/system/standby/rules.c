@@ -105,7 +105,7 @@ void standby_doubt_acks(unsigned region) {
     for (struct message *m = messages; regions[region].is_deposed && m < messages + message_count;
          m++) {
         struct fate *fate = &m->in[region].fates[ROAMING];
-        const uint64_t due_ns = fate->done_ns + SECONDS(ACK_TRAVEL_S);
+        const uint64_t due_ns = fate->done_ns + SECONDS(ACK_TRAVEL_S) + round_trips_ns(1);
         bool has_travelled =
             due_ns < regions[region].deposed_ns && !copies_were_lost_since(!region, fate->done_ns);
         for (unsigned r = 0; r <= BETWEEN_REGIONS; r++)

@@ -21,6 +21,10 @@ bool standby_promote(unsigned region);     // whether it has succeeded
 // plan_text.c
 void standby_plan_read(struct plan *plan, FILE *text);
 
+// distance.c
+void distance_set(unsigned a, unsigned b);  // between all servers of two regions that exist
+uint64_t round_trips_ns(unsigned count);    // between regions, at the longest; 0 without a distance
+
 // copies.c
 struct origin {
     unsigned region;

@@ -32,7 +32,7 @@ static void plan_get(struct plan *plan, uint64_t seed) {
     fclose(text);
 }
 
-// GEMINGA_ACT passes over the seeds that have no act or feature with this text in its name.
+// GEMINGA_ACT passes over the seeds that have no act, feature or trait with this text in its name.
 static bool is_wanted(const struct plan *plan) {
     const char *text = getenv("GEMINGA_ACT");
     for (unsigned i = 0; text && i < plan->step_count; i++) {
@@ -41,7 +41,10 @@ static bool is_wanted(const struct plan *plan) {
     for (unsigned f = 0; text && f < FEATURES; f++) {
         if (plan->features & WITH(f) && strstr(feature_rows[f].name, text)) return true;
     }
-    return !text || (plan->traits & THIRD_REGION && strstr("a third region", text));
+    for (unsigned t = 0; text && t < TRAIT_COUNT; t++) {
+        if (plan->traits >> t & 1 && strstr(trait_names[t], text)) return true;
+    }
+    return !text;
 }
 
 Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout = 100000,

@@ -23,7 +23,7 @@ static bool roamer_call(unsigned topic, const char *operation) {
     const uint64_t began_ns = now_ns();
     consumer_stop(roamer_place(topic));
     if (roamer_place(topic).region != standby_active()) roamer_move(topic);
-    time_pass(SECONDS(POSITIONS_TRAVEL_S));
+    time_pass(SECONDS(POSITIONS_TRAVEL_S) + round_trips_ns(1));
     int status = rest(standby_active(), "POST", NULL, TOPIC_PATH "/subscription/%s/%s",
                       topic_names[topic], audience_rows[ROAMING].name, operation);
     return status / 100 == 2 && standby_was_calm(began_ns) &&
