@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tests/sim/system/kafka/offsets.h"
+#include "tests/sim/system/kafka/sharers.h"
 #include "tests/sim/system/queues.h"
 #include "tests/sim/system/standby/standby.h"
 
@@ -71,8 +72,9 @@ static void backlogs_excuse(struct message *message, unsigned region) {
     for (unsigned a = 0; a < AUDIENCES; a++)
         message->in[region].fates[a].is_excused |= !audience_rows[a].is_reader;
     EACH_OTHER(r, region) message->in[r].is_excused |= message->region == region;
-    // The active region has a copy of the standby's share group, and tells what that has dropped.
-    if (has_trait(STANDBY) && region <= WEST && !standby_is_passive_since(region, now_ns()))
+    // The active region gets a copy of the standby's share group, and tells what that has dropped.
+    if (has_trait(STANDBY) && region <= WEST && !standby_is_passive_since(region, now_ns()) &&
+        sharer_has_group((struct audience_place){!region, message->topic, KAFKA_SHARER}))
         message->in[!region].fates[KAFKA_SHARER].is_excused = true;
 }
 

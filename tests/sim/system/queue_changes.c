@@ -161,8 +161,9 @@ void dead_letters_send_back(const struct step *step) {
     for (unsigned i = 0; i < message_count && !uses(TIME_TO_LIVE) && !uses(QUOTAS); i++)
         is_owed[i] =
             messages[i].topic == place.topic && messages[i].in[place.region].is_dead_letter;
+    const uint64_t asked_ns = now_ns();
     const bool is_complete = is_all_sent_back(place);
-    if (has_trait(STANDBY)) standby_note_sending_back(place.region, place.topic);
+    if (has_trait(STANDBY)) standby_note_sending_back(place, asked_ns, is_complete);
     if (!is_complete) return;
     for (unsigned i = 0; i < message_count; i++) {
         if (is_owed[i]) oracle_sent_back(&messages[i], place);

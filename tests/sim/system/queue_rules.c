@@ -76,7 +76,7 @@ bool queue_may_have_expired(const struct message *message) {
 
 static unsigned failures_possible(const struct message *message, struct audience_place place);
 
-static bool may_be_given_up(const struct message *message, struct audience_place place) {
+bool queue_may_be_given_up(const struct message *message, struct audience_place place) {
     return (keeps_expired(place) && queue_may_have_expired(message)) ||
            failures_possible(message, place) > RETRIES_MAX;
 }
@@ -85,13 +85,13 @@ static bool may_be_given_up(const struct message *message, struct audience_place
 // again when it ceases to be one.
 static bool may_await_promotion(const struct message *message, struct audience_place place) {
     if (!standby_is_passive_since(place.region, now_ns())) return false;
-    return may_be_given_up(message, place) || (uses(KEY_SHARED) && is_retried(place));
+    return queue_may_be_given_up(message, place) || (uses(KEY_SHARED) && is_retried(place));
 }
 
 // Limits remove dead letters too. What a former standby has removed follows when it is active.
 static bool may_be_lost_letter(const struct message *message, struct audience_place place) {
     return has_trait(STANDBY) && message->in[!place.region].may_be_dropped &&
-           may_be_given_up(message, place);
+           queue_may_be_given_up(message, place);
 }
 
 bool queue_excuses(const struct message *message, struct audience_place place) {
@@ -288,7 +288,7 @@ void queue_dead_letter_check(struct audience_place place, const struct client_me
     if (standby_is_passive_since(place.region, message->queued_ns))
         rule_broken("a standby makes no dead letter", "%s has given up %s", audience_text(place),
                     message_text(message));
-    if (!may_be_given_up(message, place))
+    if (!queue_may_be_given_up(message, place))
         rule_broken("dead letters have a reason", "%s has given up %s after %u failures at most",
                     audience_text(place), message_text(message), failures_possible(message, place));
     letter_check_once(message, place, delivered, false);

@@ -91,6 +91,8 @@ bool queue_may_have_expired(const struct message *message);
 bool queue_is_sent_back(const struct client_message *delivered);
 // Whether the broker may have given the consumer's next message up, and have sent it again.
 bool queue_may_have_timed_out(const struct queue_consumer *consumer);
+// Whether it may have expired or failed often enough to be a dead letter.
+bool queue_may_be_given_up(const struct message *message, struct audience_place place);
 // Whether a filter, the time to live or a dead letter has taken the message from the audience.
 bool queue_excuses(const struct message *message, struct audience_place place);
 

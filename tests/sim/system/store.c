@@ -22,6 +22,8 @@ static struct {
     struct rt_sim_web web;
     enum store_state state;
     uint64_t repaired_ns;
+    uint64_t
+        failed_read_ns;  // the latest end of a read of an offloaded object that a fault has hit
     unsigned count;
     struct object objects[OBJECTS_MAX];
 } store;
@@ -201,6 +203,12 @@ static void request_serve(struct request *request) {
     }
 }
 
+static bool reads_offloaded(const struct request *request) {
+    const char *name = request->name, *method = request->fetch->method;
+    return (strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0) && !is_of_backups(name) &&
+           !is_claim(name) && object_find(name);
+}
+
 static void store_answer(struct rt_sim_web *web, const struct rt_fetch *fetch,
                          struct rt_sim_reply *reply) {
     struct request request = {.fetch = fetch, .reply = reply};
@@ -221,6 +229,9 @@ static void store_answer(struct rt_sim_web *web, const struct rt_fetch *fetch,
         reply->status = 200;
         request_serve(&request);
     }
+    const uint64_t end_ns = now_ns() + reply->delay_ns;
+    if (store.state != STORE_WORKS && reads_offloaded(&request) && end_ns > store.failed_read_ns)
+        store.failed_read_ns = end_ns;
     trace("store: %s %s: %d %s", fetch->method, fetch->url, reply->status, rt_err_name(reply->err));
 }
 
@@ -238,6 +249,10 @@ void store_set(enum store_state state) {
 
 bool store_has_worked_since(uint64_t time_ns) {
     return store.state == STORE_WORKS && store.repaired_ns <= time_ns;
+}
+
+bool store_has_failed_read_since(uint64_t time_ns) {
+    return store.failed_read_ns > time_ns;
 }
 
 void store_back_up(unsigned region) {

@@ -1,6 +1,7 @@
 #include "tests/sim/system/kafka/sharers.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "proto/kafka/assigned.h"
 #include "proto/kafka/configs.h"
@@ -201,6 +202,12 @@ void sharer_grant(struct audience_place place, unsigned count) {
 
 void sharer_kill(struct audience_place place) {
     process_kill(&applications[place.region][place.topic].host);
+}
+
+bool sharer_has_group(struct audience_place place) {
+    struct kafka_process present = {.region = place.region, .topic = place.topic};
+    group_name_choose(&present, "sharers");
+    return strcmp(applications[place.region][place.topic].sharer.process.group, present.group) == 0;
 }
 
 const char *sharer_trouble(struct audience_place place) {

@@ -65,9 +65,11 @@ static void switch_with_consumer(const struct step *step) {
     if (!switch_request(step->region, to)) return;
     // A quota that refuses producers holds replication up.
     bool is_held = oracle_limits(EAST).refuses || oracle_limits(WEST).refuses;
-    // Entries whose positions travel may be offloaded, so the time counts from the store's repair.
-    if (number_of("pauseMs") > PAUSE_MAX_MS && !is_held && standby_was_calm(began_ns) &&
-        store_has_worked_since(now_ns() - MILLISECONDS(PAUSE_MAX_MS)))
+    // Entries whose positions travel may be offloaded. If a read has failed during the pause, the
+    // time counts from the store's repair.
+    is_held |= store_has_failed_read_since(now_ns() - MILLISECONDS(number_of("pauseMs"))) &&
+               !store_has_worked_since(now_ns() - MILLISECONDS(PAUSE_MAX_MS));
+    if (number_of("pauseMs") > PAUSE_MAX_MS && !is_held && standby_was_calm(began_ns))
         rule_broken("a switch pauses briefly", "%.200s", rest_text());
     roamer_move(topic);
     consumer_grant(roamer_place(topic), 30);

@@ -8,14 +8,14 @@ enum { ACK_TRAVEL_S = 2 };
 
 static struct {
     bool may_be_unsent;
-    bool may_have_unsent_copy;  // besides the one that the promoted region has delivered
-    bool may_be_lost;           // only the lost disks had the message
-    bool is_unsent[2];          // TOPIC-unsent of that region has it
-    bool is_late;               // it was published after the other region had been promoted
-    bool is_deleted;            // with its topic, in both regions
-    bool has_come;              // to a consumer of its topic
-    bool is_contested;          // unsent when its region, still deposed, was promoted again
-    uint64_t sent_back_ns[2];   // when that region may first have sent its dead letter back
+    bool may_have_unsent_copy;   // besides the one that the promoted region has delivered
+    bool may_be_lost;            // only the lost disks had the message
+    bool is_unsent[2];           // TOPIC-unsent of that region has it
+    bool is_late;                // it was published after the other region had been promoted
+    bool is_deleted;             // with its topic, in both regions
+    bool has_come;               // to a consumer of its topic
+    bool is_contested;           // unsent when its region, still deposed, was promoted again
+    struct origin sent_back[2];  // by that region: from its first call to the end of its last
 } notes[MESSAGES_MAX];
 static unsigned noted_count;
 
@@ -70,14 +70,20 @@ void standby_note_messages(void) {
     }
 }
 
-void standby_note_sending_back(unsigned region, unsigned topic) {
+// A dead letter that is sent back is a new message of its region, with the number of the old one.
+// An incomplete call may go on for a while.
+void standby_note_sending_back(struct audience_place place, uint64_t asked_ns, bool is_complete) {
+    const unsigned region = place.region;
+    uint64_t stored_ns = now_ns();
+    if (standby_is_passive_since(region, asked_ns)) return;
+    if (!is_complete && oracle_calm_ns(region) > stored_ns) stored_ns = oracle_calm_ns(region);
     for (const struct message *m = messages; m < messages + message_count; m++) {
-        const struct presence *presence = &m->in[region];
-        uint64_t *since_ns = &notes[m - messages].sent_back_ns[region];
-        if (m->topic == topic && !*since_ns &&
-            (presence->is_dead_letter || presence->fates[SHARED].has_come ||
-             queue_may_have_expired(m)))
-            *since_ns = now_ns();
+        struct origin *letter = &notes[m - messages].sent_back[region];
+        if (m->topic != place.topic) continue;
+        if (!m->in[region].is_dead_letter && !queue_may_be_given_up(m, place)) continue;
+        *letter =
+            (struct origin){region, letter->message ? letter->sent_ns : asked_ns, stored_ns, m};
+        notes[m - messages].may_have_unsent_copy |= regions[region].is_deposed;
     }
 }
 
@@ -184,6 +190,14 @@ static bool may_lack_second_copy(const struct message *message, unsigned region)
            !copies_exist_in(region, copies_origin_of(message));
 }
 
+static bool may_lack_sent_back(const struct message *message, unsigned region) {
+    const struct origin *letters = notes[message - messages].sent_back;
+    for (unsigned r = 0; r < 2; r++) {
+        if (letters[r].message && !copies_exist_in(region, letters[r])) return true;
+    }
+    return false;
+}
+
 // A half message is delivered in whichever region gets its commit.
 void standby_note_promotion(unsigned to) {
     standby_note_attempt(to);
@@ -196,7 +210,8 @@ void standby_note_promotion(unsigned to) {
         if (m->region == to) notes[m - messages].is_late = false;
         notes[m - messages].is_contested |= regions[to].is_deposed && !is_stored_in(m, !to);
         if (m->is_half || !is_stored_in(m, to)) unsent_allow(m);
-        notes[m - messages].may_have_unsent_copy |= may_lack_second_copy(m, to);
+        notes[m - messages].may_have_unsent_copy |=
+            may_lack_second_copy(m, to) || may_lack_sent_back(m, to);
     }
 }
 
@@ -271,12 +286,7 @@ static void unsent_lack_find(struct lack *lack) {
     }
 }
 
-// A dead letter that is sent back is a new message of its region, with the number of the old one.
 static bool may_be_unsent(const struct message *message) {
-    const uint64_t *sent_back_ns = notes[message - messages].sent_back_ns;
-    for (unsigned r = 0; r < 2; r++) {
-        if (sent_back_ns[r] && standby_was_deposed_since(r, sent_back_ns[r])) return true;
-    }
     return notes[message - messages].may_be_unsent ||
            notes[message - messages].may_have_unsent_copy || message->is_half;
 }

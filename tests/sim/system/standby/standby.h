@@ -105,7 +105,8 @@ void roles_learn(void);  // asks them if the roles are in doubt, and there is no
 // rules.c
 void standby_note_messages(void);  // after an act that may have queued some
 void standby_note_delivery(const struct message *message);
-void standby_note_sending_back(unsigned region, unsigned topic);  // of dead letters
+// After a call that sends the dead letters of a subscription back.
+void standby_note_sending_back(struct audience_place place, uint64_t asked_ns, bool is_complete);
 void standby_note_attempt(unsigned to);      // the region may become active from now on
 void standby_note_switch(unsigned to);       // it has, and the other one has no producers
 void standby_note_promotion(unsigned to);    // before the request
