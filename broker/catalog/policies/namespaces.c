@@ -169,7 +169,7 @@ static bool standby_keep(struct broker_namespace *namespace, const struct broker
     if (namespace->standby) namespace->standby->beat = read->beat;  // which changes no role
     if (!broker_standby_is_later(read, known) && !broker_standby_is_later(known, read) &&
         read->is_draining == known->is_draining && read->is_restored == known->is_restored &&
-        read->copy_beat == known->copy_beat)
+        read->copy_beat == known->copy_beat && read->leap_epoch == known->leap_epoch)
         return false;
     rt_free(namespace->standby);
     namespace->standby = read->epoch ? RT_NEW(struct broker_standby) : NULL;

@@ -15,6 +15,11 @@ static bool beat_take(const json_t *value, uint64_t *beat) {
     return *beat <= BROKER_STANDBY_BEAT_MAX;
 }
 
+static bool origin_take(const json_t *value, int64_t *origin_ms) {
+    *origin_ms = json_integer_value(value);
+    return *origin_ms >= -BROKER_STANDBY_TIME_MAX && *origin_ms <= BROKER_STANDBY_TIME_MAX;
+}
+
 rt_err broker_standby_from_json(const json_t *record, struct broker_standby *standby) {
     const json_t *active = json_object_get(record, "active");
     struct broker_standby read = {
@@ -29,6 +34,8 @@ rt_err broker_standby_from_json(const json_t *record, struct broker_standby *sta
         !beat_take(json_object_get(record, "beat"), &read.beat) ||
         !beat_take(json_object_get(record, "resumedBeat"), &read.resumed_beat) ||
         !beat_take(json_object_get(record, "copyBeat"), &read.copy_beat) ||
+        !epoch_take(json_object_get(record, "leapEpoch"), &read.leap_epoch) ||
+        !origin_take(json_object_get(record, "originMs"), &read.origin_ms) ||
         read.forced_epoch > read.epoch || (json_string_length(active) && !read.epoch))
         return RT_ECORRUPT;
     memcpy(read.active, json_string_value(active), json_string_length(active));
@@ -47,13 +54,15 @@ rt_err broker_standby_decode(struct rt_bytes data, struct broker_standby *standb
 }
 
 json_t *broker_standby_to_json(const struct broker_standby *standby) {
-    return json_pack("{s:o, s:I, s:I, s:I, s:b, s:b, s:b, s:I, s:I, s:I}", "active",
+    return json_pack("{s:o, s:I, s:I, s:I, s:b, s:b, s:b, s:I, s:I, s:I, s:I, s:I}", "active",
                      broker_json_text(rt_bytes_of(standby->active)), "epoch",
                      (json_int_t)standby->epoch, "forcedEpoch", (json_int_t)standby->forced_epoch,
                      "deposedEpoch", (json_int_t)standby->deposed_epoch, "isDraining",
                      standby->is_draining, "isPeerAway", standby->is_peer_away, "isRestored",
                      standby->is_restored, "beat", (json_int_t)standby->beat, "resumedBeat",
-                     (json_int_t)standby->resumed_beat, "copyBeat", (json_int_t)standby->copy_beat);
+                     (json_int_t)standby->resumed_beat, "copyBeat", (json_int_t)standby->copy_beat,
+                     "leapEpoch", (json_int_t)standby->leap_epoch, "originMs",
+                     (json_int_t)standby->origin_ms);
 }
 
 bool broker_standby_is_later(const struct broker_standby *a, const struct broker_standby *b) {
@@ -89,8 +98,37 @@ struct broker_standby broker_standby_follow(const struct broker_standby *own,
         next.resumed_beat = ahead->beat;
     next.is_restored = is_active && (own->is_restored || ahead->beat);
     next.is_draining = next.is_peer_away = false;
+    if (next.leap_epoch < ahead->leap_epoch) next.leap_epoch = ahead->leap_epoch;
     next.beat = is_active && !ahead->beat ? 1 : ahead->beat;
     return next;
+}
+
+uint64_t broker_standby_latest_epoch(const struct broker_standby *standby) {
+    return standby->leap_epoch > standby->epoch ? standby->leap_epoch : standby->epoch;
+}
+
+// A clock that was put back hides how long the last epoch has lasted. One that is far ahead must
+// not use the epochs up.
+uint64_t broker_standby_promotion_epoch(const struct broker_standby *own, const char *local,
+                                        const char *peer, int64_t now_ms) {
+    enum { GUESSED_TICKS_MAX = 4096, ACTIVE_SLOWER = 16 };
+    const int64_t known = (int64_t)broker_standby_latest_epoch(own),
+                  limit = BROKER_STANDBY_EPOCH_MAX / 2;
+    const int64_t ticks = (now_ms - own->origin_ms) / BROKER_STANDBY_TICK_MS;
+    int64_t passed = (ticks < limit ? ticks : limit) - known;
+    if (passed < 0) passed = -passed < GUESSED_TICKS_MAX ? -passed : GUESSED_TICKS_MAX;
+    if (strcmp(own->active, local) == 0) passed /= ACTIVE_SLOWER;
+    const uint64_t epoch = (uint64_t)(known + passed) + 1;
+    return epoch + (epoch % 2 != (strcmp(local, peer) > 0));
+}
+
+int64_t broker_standby_origin_of(const struct broker_standby *own,
+                                 const struct broker_standby *next, int64_t now_ms) {
+    const int64_t known = own->origin_ms ? own->origin_ms : next->origin_ms;
+    const int64_t latest =
+        now_ms - (int64_t)broker_standby_latest_epoch(next) * BROKER_STANDBY_TICK_MS;
+    const bool is_new = broker_standby_latest_epoch(next) > broker_standby_latest_epoch(own);
+    return !known || (is_new && latest < known) ? latest : known;
 }
 
 enum broker_standby_role broker_standby_role_of(const struct broker_standby *standby,

@@ -3,10 +3,16 @@
 // docs/failover.md. Pure.
 //
 //   {"active": "east", "epoch": 3, "forcedEpoch": 2, "deposedEpoch": 0, "isDraining": false,
-//    "isPeerAway": false, "isRestored": false, "beat": 52, "resumedBeat": 0, "copyBeat": 0}
+//    "isPeerAway": false, "isRestored": false, "beat": 52, "resumedBeat": 0, "copyBeat": 0,
+//    "leapEpoch": 2, "originMs": 1767225600000}
 //
-// The first three members and the beat travel between the clusters, and the later record wins
-// (broker_standby_is_ahead). The others say what this cluster is doing.
+// The first three members, the beat and the leap travel between the clusters, and the later record
+// wins (broker_standby_is_ahead). The others say what this cluster is doing.
+//
+// A switch takes the next EPOCH, after the clusters have compared their records. A promoted cluster
+// may have been put back to a time before any number of epochs, and cannot always know that. So its
+// epoch is the time since the mode was first turned on, in ticks. Each cluster measures that with
+// its own clock, so the two clocks need not agree.
 //
 // Only the active cluster raises the BEAT, every few seconds, and it stores each before the standby
 // hears of it. So if the standby knows a higher one, the active cluster has lost its latest state.
@@ -18,9 +24,10 @@
 #include "broker/settings.h"
 #include "broker/standby_names.h"
 
-enum { BROKER_STANDBY_NAME_MAX = 255 };
-#define BROKER_STANDBY_EPOCH_MAX UINT64_C(1000000)
+enum { BROKER_STANDBY_NAME_MAX = 255, BROKER_STANDBY_TICK_MS = 64 };
+#define BROKER_STANDBY_EPOCH_MAX (UINT64_C(1) << 37)
 #define BROKER_STANDBY_BEAT_MAX (UINT64_C(1) << 52)
+#define BROKER_STANDBY_TIME_MAX (INT64_C(1) << 52)
 
 struct broker_standby {
     char active[BROKER_STANDBY_NAME_MAX + 1];  // "": standby mode is off
@@ -41,6 +48,10 @@ struct broker_standby {
     // Of the active cluster. 0: its standby is no copy (broker/storage/offload/custody.h).
     // Otherwise the number changes whenever that copy resumes.
     uint64_t copy_beat;
+    // Kafka's offsets lie behind all that were given out before this epoch; 0: no leap is due. It
+    // is above `epoch` if the active cluster has gone on from a state that may be an old one.
+    uint64_t leap_epoch;
+    int64_t origin_ms;  // when this cluster's clock showed the epoch 0; 0: it has no record
 };
 
 // Empty `data` is a namespace without a record. RT_ECORRUPT: it is no such record.
@@ -58,6 +69,16 @@ bool broker_standby_is_ahead(const struct broker_standby *a, const struct broker
 // Returns the record of the cluster `local` after it has heard of one that is ahead.
 struct broker_standby broker_standby_follow(const struct broker_standby *own,
                                             const struct broker_standby *ahead, const char *local);
+
+uint64_t broker_standby_latest_epoch(const struct broker_standby *standby);  // or its leap epoch
+// Returns the epoch for a promotion of the cluster `local` at this time. It is even in one cluster
+// and odd in the other. The active cluster takes it only as its leap epoch, and counts a sixteenth
+// of the time: a promotion of its standby wins, and should have the higher offsets.
+uint64_t broker_standby_promotion_epoch(const struct broker_standby *own, const char *local,
+                                        const char *peer, int64_t now_ms);
+// Returns the origin of the record that replaces `own`. No new epoch is ahead of the clock.
+int64_t broker_standby_origin_of(const struct broker_standby *own,
+                                 const struct broker_standby *next, int64_t now_ms);
 
 // `is_doubted`: this broker has not yet asked the other cluster for its epoch.
 enum broker_standby_role broker_standby_role_of(const struct broker_standby *standby,

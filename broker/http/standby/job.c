@@ -23,6 +23,10 @@ static bool has_stopped(struct standby_job *job) {
     return true;
 }
 
+int64_t standby_now_ms(const struct standby_job *job) {
+    return (int64_t)broker_stats_now_ms(job->site->topics);
+}
+
 // THE RECORD
 
 static void on_record(struct broker_steps *steps, rt_err err) {
@@ -135,9 +139,11 @@ static bool space_share(struct broker_steps *steps, json_t *record) {
 static void store_begin(struct standby_job *job, const struct broker_standby *wanted,
                         standby_step *next) {
     job->wanted = *wanted;
+    job->wanted.origin_ms = broker_standby_origin_of(&job->record, wanted, standby_now_ms(job));
     job->stored = next;
     job->is_stored = false;
-    if (wanted->epoch > BROKER_STANDBY_EPOCH_MAX || wanted->beat > BROKER_STANDBY_BEAT_MAX)
+    if (wanted->epoch > BROKER_STANDBY_EPOCH_MAX || wanted->leap_epoch > BROKER_STANDBY_EPOCH_MAX ||
+        wanted->beat > BROKER_STANDBY_BEAT_MAX)
         return job->failed(job, 412, "The namespace has used up its epochs");
     if (!job->is_inherited || !wanted->active[0]) return record_write(&job->steps, RT_OK);
     if (broker_steps_path(&job->steps, "/admin/policies/%s", job->space))
@@ -156,10 +162,12 @@ void standby_store_after_checks(struct standby_job *job, const struct broker_sta
     store_begin(job, wanted, next);
 }
 
-void standby_adopt(struct standby_job *job, const struct broker_standby *later,
+void standby_adopt(struct standby_job *job, const struct broker_standby *later, const json_t *state,
                    standby_step *next) {
-    const struct broker_standby wanted =
-        broker_standby_follow(&job->record, later, job->site->cluster);
+    struct broker_standby wanted = broker_standby_follow(&job->record, later, job->site->cluster);
+    const json_int_t their_ms = json_integer_value(json_object_get(state, "nowMs"));
+    if (their_ms > later->origin_ms && their_ms <= BROKER_STANDBY_TIME_MAX)
+        wanted.origin_ms = standby_now_ms(job) - (their_ms - later->origin_ms);
     standby_store(job, &wanted, next);
 }
 
@@ -177,6 +185,7 @@ json_t *standby_state(const struct standby_job *job) {
     json_t *state = broker_standby_to_json(&job->record);
     json_object_set_new(state, "cluster", broker_json_text(rt_bytes_of(job->site->cluster)));
     json_object_set_new(state, "peer", broker_json_text(rt_bytes_of(job->peer)));
+    json_object_set_new(state, "nowMs", json_integer(standby_now_ms(job)));
     if (offload_custody_is_denied(job->site->topics->storage->offload))
         json_object_set_new(state, "isCopy", json_true());
     if (older) json_object_set_new(state, "olderBroker", broker_json_text(rt_bytes_of(older->id)));
@@ -316,7 +325,7 @@ static void records_compare(struct standby_job *job) {
     struct rt_buf body = {0};
     if (!their_record(job, &theirs)) return job->exchanged(job);
     if (broker_standby_is_ahead(&theirs, &job->record))
-        return standby_adopt(job, &theirs, records_compare);
+        return standby_adopt(job, &theirs, job->answer, records_compare);
     // A restored standby learns that it has not become the active cluster since its backup.
     bool confirms = theirs.is_restored && standby_is_active_here(job);
     bool beats = standby_is_active_here(job) && job->record.beat > theirs.beat && !job->has_told;

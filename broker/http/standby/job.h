@@ -66,8 +66,9 @@ void standby_store(struct standby_job *job, const struct broker_standby *wanted,
 // the time between two beats.
 void standby_store_after_checks(struct standby_job *job, const struct broker_standby *wanted,
                                 standby_step *next);
-// As standby_store, for a record of the other cluster that is ahead.
-void standby_adopt(struct standby_job *job, const struct broker_standby *later, standby_step *next);
+// As standby_store, for a record of the other cluster that is ahead, and was read from `state`.
+void standby_adopt(struct standby_job *job, const struct broker_standby *later, const json_t *state,
+                   standby_step *next);
 // Lists the persistent topics of the namespace.
 void standby_list(struct standby_job *job, standby_step *next);
 // Sends a request to the other cluster. `suffix` follows the path of the namespace's record.
@@ -77,6 +78,7 @@ void standby_ask(struct standby_job *job, const char *method, const char *suffix
 // has failed. Otherwise `answer` is the other cluster's state.
 void standby_exchange(struct standby_job *job, standby_step *next);
 void standby_pause(struct standby_job *job, uint64_t pause_ms, standby_step *next);
+int64_t standby_now_ms(const struct standby_job *job);  // by the wall clock
 
 static inline bool standby_is_active_here(const struct standby_job *job) {
     return strcmp(job->record.active, job->site->cluster) == 0;

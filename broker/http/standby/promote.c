@@ -92,10 +92,12 @@ static bool peer_is_silent(const struct standby_job *job) {
 }
 
 // A cluster that is active already keeps its epoch. So if the other one was promoted meanwhile,
-// that wins when they meet.
+// that wins when they meet. Its offsets leap if it may have lost its latest state.
 static void promote(struct standby_job *job) {
     struct broker_standby wanted = job->record;
     if (!is_on(job)) return;
+    const uint64_t epoch = broker_standby_promotion_epoch(&job->record, job->site->cluster,
+                                                          job->peer, standby_now_ms(job));
     promote_of(job)->sure_by_ns =
         standby_is_active_here(job) ? rt_loop_now(job->site->topics->loop) + SURE_MS * RT_NS_PER_MS
                                     : 0;
@@ -114,10 +116,12 @@ static void promote(struct standby_job *job) {
                                   "cluster all the same",
                                   job->trouble);
         wanted = (struct broker_standby){
-            .epoch = wanted.epoch + 1, .forced_epoch = wanted.epoch + 1, .beat = 1};
+            .epoch = epoch, .forced_epoch = epoch, .leap_epoch = epoch, .beat = 1};
         snprintf(wanted.active, sizeof(wanted.active), "%s", job->site->cluster);
-    } else if (job->trouble[0]) {
-        wanted.beat += BEAT_LEAP;
+    } else {
+        if (job->trouble[0]) wanted.beat += BEAT_LEAP;
+        if (wanted.is_restored || (job->trouble[0] && !wanted.is_peer_away))
+            wanted.leap_epoch = epoch;
     }
     wanted.is_draining = wanted.is_restored = false;
     wanted.is_peer_away = job->trouble[0] != '\0';
@@ -169,7 +173,7 @@ static void on_disabled(struct standby_job *job) {
 // The brokers tell the other cluster for as long as `is_peer_away` is set.
 static void on_alone(struct standby_job *job) {
     struct promote_call *self = promote_of(job);
-    const struct broker_standby wanted = {.epoch = job->record.epoch + 1,
+    const struct broker_standby wanted = {.epoch = broker_standby_latest_epoch(&job->record) + 1,
                                           .forced_epoch = job->record.forced_epoch,
                                           .is_peer_away = true};
     if (!self->base.objection) return standby_store_after_checks(job, &wanted, on_disabled);

@@ -77,7 +77,7 @@ static void record_take(struct standby_job *job) {
     if (broker_standby_from_json(body, &theirs) || !standby_names_pair(job, theirs.active))
         return standby_refuse(job, 400, "The body is no standby record of these two clusters");
     if (broker_standby_is_ahead(&theirs, &job->record))
-        return standby_adopt(job, &theirs, record_take);
+        return standby_adopt(job, &theirs, body, record_take);
     struct broker_standby wanted = job->record;
     wanted.is_restored = false;
     wanted.resumed_beat = wanted.beat;

@@ -184,8 +184,9 @@ static void transaction_next(struct standby_job *job) {
 
 static void on_applied(struct standby_job *job) {
     struct switch_call *self = switch_of(job);
-    struct broker_standby wanted = {.epoch = job->record.epoch + 1,
-                                    .forced_epoch = job->record.forced_epoch};
+    struct broker_standby wanted = {.epoch = broker_standby_latest_epoch(&job->record) + 1,
+                                    .forced_epoch = job->record.forced_epoch,
+                                    .leap_epoch = job->record.leap_epoch};
     if (self->base.objection) return round_fail(job);
     if (self->version != job->version) self->clean_rounds = 0;
     self->version = job->version;

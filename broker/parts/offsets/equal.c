@@ -16,11 +16,15 @@
 // The last forced promotion that the offsets of the topic take into account.
 #define EPOCH_KEY "geminga.offsetsEpoch"
 
+// The offsets of an epoch begin at EPOCH_BASE plus this many for each tick. That is 16 million in a
+// second, and stays below 2^53, the limit of clients that use doubles, for 17 years.
+#define EPOCH_BASE (4 * BROKER_OFFSETS_WIDE_GAP)
+enum { OFFSETS_PER_TICK = 1 << 20 };
+enum { UNSAVED_OFFSETS = 1 << 24 };  // from a leap until EPOCH_KEY is stored
 // More than the unsent tail of a partition can have.
-#define PROMOTION_LEAP (INT64_C(1) << 32)
+#define TAIL_LEAP (INT64_C(1) << 32)
 // More than the copies that are on their way, once there is no backlog.
 enum { REQUEST_LEAP = 1 << 20 };
-enum { LEAPS_MAX = 256 };  // at one promotion
 
 struct equal_offsets {
     struct broker_part part;
@@ -51,12 +55,12 @@ static int64_t original_offset(const struct broker_publish *publish) {
 }
 
 // AFTER A FORCED PROMOTION the first new message leaps over the offsets that the lost cluster may
-// have given out. The epoch is stored after that message, so a crash can only repeat the leap.
+// have given out. The epoch is stored after that message, so a crash cannot omit the leap.
 
-static uint64_t forced_epoch_of(const struct broker_topic *topic) {
+static uint64_t leap_epoch_of(const struct broker_topic *topic) {
     const struct broker_standby *record =
         broker_namespace_standby(&topic->topics->spaces, &topic->name);
-    return record ? record->forced_epoch : 0;
+    return record ? record->leap_epoch : 0;
 }
 
 static void on_saved(struct managed_op *op, rt_err err) {
@@ -89,22 +93,24 @@ static int64_t leap_end_of(const struct equal_offsets *self, int64_t next) {
     const struct broker_topic *topic = self->part.topic;
     const struct broker_standby *record =
         broker_namespace_standby(&topic->topics->spaces, &topic->name);
-    const uint64_t forced = record ? record->forced_epoch : 0;
-    if (forced <= self->epoch || (!next && record->epoch > forced)) return next;
-    // The other cluster may have leaped from the same offset, at an earlier promotion.
-    const uint64_t leaps = forced - self->epoch < LEAPS_MAX ? forced - self->epoch : LEAPS_MAX;
-    const int64_t end = (next / PROMOTION_LEAP + 1 + (int64_t)leaps) * PROMOTION_LEAP;
-    // A standby may lack the messages behind earlier leaps. From 0, those stay below this one.
-    const int64_t lowest = 2 * (int64_t)forced * PROMOTION_LEAP;
-    return end > lowest ? end : lowest;
+    const uint64_t due = record ? record->leap_epoch : 0;
+    if (due <= self->epoch || (!next && record->epoch > due)) return next;
+    const int64_t first = EPOCH_BASE + (int64_t)due * OFFSETS_PER_TICK;
+    if (next < first + UNSAVED_OFFSETS) return next > first ? next : first;
+    // A wide gap has put the topic ahead of the epochs. The other cluster may have leaped from the
+    // same offset, at an earlier promotion.
+    return next + TAIL_LEAP + (int64_t)(due - self->epoch) * OFFSETS_PER_TICK;
 }
 
+// A leap also passes the offsets that a restore has lost. The floor of the restore, which has a
+// margin of an hour, could lie among the offsets of later epochs.
 static void promotion_leap(struct equal_offsets *self, struct broker_offsets *offsets,
                            const struct broker_publish *publish) {
     const int64_t end = leap_end_of(self, offsets->next);
     if (end != offsets->next) self->leaper = publish;
     offsets->next = end;
-    epoch_take(self, forced_epoch_of(self->part.topic));
+    if (leap_epoch_of(self->part.topic)) offsets->floor = 0;
+    epoch_take(self, leap_epoch_of(self->part.topic));
 }
 
 // A STANDBY THAT IS AHEAD gives copies offsets of its own, and asks the active cluster to leap.
@@ -194,7 +200,7 @@ static enum broker_turn equal_publish(struct broker_part *part, struct broker_pu
     if (!broker_offsets_require(part->topic)) return BROKER_TURN_WAITS;
     // The active cluster leaps for its standby.
     if (part->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
-        epoch_take(equal_of(part), forced_epoch_of(part->topic));
+        epoch_take(equal_of(part), leap_epoch_of(part->topic));
     bool is_passed = facts->is_marker && offset < broker_offsets_of(part->topic)->next;
     return is_passed ? BROKER_TURN_DUPLICATE : BROKER_TURN_GOES_ON;
 }

@@ -16,6 +16,7 @@ gem_sim_test(system
         standby/roles.c standby/rules.c standby/test_standby.c standby/unsent.c
         standby/distance.c
         standby/test_backlogs.c
+        standby/test_epochs.c
         standby/test_jobs.c
         standby/test_kinship.c
         standby/test_unsent.c

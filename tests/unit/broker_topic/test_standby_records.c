@@ -7,7 +7,8 @@
 
 static const char record_text[] =
     "{\"active\":\"east\",\"epoch\":3,\"forcedEpoch\":2,\"deposedEpoch\":1,\"isDraining\":true,"
-    "\"isPeerAway\":false,\"isRestored\":true,\"beat\":52,\"resumedBeat\":40,\"copyBeat\":7}";
+    "\"isPeerAway\":false,\"isRestored\":true,\"beat\":52,\"resumedBeat\":40,\"copyBeat\":7,"
+    "\"leapEpoch\":2,\"originMs\":1767225600000}";
 static const char tails_text[] =
     "{\"cluster\":\"west\",\"found\":3,\"tails\":"
     "[[9,0,11,4,500,true],[7,10,12,0,600,false,8,2,3,5,400]]}";
@@ -57,6 +58,32 @@ Test(standby_records, any_two_records_have_one_winner) {
     for (size_t i = 0; i < (size_t)COUNT * COUNT; i++)
         cr_assert_eq(broker_standby_is_later(&ascending[i / COUNT], &ascending[i % COUNT]),
                      i / COUNT > i % COUNT, "%zu and %zu", i / COUNT, i % COUNT);
+}
+
+enum { MINUTE_MS = 60000, MINUTE_TICKS = MINUTE_MS / BROKER_STANDBY_TICK_MS };
+#define ORIGIN_MS INT64_C(1767225600000)
+
+Test(standby_records, promotions_of_the_two_clusters_never_have_the_same_epoch) {
+    const struct broker_standby east = {"west", .epoch = 4, .origin_ms = ORIGIN_MS};
+    const struct broker_standby west = {"east", .epoch = 5, .origin_ms = ORIGIN_MS};
+    for (int64_t now_ms = ORIGIN_MS - 1000; now_ms < ORIGIN_MS + 1000; now_ms += 10) {
+        const uint64_t even = broker_standby_promotion_epoch(&east, "east", "west", now_ms);
+        const uint64_t odd = broker_standby_promotion_epoch(&west, "west", "east", now_ms);
+        cr_assert(even > east.epoch && even % 2 == 0 && odd > west.epoch && odd % 2 == 1);
+    }
+}
+
+Test(standby_records, wrong_clocks_neither_repeat_nor_use_up_the_epochs) {
+    struct broker_standby own = {"west", .epoch = 2, .origin_ms = ORIGIN_MS};
+    struct broker_standby next = {"west", .epoch = MINUTE_TICKS};
+    cr_assert_gt(broker_standby_promotion_epoch(&own, "east", "west", 0), 4096);
+    cr_assert_lt(broker_standby_promotion_epoch(&own, "east", "west", BROKER_STANDBY_TIME_MAX),
+                 BROKER_STANDBY_EPOCH_MAX / 2 + 3);
+    // The other cluster's clock has run a minute ahead.
+    next.origin_ms = broker_standby_origin_of(&own, &next, ORIGIN_MS);
+    cr_assert_geq(broker_standby_promotion_epoch(&next, "east", "west", ORIGIN_MS + MINUTE_MS),
+                  2 * MINUTE_TICKS);
+    cr_assert_eq(broker_standby_origin_of(&next, &next, 0), next.origin_ms);
 }
 
 Test(standby_records, unsent_messages_can_be_written_also_to_partitions) {

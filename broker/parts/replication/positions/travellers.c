@@ -28,11 +28,13 @@ bool positions_lead(const struct broker_topic *topic) {
 }
 
 int64_t positions_epoch_min(const struct broker_topic *topic) {
-    enum { TIME_BITS = 42 };  // the epoch of a reset is its time
+    // The epoch of a reset is its time, or the next one.
+    enum { TIME_BITS = 42, RESET_BITS = 24 };
     const struct broker_standby *record =
         topic->settings.standby ? broker_namespace_standby(&topic->topics->spaces, &topic->name)
                                 : NULL;
-    return record ? (int64_t)(record->forced_epoch << TIME_BITS) : 0;
+    if (!record || !record->forced_epoch) return 0;
+    return (INT64_C(1) << TIME_BITS) + (int64_t)(record->forced_epoch << RESET_BITS);
 }
 
 bool replication_awaits_promotion(const struct broker_topic *topic) {

@@ -1,0 +1,117 @@
+// Scripts in which a cluster is promoted after it has forgotten epochs or messages. The model's
+// rules of offsets hold in them.
+#include <criterion/criterion.h>
+
+#include "tests/sim/system/clients.h"
+#include "tests/sim/system/kafka/offsets.h"
+#include "tests/sim/system/kafka/producers.h"
+#include "tests/sim/system/standby/script.h"
+
+#define DIFFERENCE "offsets differ from those of the active cluster"
+
+static void record_publish(unsigned region) {
+    idempotent_publish(region, 0, 0);
+    standby_note_messages();
+    time_pass(SECONDS(3));
+    CHECK(messages[message_count - 1].state == CONFIRMED);
+    clients_stop(region, 0);
+}
+
+static json_int_t promote(unsigned region) {
+    CHECK(roles_request(region, "promote?force=true") == 200);
+    return json_integer_value(rest_json("epoch", NULL));
+}
+
+static void put_back(unsigned region) {
+    halt(region, DISKS_RESTORE);
+    offsets_forget(region, 0);
+    start(region);
+}
+
+static int64_t east_ahead_s;
+
+// No cluster shows west that it is a snapshot.
+static void standby_forgets_promotions(void) {
+    rt_sim_clock_jump(region_broker(EAST, 0), east_ahead_s * (int64_t)SECONDS(1));
+    snapshot_take(WEST);
+    promote(WEST);
+    record_publish(WEST);
+    const json_int_t forgotten = promote(EAST);
+    record_publish(EAST);
+    regions_separate(true);
+    put_back(WEST);
+    CHECK(promote(WEST) > forgotten);
+    record_publish(WEST);
+    adopt(WEST);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(shows(EAST, STANDBY_PATH, "\"active\":\"west\""));
+}
+
+Test(sim_system, epochs_of_a_snapshot_of_the_standby_are_above_those_that_it_has_forgotten) {
+    for (east_ahead_s = -60; east_ahead_s <= 60; east_ahead_s += 60)
+        script_check(standby_forgets_promotions, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
+// East never hears of the first promotion.
+static void promoted_twice_alone(void) {
+    snapshot_take(WEST);
+    regions_separate(true);
+    for (unsigned i = 0; i < 2; i++) {
+        put_back(WEST);
+        promote(WEST);
+        record_publish(WEST);
+    }
+}
+
+Test(sim_system, epochs_of_two_promotions_from_one_snapshot_have_different_offsets) {
+    script_check(promoted_twice_alone, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
+// The offsets that the restore leaves out would reach into those of east's promotion.
+static void promoted_after_a_restore_of_the_active_cluster(void) {
+    log_await(DIFFERENCE);
+    promote(WEST);
+    record_publish(WEST);
+    switch_to(EAST);
+    CHECK(backup_take(WEST));
+    backup_start(WEST);
+    adopt(WEST);
+    switch_to(WEST);
+    regions_separate(true);
+    record_publish(WEST);
+    promote(EAST);
+    record_publish(EAST);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!log_has_awaited());
+}
+
+Test(sim_system, epochs_of_promotions_have_higher_offsets_than_a_restored_cluster) {
+    script_check(promoted_after_a_restore_of_the_active_cluster, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
+static bool is_alone;
+
+static void active_forgets_messages(void) {
+    log_await(DIFFERENCE);
+    record_publish(EAST);
+    snapshot_take(EAST);
+    for (unsigned i = 0; i < 2; i++) {
+        record_publish(EAST);
+        if (is_alone && !i) regions_separate(true);
+        put_back(EAST);
+        promote(EAST);
+    }
+    record_publish(EAST);
+    adopt(EAST);
+    if (is_alone) regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!log_has_awaited());
+}
+
+Test(sim_system, epochs_a_snapshot_that_goes_on_as_the_active_cluster_uses_no_offset_again) {
+    script_check(active_forgets_messages, WITHOUT_DEVICES, WITH(KAFKA));
+    is_alone = true;
+    script_check(active_forgets_messages, WITHOUT_DEVICES, WITH(KAFKA));
+}
