@@ -6,6 +6,7 @@
 
 #include "broker/http/call/fields.h"
 #include "broker/http/topics/topic_call.h"
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/split/piece_search.h"
 #include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/figures.h"
@@ -406,6 +407,13 @@ static void on_last(struct managed_read *read, rt_err err) {
     if (!err && is_hidden(self->topic, &read->entries[0], &facts)) {
         managed_read_fini(read);
         return last_read(self, read->first - 1);
+    }
+    // All earlier records are deleted, too.
+    if (!err && facts.messages &&
+        broker_offsets_count_deleted(self->topic, NULL, &read->entries[0], &facts) ==
+            facts.messages) {
+        managed_read_fini(read);
+        return last_read(self, 0);
     }
     self->result = topic_id_json(self, read->entries[0].position);
     if (!err && facts.is_batch) field_int(self->result, "batchIndex", facts.messages - 1);
