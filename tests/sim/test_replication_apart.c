@@ -388,11 +388,12 @@ Test(sim_replication, cluster_that_was_adopted_without_partners_holds_nothing_fr
 }
 
 // West stores messages whose receipts are lost. East skips and trims them while west is away.
-Test(sim_replication, standby_sets_nothing_aside_that_the_active_cluster_has_sent_and_trimmed) {
+static void unanswered_trim(bool has_standby, bool kills_east) {
     struct rt_sim_node *west;
-    pair_build(NULL, NULL);
+    pair_build("--brokerReplicationInactiveThresholdSeconds=1000", NULL);
     west = regions.items[WEST].broker.sim_node;
-    ask(EAST, "POST", SPACE "/standby/enable?to=east", "");
+    if (has_standby) ask(EAST, "POST", SPACE "/standby/enable?to=east", "");
+    ask(WEST, "PUT", TOPIC "/subscription/keeps", "");
     ask(EAST, "POST", SPACE "/retention", "{\"retentionTimeInMinutes\":0,\"retentionSizeInMB\":0}");
     regions.messages = 5;
     east_publish();
@@ -401,11 +402,14 @@ Test(sim_replication, standby_sets_nothing_aside_that_the_active_cluster_has_sen
     rt_sim_cut(regions.sim, west, regions.items[EAST].broker.sim_node);
     regions.messages = 6;
     rt_sim_start(regions.items[EAST].writer.sim_node);
-    pass_s(2);
-    cr_assert(strstr(ask(WEST, "GET", TOPIC "/stats", ""), "\"msgInCounter\":6"), "%s",
-              caller.answer);
+    for (unsigned i = 0; !strstr(ask(WEST, "GET", TOPIC "/stats", ""), "\"msgInCounter\":6"); i++) {
+        cr_assert_lt(i, 5, "%s", caller.answer);
+        pass_s(1);
+    }
+    if (kills_east) rt_sim_crash(regions.items[EAST].broker.sim_node, RT_SIM_KILL);
     rt_sim_crash(west, RT_SIM_KILL);
-    pass_s(20);
+    if (kills_east) rt_sim_start(regions.items[EAST].broker.sim_node);
+    pass_s(kills_east ? 60 : 20);
     ask(EAST, "POST", TOPIC "/subscription/pulsar.repl.west/skip_all", "");
     ask(EAST, "PUT", TOPIC "/unload", "");
     pass_s(10);
@@ -415,7 +419,21 @@ Test(sim_replication, standby_sets_nothing_aside_that_the_active_cluster_has_sen
     rt_sim_start(west);
     pass_s(60);
     cr_expect_not(strstr(ask(WEST, "GET", "/admin/v2/persistent/public/default", ""), "unsent"));
+    cr_expect_not(strstr(ask(WEST, "GET", "/admin/v2/region/status", ""), "lostMessages"), "%s",
+                  caller.answer);
     rt_sim_free(regions.sim);
+}
+
+Test(sim_replication, standby_sets_nothing_aside_that_the_active_cluster_has_sent_and_trimmed) {
+    unanswered_trim(true, false);
+}
+
+Test(sim_replication, standby_sets_nothing_aside_that_a_killed_broker_has_sent) {
+    unanswered_trim(true, true);
+}
+
+Test(sim_replication, region_reports_no_loss_of_trimmed_messages_whose_receipts_were_lost) {
+    unanswered_trim(false, false);
 }
 
 // TORN TRANSACTIONS

@@ -1,5 +1,6 @@
 #include "broker/parts/replication/copy_doubt.h"
 
+#include "broker/parts/replication/positions/group_state.h"
 #include "broker/storage/log/cursor_numbers.h"
 
 #define DOUBT "geminga.doubts.copies"
@@ -25,6 +26,14 @@ void replication_confirmed_load(const struct managed_cursor *cursor,
                                 struct proto_ml_position *confirmed) {
     (void)managed_cursor_number(cursor, LEDGER, &confirmed->ledger);
     (void)managed_cursor_number(cursor, ENTRY, &confirmed->entry);
+}
+
+struct proto_ml_position replication_last_offered(const struct managed_cursor *cursor) {
+    const struct proto_ml_position unanswered =
+        replication_cursor_position(cursor, REPLICATION_UNANSWERED_SEND);
+    struct proto_ml_position confirmed = {-1, -1};
+    replication_confirmed_load(cursor, &confirmed);
+    return broker_position_compare(confirmed, unanswered) < 0 ? unanswered : confirmed;
 }
 
 uint64_t replication_confirmed_date(const struct managed_cursor *cursor) {

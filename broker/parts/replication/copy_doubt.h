@@ -8,14 +8,19 @@
 
 #include "broker/storage/log/cursor.h"
 
-// A position: the last message that was sent to a standby, and has got no receipt.
+// A position: the last message that may have been sent, and has got no receipt.
 #define REPLICATION_UNANSWERED_SEND "geminga.unanswered"
+// The latest ledger of a message that was sent. After a crash all of it counts as unanswered.
+#define REPLICATION_SENDING_LEDGER "geminga.sendingLedger"
 
 void replication_doubt_store(struct managed_cursor *cursor, bool doubts,
                              struct proto_ml_position confirmed);
 // The last message that the other cluster has confirmed. Unchanged if the cursor names none.
 void replication_confirmed_load(const struct managed_cursor *cursor,
                                 struct proto_ml_position *confirmed);
+// Returns the last confirmed or unanswered message; ledger -1: there is none. This log has had the
+// messages up to there, also if they are trimmed.
+struct proto_ml_position replication_last_offered(const struct managed_cursor *cursor);
 // The latest date of the ledgers of all confirmed or unanswered messages; 0: not known. It tells
 // this log from another continuation of the same snapshot, also after those ledgers are trimmed.
 uint64_t replication_confirmed_date(const struct managed_cursor *cursor);

@@ -441,12 +441,8 @@ static void own_last_search(const struct broker_subscription *cursor,
                             struct broker_dedup_last claimed, struct replication_holdings *held) {
     const struct managed_ledger *log = cursor->topic->log;
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
-    held->theirs = none;
-    replication_confirmed_load(cursor->cursor, &held->theirs);
+    held->theirs = replication_last_offered(cursor->cursor);
     held->theirs_ms = replication_confirmed_date(cursor->cursor);
-    const struct proto_ml_position unanswered =
-        replication_cursor_position(cursor->cursor, REPLICATION_UNANSWERED_SEND);
-    if (is_before(held->theirs, unanswered)) held->theirs = unanswered;
     // Geminga 0.3 has stored no date, and the ledgers that are left may be older.
     if (!held->theirs_ms && !is_before(held->theirs, claimed.position)) return;
     for (size_t i = 0; i < spans->count; i++) {

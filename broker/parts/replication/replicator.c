@@ -401,8 +401,9 @@ static void producer_open(struct broker_replicator *self) {
     rt_buf_print(&name, REPLICATION_CURSOR_PREFIX "%s-->%s", self->topic->topics->spaces.cluster,
                  self->cluster);
     rt_buf_append(&name, RT_BYTES("", 1));
-    if (self->topic->log)
-        replication_log_describe(self->topic, self->confirmed, self->confirmed_ms, &log);
+    if (self->cursor->cursor)
+        replication_log_describe(self->topic, replication_last_offered(self->cursor->cursor),
+                                 self->confirmed_ms, &log);
     if (broker_replicator_claims(self))
         self->claimed = replication_claim_print(self->cursor, self->confirmed, &claim);
     struct proto_pulsar_property properties[7];
@@ -532,6 +533,7 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
     self->confirmed = (struct proto_ml_position){-1, -1};
     if (cursor->cursor) replication_confirmed_load(cursor->cursor, &self->confirmed);
     if (cursor->cursor) self->confirmed_ms = replication_confirmed_date(cursor->cursor);
+    if (cursor->cursor) replicator_unanswered_recover(self);
     if (cursor->cursor) replication_compacted_open(&self->compacted, cursor, false);
     self->leads = replication_leads(cursor);
     self->unchecked_epoch = replication_unchecked_epoch(cursor);

@@ -81,6 +81,7 @@ struct broker_replicator {
     bool doubts_copies;                  // stored with the cursor
     struct proto_ml_position confirmed;  // its last confirmed message; ledger -1: none
     uint64_t confirmed_ms;               // see replication_confirmed_date
+    int64_t sending_ledger;              // REPLICATION_SENDING_LEDGER; -1: none
     bool has_resumed;                    // this producer has sent a message
     bool is_from_start;                  // it began with the first entry of the topic
     uint64_t offered;                    // entries after this ordinal were never sent

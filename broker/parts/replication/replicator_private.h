@@ -40,9 +40,10 @@ void replicator_refill_check(struct broker_replicator *self);
 void replicator_patience_begin(struct broker_replicator *self);
 
 // replicator_send.c
-// The standby may have the messages in flight. If they are skipped and trimmed here, that is no
-// loss.
+// The other cluster may have the messages in flight. If they are skipped and trimmed here, that is
+// no loss.
 void replicator_unanswered_note(struct broker_replicator *self);
+void replicator_unanswered_recover(struct broker_replicator *self);  // those of a former owner
 void replicator_date_raise(struct broker_replicator *self, uint64_t date_ms);  // `confirmed_ms`
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal);
 bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry);

@@ -10,6 +10,8 @@
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replicator_private.h"
+#include "broker/storage/log/cursor_numbers.h"
+#include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/pulsar_form.h"
 #include "runtime/log.h"
@@ -30,20 +32,42 @@ void replicator_date_raise(struct broker_replicator *self, uint64_t date_ms) {
     replication_confirmed_date_store(self->cursor->cursor, date_ms);
 }
 
+static void unanswered_raise(struct broker_replicator *self, struct proto_ml_position position,
+                             uint64_t date_ms) {
+    struct managed_cursor *cursor = self->cursor->cursor;
+    if (broker_position_compare(position, replication_last_offered(cursor)) <= 0) return;
+    replication_cursor_position_set(cursor, REPLICATION_UNANSWERED_SEND, position);
+    replicator_date_raise(self, date_ms);
+}
+
 void replicator_unanswered_note(struct broker_replicator *self) {
     const struct replicated_send *last = NULL;
-    if (!self->leads || !self->cursor) return;
+    if (!self->cursor || !self->cursor->cursor) return;
     rt_list_each (node, &self->sends) {
         const struct replicated_send *sent = rt_container_of(node, struct replicated_send, link);
         if (!sent->is_marker && sent->ordinal) last = sent;
     }
-    struct managed_cursor *cursor = self->cursor->cursor;
-    if (!last ||
-        broker_position_compare(
-            last->position, replication_cursor_position(cursor, REPLICATION_UNANSWERED_SEND)) <= 0)
-        return;
-    replication_cursor_position_set(cursor, REPLICATION_UNANSWERED_SEND, last->position);
-    replicator_date_raise(self, last->ledger_ms);
+    if (last) unanswered_raise(self, last->position, last->ledger_ms);
+}
+
+// The send does not wait for the cursor, since a failing cluster should still send what it can.
+static void sending_note(struct broker_replicator *self, int64_t ledger) {
+    if (ledger <= self->sending_ledger) return;
+    self->sending_ledger = ledger;
+    managed_cursor_set_number(self->cursor->cursor, REPLICATION_SENDING_LEDGER, &ledger);
+    replication_cursor_flush(self->cursor->cursor);
+}
+
+void replicator_unanswered_recover(struct broker_replicator *self) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
+    self->sending_ledger = -1;
+    (void)managed_cursor_number(self->cursor->cursor, REPLICATION_SENDING_LEDGER,
+                                &self->sending_ledger);
+    const uint64_t end =
+        broker_ordinal_upto(spans, (struct proto_ml_position){self->sending_ledger + 1, -1});
+    const struct proto_ml_position last = broker_position_of(spans, end);
+    if (end > broker_ledger_list_first(spans) && last.ledger == self->sending_ledger)
+        unanswered_raise(self, last, managed_ledger_date_of(self->topic->log, last.ledger));
 }
 
 static void confirmed_raise(struct broker_replicator *self, const struct replicated_send *sent) {
@@ -142,6 +166,7 @@ static client_result entry_send(struct broker_replicator *self, const struct man
         return result;
     }
     rt_list_push_back(&self->sends, &sent->link);
+    if (entry->ordinal && !facts->is_marker) sending_note(self, entry->position.ledger);
     self->has_resumed |= !facts->is_marker;
     if (sent->is_new) self->offered = entry->ordinal;
     if (!self->in_flight) replicator_patience_begin(self);

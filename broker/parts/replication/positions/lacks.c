@@ -1,5 +1,5 @@
 // The description of a log is a list of numbers, each followed by a space: ledger and entry of the
-// confirmed message, then id, date and entries of the ledgers from that one on. In front of
+// last offered message, then id, date and entries of the ledgers from that one on. In front of
 // them the ledger -1 stands for the ledgers of all confirmed messages, with their latest date.
 #include "broker/parts/replication/positions/lacks.h"
 
@@ -32,18 +32,18 @@ enum { LEDGERS_MAX = 16 };  // at each end
 
 static const int64_t yes = 1;
 
-// The other cluster's last message lies near `confirmed`, or near the end if a crash has set the
+// The other cluster's last message lies near `offered`, or near the end if a crash has set the
 // cursor back over ledgers of copies.
-void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position confirmed,
+void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
                               uint64_t confirmed_ms, struct rt_buf *text) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     unsigned count = 0;
-    rt_buf_print(text, "%" PRId64 " %" PRId64 " -1 %" PRIu64 " 0 ", confirmed.ledger,
-                 confirmed.entry, confirmed_ms);
+    rt_buf_print(text, "%" PRId64 " %" PRId64 " -1 %" PRIu64 " 0 ", offered.ledger, offered.entry,
+                 confirmed_ms);
     for (size_t i = 0; i < spans->count; i++) {
         if (count == LEDGERS_MAX && spans->count - i > LEDGERS_MAX) i = spans->count - LEDGERS_MAX;
         const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
-        if (span->ledger < confirmed.ledger || !span->entries) continue;
+        if (span->ledger < offered.ledger || !span->entries) continue;
         rt_buf_print(text, "%" PRId64 " %" PRIu64 " %" PRIu64 " ", span->ledger,
                      managed_ledger_date_of(topic->log, span->ledger), span->entries);
         count++;
@@ -60,11 +60,11 @@ bool replication_number_take(struct rt_bytes *text, int64_t *number) {
 
 bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
                          uint64_t latest_ms) {
-    struct proto_ml_position confirmed;
+    struct proto_ml_position offered;
     int64_t ledger, date_ms, entries;
-    if (!replication_number_take(&text, &confirmed.ledger) ||
-        !replication_number_take(&text, &confirmed.entry) ||
-        broker_position_compare(confirmed, position) >= 0)
+    if (!replication_number_take(&text, &offered.ledger) ||
+        !replication_number_take(&text, &offered.entry) ||
+        broker_position_compare(offered, position) >= 0)
         return true;
     while (text.size) {
         if (!replication_number_take(&text, &ledger) || !replication_number_take(&text, &date_ms) ||

@@ -19,9 +19,9 @@
 
 // The property of a replicator's producer by which it says what its log has.
 #define REPLICATION_LOG_PROPERTY "geminga.log"
-// Appends its value. `confirmed`: the last message that the other cluster has confirmed.
+// Appends its value. `offered`: see replication_last_offered.
 // `confirmed_ms`: see replication_confirmed_date.
-void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position confirmed,
+void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
                               uint64_t confirmed_ms, struct rt_buf *text);
 // Whether the described log has, or once had, the entry. `latest_ms`: no ledger is meant that is
 // newer. True if the text is malformed. Pure.
