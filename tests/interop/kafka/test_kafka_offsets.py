@@ -105,7 +105,7 @@ class StandaloneTest(OffsetsCase):
         self.manage("delete_records", [TopicPartition(self.topic, 0, 3)])
         with self.pulsar() as client:
             self.assertFalse(client.create_reader(self.topic, pulsar.MessageId.earliest).has_message_available())
-        self.assertEqual(self.server.ask("GET", f"{self.path}/lastMessageId")["entryId"], -1)
+        self.assertEqual(self.server.ask("GET", f"{self.path}-partition-0/lastMessageId")["entryId"], -1)
 
     def test_a_chunked_message_is_one_record_at_its_last_chunk(self):
         self.create()
