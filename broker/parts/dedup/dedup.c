@@ -607,6 +607,10 @@ static void dedup_stored(struct broker_part *part, struct broker_publish *publis
     }
     if (err || self->state != BROKER_DEDUP_ON) return;
     self->known = publish->add.ordinal;
+    if (sender && ids.is_replicated && ids.is_counted &&
+        broker_source_is_before((struct proto_ml_position){ids.ledger, ids.last},
+                                (struct proto_ml_position){sender->stored_ledger, sender->stored}))
+        broker_replication_note_late_copy(publish);
     bool is_mended = loss_check(self, sender, !ids.is_counted && !publish->pieces);
     if (source_changed(self, sender) || is_mended ||
         self->known - self->saved >= part->topic->settings.dedup_snapshot_entries)

@@ -80,5 +80,7 @@ bool broker_replication_admits(const struct broker_producer *producer,
 // A marker was stored, which may be an answer for a snapshot of replicated subscriptions, although
 // this topic lacks earlier messages of that cluster. No consumer here can have read them.
 void broker_replication_void_snapshot(struct broker_topic *topic);
+// A replicator's message has filled a gap, so it is stored behind later ones of its cluster.
+void broker_replication_note_late_copy(const struct broker_publish *publish);
 
 #endif

@@ -12,7 +12,8 @@ static const uint8_t golden[] = {
     4,    10, 8,   0,  0,   0,  0,  0,  0,  0,  6,  3,  // partial
     5,    12, 2,   1,  77,                              // retry
     6,    7,  55,  44, 8,   42, 9,  43, 10, 16, 45, 11, 1,  'g',
-    2,    9,  0,   0,  0,   12, 18, 5,  13, 18, 5,  30, 14, 20};  // count, counted, keeps
+    2,    9,  0,   0,  0,   12, 18, 5,  13, 18, 5,  30, 14, 20,  // count, counted, keeps
+    15,   8};                                                    // floor
 
 static const uint8_t words[] = {0, 0, 0, 0, 0, 0, 0, 6};
 
@@ -34,7 +35,8 @@ static size_t items_make(struct report_item *items) {
          .subscription = {.class = REPORT_OF_SHARE_GROUP, .epoch = 9}},
         {REPORT_COUNT, {east, {7, 9}, 100}, .tally = {5, 0}},
         {REPORT_COUNTED, {east, {7, 9}, 100}, .tally = {5, 30}},
-        {REPORT_KEEPS, .offset = 20}};
+        {REPORT_KEEPS, .offset = 20},
+        {REPORT_FLOOR, .origin = {east, {7, 4}, 100}}};
     memcpy(items, all, sizeof(all));
     return sizeof(all) / sizeof(all[0]);
 }
@@ -77,7 +79,7 @@ Test(broker_reports, truncated_report_has_only_whole_items) {
 }
 
 Test(broker_reports, items_that_make_no_sense_are_refused) {
-    const struct rt_bytes wrong[] = {RT_BYTES_LITERAL("\1\17"),              // of no kind
+    const struct rt_bytes wrong[] = {RT_BYTES_LITERAL("\1\20"),              // of no kind
                                      RT_BYTES_LITERAL("\1\3\2\1"),           // without a cluster
                                      RT_BYTES_LITERAL("\1\x83\1e\2\0\2\0"),  // no entries
                                      RT_BYTES_LITERAL("\1\x83\1e\2\0\1\1"),  // entry -1

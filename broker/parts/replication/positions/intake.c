@@ -36,11 +36,14 @@ struct horizon {
 
 struct section {
     struct arrival arrival;
-    struct rt_buf items, horizons;  // ACKED, PARTIAL and RETRY, or START, by origin
-    uint64_t position;              // the subscription has consumed up to this ordinal
-    uint64_t at;                    // the search has looked at the entries in front of this one
-    int64_t start;                  // the id, if the section tells a start
-    int64_t kept_from;              // with `keeps`: see broker_offsets_kept_from
+    struct rt_buf items, horizons;       // ACKED, PARTIAL and RETRY, or START, by origin
+    uint64_t position;                   // the subscription has consumed up to this ordinal
+    struct entry_origin floors[FLOORS];  // `floor_count` of them are left to be applied
+    size_t floor_count;
+    uint64_t floored, floor_passed;  // the last message that they cover; how far that is known
+    uint64_t at;                     // the search has looked at the entries in front of this one
+    int64_t start;                   // the id, if the section tells a start
+    int64_t kept_from;               // with `keeps`: see broker_offsets_kept_from
     bool keeps;
     unsigned waits;
     bool has_items;  // false: it only introduces the subscription
@@ -154,6 +157,9 @@ static void item_take(struct intake *self, const struct report_item *item) {
         section->kept_from = (int64_t)item->offset;
         section->keeps = true;
         return;
+    case REPORT_FLOOR:
+        if (section->floor_count < FLOORS) section->floors[section->floor_count++] = *origin;
+        return;
     case REPORT_START: section->start = (int64_t)item->id; return item_keep(self, item);
     default: return item_keep(self, item);
     }
@@ -240,10 +246,10 @@ static void withheld_release(struct intake *self) {
                                         (struct proto_ml_position){-1, -1});
 }
 
-static bool position_apply(struct intake *self) {
+static bool position_apply(struct intake *self, uint64_t position) {
     struct arrival *arrival = &self->section.arrival;
     struct broker_subscription *subscription = self->subscription;
-    uint64_t position = self->section.position, *sifted = &self->traveller->sifted;
+    uint64_t *sifted = &self->traveller->sifted;
     if (position <= self->acks->done) return true;
     uint64_t doubtful = replication_lacks_until(subscription, arrival->cluster, RT_BYTES(NULL, 0));
     if (doubtful <= self->acks->done) {
@@ -262,6 +268,37 @@ static bool position_apply(struct intake *self) {
         *sifted = run.last;
     }
     return true;
+}
+
+// Returns the last entry of the run that a floor covers, or 0.
+static uint64_t run_floored(const struct section *section, const struct origin_run *run) {
+    for (size_t i = 0; run->kind == ORIGIN_NAMED && i < section->floor_count; i++) {
+        const struct proto_ml_position floor = section->floors[i].position;
+        if (!floor_covers(&section->floors[i], &run->origin)) continue;
+        if (floor.ledger != run->origin.position.ledger) return run->last;
+        const uint64_t more = (uint64_t)(floor.entry - run->origin.position.entry - 1);
+        return more < run->last - run->first ? run->first + more : run->last;
+    }
+    return 0;
+}
+
+// Both logs have the same order, so the search ends at the first open message that is not covered.
+static bool floors_apply(struct intake *self) {
+    struct section *section = &self->section;
+    const uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic_of(self)->log));
+    struct origin_run run;
+    if (topic_of(self)->settings.standby != BROKER_STANDBY_FOLLOWS) return true;
+    for (uint64_t at; section->floor_count &&
+                      (at = broker_acks_next_open(self->acks, section->floor_passed + 1)) <= last;
+         section->floor_passed = run.last) {
+        if (!run_find(self, at, &run)) return false;
+        if (run.kind == ORIGIN_VOID) continue;
+        const uint64_t floored = run_floored(section, &run);
+        if (floored) section->floored = floored;
+        if (floored < run.last) break;
+    }
+    section->floor_count = 0;
+    return position_apply(self, section->floored);
 }
 
 // The copy of a batch lacks the messages that were compacted or deleted, and has other indexes
@@ -455,7 +492,8 @@ static bool section_apply(struct intake *self) {
     withheld_release(self);
     if (self->section.keeps) broker_offsets_keep_from(self->subscription, self->section.kept_from);
     replication_hold_release(self->subscription, self->section.position);
-    bool is_done = position_apply(self) && items_apply(self);
+    bool is_done =
+        position_apply(self, self->section.position) && floors_apply(self) && items_apply(self);
     arrival_applied(arrival, self->subscription, is_done);
     return is_done;
 }

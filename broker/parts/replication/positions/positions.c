@@ -213,6 +213,7 @@ static void tick_fire(struct rt_timer *timer) {
     if (topic->state != BROKER_TOPIC_READY) return positions_tick_later(self);
     self->has_travellers = false;
     positions_replicate_all(topic);
+    floors_note_copies(self);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!ready_of(at)) continue;
         self->has_travellers = true;
@@ -456,6 +457,7 @@ static void positions_configure(struct broker_topic *topic) {
     if (!self || self->role == topic->settings.standby) return;
     self->role = topic->settings.standby;
     self->handover = HANDOVER_NONE;
+    self->has_noted_copies = false;
     // The other cluster may have been installed anew since its last report.
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (self->role == BROKER_STANDBY_FOLLOWS && traveller_find(at))

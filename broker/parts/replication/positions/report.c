@@ -16,6 +16,7 @@ static const struct {
                              [REPORT_START] = {.has_origin = true, .numbers = 1},
                              [REPORT_ABSENT] = {.has_bytes = true, .numbers = 5},
                              [REPORT_KEEPS] = {.numbers = 1},
+                             [REPORT_FLOOR] = {.has_origin = true},
                              [REPORT_COUNT] = {.has_origin = true, .numbers = 1},
                              [REPORT_COUNTED] = {.has_origin = true, .numbers = 2}};
 
@@ -79,7 +80,7 @@ static bool is_sound(const struct report_item *item) {
     if (!origin->cluster.size) return false;
     if (item->kind == REPORT_POSITION) return true;
     if (origin->position.ledger < 0 || origin->position.entry < 0) return false;
-    if (item->kind == REPORT_RETRY) return true;
+    if (item->kind == REPORT_RETRY || item->kind == REPORT_FLOOR) return true;
     if (item->kind == REPORT_COUNT || item->kind == REPORT_COUNTED)
         return item->tally.first_ledger <= (uint64_t)origin->position.ledger &&
                origin->position.entry < INT64_MAX;

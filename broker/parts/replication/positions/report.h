@@ -31,6 +31,7 @@ enum report_kind {
     REPORT_COUNT,   // the standby is to count its copies of the messages up to this one
     REPORT_COUNTED,
     REPORT_KEEPS,  // it keeps deleted records from this offset on
+    REPORT_FLOOR,  // it has consumed the earlier messages of that cluster
     REPORT_KIND_END
 };
 
@@ -42,7 +43,7 @@ enum report_kinship { REPORT_IS_OWN, REPORT_IS_COMMON, REPORT_IS_OF_ACTIVE };
 
 struct report_item {
     enum report_kind kind;
-    struct entry_origin origin;  // POSITION, ACKED, PARTIAL, RETRY, START, COUNT, COUNTED
+    struct entry_origin origin;  // POSITION, ACKED, PARTIAL, RETRY, START, COUNT, COUNTED, FLOOR
     // SUBSCRIPTION, ABSENT: its name. PARTIAL: be64 words with a bit for each message that is left.
     struct rt_bytes bytes;
     union {

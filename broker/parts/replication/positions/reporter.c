@@ -166,6 +166,20 @@ static bool snapshot_tell(struct telling *self) {
     return !replicated_subscriptions_is_searching(snapshots);
 }
 
+static bool floors_tell(struct telling *self) {
+    const struct broker_subscription *subscription = self->traveller->subscription;
+    struct entry_origin floors[FLOORS];
+    if (!self->traveller->repeats || flags_of(subscription) & REPLICATION_GROUP_IS_BEHIND_LOG ||
+        (subscription->is_mirror && !consumed_of(subscription)))
+        return true;
+    if ((self->wanted = floors_find(subscription, self->acks->done, floors))) return false;
+    for (size_t i = 0; i < FLOORS; i++) {
+        if (floors[i].position.ledger >= 0)
+            tell(self, &(struct report_item){REPORT_FLOOR, .origin = floors[i]});
+    }
+    return true;
+}
+
 // Returns the first entry at or behind `at` that is acknowledged and not told; 0: none.
 static uint64_t untold_next(const struct telling *self, uint64_t at) {
     const struct broker_acks *told = &self->traveller->told;
@@ -250,9 +264,10 @@ static bool news_tell(struct telling *self) {
         return true;
     }
     (void)broker_acks_add_upto(&traveller->told, log_first(subscription));
-    if (!withheld_pass(traveller) && !replication_is_held(subscription) && !snapshot_tell(self))
-        return false;
+    const bool tells_only_names = withheld_pass(traveller) || replication_is_held(subscription);
+    if (!tells_only_names && !snapshot_tell(self)) return false;
     if (!acks_tell(self) || !retries_tell(self) || !partials_tell(self)) return false;
+    if (!tells_only_names && !floors_tell(self)) return false;
     log_start_tell(self);
     // After a reset to the start of the log there is no other item. Nor is there for an unused
     // subscription, which a standby has to know.

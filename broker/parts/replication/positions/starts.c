@@ -1,6 +1,11 @@
 // A subscription that another cluster has created or reset begins at the start of this log, which
 // may have been trimmed. Its START is the first message of each of the two clusters of a standby
 // namespace that it can get. The cursor stores it, because the log is trimmed further.
+//
+// A report cannot name trimmed entries, whose acknowledgements a standby may have lost or never
+// got. So with its whole state a subscription of the active cluster tells a FLOOR for each cluster:
+// it has consumed all messages of that cluster in front of this position.
+#include "broker/parts/compaction/compaction.h"
 #include "broker/parts/dedup/losses.h"
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/positions/lacks.h"
@@ -17,6 +22,8 @@ static const struct {
 } names[] = {{"geminga.start.own", "geminga.start.own.date"},
              {"geminga.start.copy", "geminga.start.copy.date"}};
 enum { OWN, COPY, SIDES };
+
+// STARTS
 
 void replication_start_note(struct broker_subscription *subscription) {
     static const int64_t unknown = 0;
@@ -110,4 +117,104 @@ uint64_t start_tell(struct traveller *traveller) {
     }
     traveller->has_told_start = true;
     return 0;
+}
+
+// FLOORS
+
+// Of the replicator's cursor. The copies up to LAST, by position and date in their cluster, lie in
+// front of END in this log. LATE is the last copy that was stored behind a later one.
+#define LAST "geminga.copies.last"
+#define LAST_DATE "geminga.copies.last.date"
+#define END "geminga.copies.end"
+#define LATE "geminga.copies.late"
+
+enum { SEARCHED_MAX = 1000 };  // entries of a backlog, for its first copy
+
+static bool tells_floors(const struct broker_topic *topic) {
+    return positions_lead(topic) && topic->settings.standby != BROKER_STANDBY_ASKS;
+}
+
+static uint64_t ordinal_of(const struct broker_topic *topic, struct proto_ml_position position) {
+    return position.ledger < 0 ? 0
+                               : broker_ordinal_upto(managed_ledger_spans(topic->log), position);
+}
+
+static struct broker_dedup_last copies_note(const struct broker_subscription *partner) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(partner->topic->log);
+    const struct broker_dedup_last last = replication_last_copy_of(partner);
+    const int64_t date = (int64_t)last.ledger_ms;
+    int64_t noted = 0;
+    (void)managed_cursor_number(partner->cursor, LAST_DATE, &noted);
+    if (last.position.ledger < 0 ||
+        (noted == date && !broker_position_compare(
+                              last.position, replication_cursor_position(partner->cursor, LAST))))
+        return last;
+    replication_cursor_position_set(partner->cursor, LAST, last.position);
+    managed_cursor_set_number(partner->cursor, LAST_DATE, &date);
+    replication_cursor_position_set(partner->cursor, END,
+                                    broker_position_of(spans, broker_ledger_list_last(spans)));
+    return last;
+}
+
+void floors_note_copies(struct positions *self) {
+    struct broker_topic *topic = self->part.topic;
+    if (self->has_noted_copies || !tells_floors(topic)) return;
+    const struct broker_subscription *partner = replication_partner_cursor(topic);
+    self->has_noted_copies = partner != NULL;
+    if (partner) (void)copies_note(partner);
+}
+
+void broker_replication_note_late_copy(const struct broker_publish *publish) {
+    const struct broker_subscription *cursor = replication_cursor_of(publish->producer);
+    if (!cursor || !cursor->cursor) return;
+    const bool is_first = replication_cursor_position(cursor->cursor, LATE).ledger < 0;
+    replication_cursor_position_set(cursor->cursor, LATE, publish->add.position);
+    if (is_first) replication_cursor_flush(cursor->cursor);
+}
+
+// Returns the entry that has to be read first, or 0. The first copy in the backlog is the floor
+// only if no earlier message of its cluster lies behind it, or may still come.
+static uint64_t copy_floor_find(const struct broker_subscription *partner, uint64_t consumed,
+                                struct entry_origin *floor) {
+    const struct broker_topic *topic = partner->topic;
+    const struct rt_bytes cluster = rt_bytes_of(broker_replication_cluster(partner));
+    const struct broker_dedup_last last = copies_note(partner);
+    struct origin_run run;
+    if (last.position.ledger < 0 || broker_dedup_has_lost(topic) ||
+        consumed < ordinal_of(topic, replication_cursor_position(partner->cursor, LATE)) ||
+        consumed < ordinal_of(topic, replication_lacks_older(partner)))
+        return 0;
+    const uint64_t end = ordinal_of(topic, replication_cursor_position(partner->cursor, END));
+    for (uint64_t at = consumed + 1; at <= end; at = run.last + 1) {
+        if (at - consumed > SEARCHED_MAX) return 0;
+        if (!origins_find(&positions_of(topic)->origins, at, &run)) return at;
+        if (run.kind == ORIGIN_UNKNOWN) return 0;
+        if (run.kind == ORIGIN_VOID || !rt_bytes_equal(run.origin.cluster, cluster)) continue;
+        *floor = run.origin;
+        return 0;
+    }
+    *floor = (struct entry_origin){cluster, broker_position_next(last.position), last.ledger_ms};
+    return 0;
+}
+
+// At the start of the log a subscription may have the compacted messages before it.
+uint64_t floors_find(const struct broker_subscription *subscription, uint64_t consumed,
+                     struct entry_origin floors[FLOORS]) {
+    const struct broker_topic *topic = subscription->topic;
+    const struct broker_subscription *partner =
+        tells_floors(topic) ? replication_partner_cursor(topic) : NULL;
+    const uint64_t first = broker_ledger_list_first(managed_ledger_spans(topic->log));
+    floors[OWN] = floors[COPY] = (struct entry_origin){.position = {-1, -1}};
+    if (!partner || consumed < first || (consumed == first && broker_compaction_of(topic)))
+        return 0;
+    floors[OWN] = own_find(partner);
+    floors[OWN].cluster = rt_bytes_of(topic->topics->spaces.cluster);
+    return copy_floor_find(partner, consumed, &floors[COPY]);
+}
+
+// Ledger ids are used again after a restore, and a ledger of an older release has no date.
+bool floor_covers(const struct entry_origin *floor, const struct entry_origin *origin) {
+    return rt_bytes_equal(floor->cluster, origin->cluster) &&
+           origin->ledger_ms <= floor->ledger_ms &&
+           broker_position_compare(origin->position, floor->position) < 0;
 }

@@ -79,9 +79,10 @@ struct positions {
     uint64_t tick_ms;
     bool has_travellers;  // at the last tick
     bool has_only_old_partners;
-    bool is_resetting;   // a subscription, for another cluster
-    bool reports_first;  // after the last read
-    bool seeks_lack;     // replication_lacks_backlog waits for a read
+    bool has_noted_copies;  // in the present role
+    bool is_resetting;      // a subscription, for another cluster
+    bool reports_first;     // after the last read
+    bool seeks_lack;        // replication_lacks_backlog waits for a read
 
     struct report_writer report;
     uint64_t read_turns;
@@ -163,6 +164,13 @@ void reporter_send(struct positions *self);
 // Adds the start of the subscription to the report as a section of its own, if that is due. Returns
 // the entry that has to be read first, or 0.
 uint64_t start_tell(struct traveller *traveller);
+enum { FLOORS = 2 };
+// Notes where the copies end in the log, once the cluster is active and gets no more.
+void floors_note_copies(struct positions *self);
+// Returns the entry that has to be read first, or 0. Ledger -1: that floor is not told.
+uint64_t floors_find(const struct broker_subscription *subscription, uint64_t consumed,
+                     struct entry_origin floors[FLOORS]);
+bool floor_covers(const struct entry_origin *floor, const struct entry_origin *origin);
 
 // tombstones.c. `item` is the head of a section, or REPORT_ABSENT.
 void tombstone_note(struct broker_topic *topic, const struct report_item *item);

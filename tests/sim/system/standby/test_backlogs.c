@@ -1,7 +1,7 @@
-// Fixed plans for the backlogs of subscriptions after promotions and restores.
+// Fixed plans and scripts for the backlogs of subscriptions after promotions and restores.
 #include <criterion/criterion.h>
 
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/standby/script.h"
 
 enum { WITH_AMQP = 118 };  // a seed whose jobs are those of AMQP
 
@@ -128,4 +128,114 @@ Test(sim_system, backlogs_outlast_the_refusals_of_a_restored_region) {
         "  10. west: lose the active region, and restore it (orders, number 802), faults for 100 "
         "ms, wait 1 ms\n";
     text_check(text);
+}
+
+// TRIMMED MESSAGES, which the active cluster cannot name any more
+
+static void tasks_call(unsigned region, const char *method, const char *body, const char *path) {
+    rest_insist(region, method, body, TOPIC_PATH "%s", "tasks", path);
+}
+
+// Each letter is a message, in a ledger of its own.
+static void tasks_publish(unsigned region, const char *letters) {
+    for (char body[48]; *letters; letters++) {
+        snprintf(body, sizeof(body), "{\"messages\":[{\"payload\":\"%c\"}]}", *letters);
+        CHECK(rest(region, "POST", body, "/topics/persistent/" SPACE "/tasks") == 200);
+        time_pass(SECONDS(1));
+        tasks_call(region, "PUT", NULL, "/unload");
+    }
+    time_pass(SECONDS(3));
+}
+
+static void tasks_prepare(const char *letters) {
+    for (unsigned r = 0; r < 2; r++) rest_insist(r, "DELETE", NULL, SPACE_PATH "/retention");
+    tasks_call(EAST, "PUT", NULL, "");
+    tasks_call(EAST, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", "/subscription/work");
+    tasks_publish(EAST, letters);
+}
+
+// Skips the first entry of the backlog until that is the message with this letter.
+static void tasks_finish_before(unsigned region, const char *letter) {
+    for (;; tasks_call(region, "POST", NULL, "/subscription/work/skip/1")) {
+        CHECK(rest(region, "GET", NULL, TOPIC_PATH "/subscription/work/position/1", "tasks") ==
+              200);
+        if (strcmp(rest_text(), letter) == 0) break;
+    }
+    time_pass(SECONDS(3));
+    tasks_call(region, "POST", NULL, "/trim");
+    time_pass(SECONDS(3));
+}
+
+static char delivered[8];
+
+static void task_take(struct audience_place place, struct rt_bytes data) {
+    (void)place;
+    CHECK(data.size == 1 && strlen(delivered) < sizeof(delivered) - 1);
+    delivered[strlen(delivered)] = (char)data.data[0];
+}
+
+static void tasks_expect_after_switch(unsigned standby, const char *letters) {
+    switch_to(standby);
+    reader_start((struct audience_place){standby, 0, READER}, "persistent://" SPACE "/tasks",
+                 "work", task_take);
+    time_pass(SECONDS(3));
+    if (strcmp(delivered, letters) != 0)
+        rule_broken("a switch loses and repeats nothing", "%s has %s, and not %s",
+                    region_names[standby], delivered, letters);
+}
+
+static void own_tasks_trimmed(void) {
+    tasks_prepare("abc");
+    snapshot_take(WEST);
+    tasks_finish_before(EAST, "c");
+    snapshot_start(WEST);
+    tasks_expect_after_switch(WEST, "c");
+}
+
+static void some_copies_trimmed(void) {
+    tasks_prepare("abc");
+    snapshot_take(EAST);
+    switch_to(WEST);
+    tasks_publish(WEST, "d");
+    tasks_finish_before(WEST, "c");
+    snapshot_start(EAST);
+    tasks_expect_after_switch(EAST, "cd");
+}
+
+static void all_copies_trimmed(void) {
+    tasks_prepare("ab");
+    switch_to(WEST);
+    tasks_publish(WEST, "cd");
+    snapshot_take(EAST);
+    tasks_publish(WEST, "e");
+    tasks_finish_before(WEST, "d");
+    snapshot_start(EAST);
+    tasks_expect_after_switch(EAST, "de");
+}
+
+Test(sim_system, backlogs_of_a_restored_standby_lack_what_the_active_cluster_has_trimmed) {
+    script_check(own_tasks_trimmed, WITHOUT_DEVICES, 0);
+    script_check(some_copies_trimmed, WITHOUT_DEVICES, 0);
+    script_check(all_copies_trimmed, WITHOUT_DEVICES, 0);
+}
+
+// West gets "b" behind "c", since it has lost it while both clusters took producers.
+static void copies_out_of_order(void) {
+    tasks_prepare("a");
+    for (unsigned r = 0; r < 2; r++) tasks_call(r, "POST", NULL, "/subscription/work/skip_all");
+    CHECK(roles_request(EAST, "disable") == 200);
+    snapshot_take(WEST);
+    tasks_publish(EAST, "b");
+    snapshot_start(WEST);
+    tasks_publish(EAST, "c");
+    tasks_call(EAST, "POST", NULL, "/subscription/pulsar.repl.west/resetcursor/0");
+    time_pass(SECONDS(10));
+    CHECK(roles_request(WEST, "enable?to=west") == 200);
+    tasks_call(WEST, "POST", NULL, "/trim");
+    time_pass(SECONDS(3));
+    tasks_expect_after_switch(EAST, "bc");
+}
+
+Test(sim_system, backlogs_of_a_standby_keep_a_message_that_came_late_to_the_active_cluster) {
+    script_check(copies_out_of_order, WITHOUT_DEVICES, 0);
 }
