@@ -227,6 +227,8 @@ static void claim_refused(struct broker_replicator *self, const char *why) {
           : refill_is_taken(self) ? "the active cluster lacks messages, which are sent again"
                                   : "the active cluster lacks messages, which count as unsent";
     replicator_fail(self, why);
+    // The other cluster is back, so a new refill does not wait for the pause of its outage.
+    if (self->refill.state == REFILL_OVER) self->standstill.failures = 1;
     refill_begin(self, &holdings);
     rt_log_warn("broker", "%s topic=%s cluster=%s", why, self->topic->full, self->cluster);
 }

@@ -135,8 +135,8 @@ Test(sim_system, unsent_messages_do_not_include_those_of_a_forgotten_refill) {
                                          EAST, 1, .number = 117},
                                         {restore, WEST, .number = 387},
                                         {change, WEST, .number = 216},
-                                        {restore, EAST, .number = 246, .pause_ms = 3500},
-                                        {change, EAST, 1, .number = 696},
+                                        {restore, EAST, .number = 246},
+                                        {change, EAST, 1, .number = 600},
                                         {restore, WEST, .number = 972}},
                               .step_count = 8};
     const struct verdict verdict = plan_judge(&plan, 0, true);
