@@ -161,6 +161,7 @@ static void records_take(struct admin_call *call) {
         .space = self->space,
         .cluster = admin_param(call, "sender"),
         .records = strcmp(call->route->method, "POST") == 0 ? call->body : NULL,
+        .is_of_active = admin_query_is_true(call, "active", false),
         .done = on_taken};
     call->audit_detail =
         rt_arena_print(call->arena, "%zu definitions", json_array_size(call->body));

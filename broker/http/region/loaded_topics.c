@@ -8,10 +8,12 @@
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/standby/standby.h"
+#include "broker/service/definitions/definitions.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/entry.h"
 
 enum { TOPICS_A_TURN = 256, PROBES_MAX = 16, PATIENCE_MS = 4000 };
+enum { COMPARISON_POLL_MS = 10, COMPARISON_POLLS = 200 };
 // What is read of one backlog, and of all on a loop. The rest is estimated from that.
 enum { SAMPLE_ENTRIES = 1000, SAMPLE_BYTES = 2 << 20, LOOP_BYTES = 64 << 20 };
 
@@ -351,9 +353,19 @@ static void on_arrived(struct rt_task *task) {
     walk_resume(self);
 }
 
+static void comparison_poll(struct rt_timer *timer) {
+    struct region_visit *self = rt_container_of(timer, struct region_visit, patience);
+    if (self->polls++ < COMPARISON_POLLS && broker_definitions_are_comparing(self->site->service))
+        return rt_timer_after(timer, COMPARISON_POLL_MS * RT_NS_PER_MS);
+    travel(self, 0);
+}
+
 void region_visit_start(struct region_visit *visit) {
     visit->replicates = json_object();
     visit->report.add = gap_add;
     rt_list_init(&visit->probes);
-    travel(visit, 0);
+    broker_definitions_compare(visit->site->service);
+    rt_timer_init(&visit->patience, visit->site->topics->loop, comparison_poll,
+                  "region.comparison");
+    comparison_poll(&visit->patience);
 }

@@ -32,7 +32,7 @@ struct region_visit {
     json_t *tally;
     void (*done)(struct region_visit *visit);
     // Private.
-    unsigned shard;
+    unsigned polls, shard;
     struct broker_topics *topics;
     struct broker_walk walk;
     struct rt_task task;

@@ -100,6 +100,22 @@ bool broker_definitions_are_drained(const struct broker_service *service, const 
            !at->table.note_count && definitions_lanes_are_idle(at);
 }
 
+static struct definitions_space *spaces_of(const struct broker_service *service) {
+    return service && service->management && all_of(service) ? all_of(service)->spaces : NULL;
+}
+
+void broker_definitions_compare(const struct broker_service *service) {
+    for (struct definitions_space *at = spaces_of(service); at; at = at->hh.next) {
+        if (definitions_claim_lead(at)) definitions_peers_compare(at);
+    }
+}
+
+bool broker_definitions_are_comparing(const struct broker_service *service) {
+    const struct definitions_space *at = spaces_of(service);
+    while (at && !definitions_peers_are_comparing(at)) at = at->hh.next;
+    return at != NULL;
+}
+
 // The keeper of the first replicated namespace reports the users, so that they count once.
 static void users_tell(const struct broker_definitions *self, struct broker_gap_report *report) {
     const struct definitions_space *first = NULL;

@@ -112,12 +112,19 @@ bool broker_definitions_pass_barrier(const struct broker_service *service, const
 bool broker_definitions_are_drained(const struct broker_service *service, const char *space,
                                     const char *cluster);
 
+// For the region's status. The keepers on this broker compare at once with their standbys, which
+// may have been restored or installed anew since the last time.
+void broker_definitions_compare(const struct broker_service *service);
+// Whether they await the answer of a cluster that has been answering.
+bool broker_definitions_are_comparing(const struct broker_service *service);
+
 // FOR broker/http: the receiving side
 
 // The body and the answer are described in README.md.
 struct broker_definitions_intake {
     const char *space, *cluster;  // borrowed until `done`, like the records
     const json_t *records;        // NULL: the other cluster only compares
+    bool is_of_active;  // the sender takes itself for the active cluster of a standby namespace
     // Called once, perhaps before the start has returned. Takes `answer`. RT_EINVAL: `records`
     // is no list, or too long. RT_EAGAIN: the sender has to repeat the request.
     void (*done)(struct broker_definitions_intake *intake, rt_err err, json_t *answer);

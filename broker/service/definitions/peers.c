@@ -99,6 +99,7 @@ static void on_timer(struct rt_timer *timer) {
     rt_buf_append(&body, RT_BYTES("", 1));
     rt_buf_print(&path, "/admin/v2/namespaces/%s/definitions/", self->space->name);
     broker_name_encode(rt_bytes_of(definitions_cluster(self->space)), &path);
+    if (has_records && definitions_claim_lead(self->space)) rt_buf_print(&path, "?active=true");
     rt_buf_append(&path, RT_BYTES("", 1));
     self->is_requesting = true;
     self->request.done = on_answer;
@@ -299,9 +300,20 @@ void definitions_peers_compare(struct definitions_space *space) {
     }
 }
 
+static bool is_known(const struct peer *self) {
+    return self->is_compared && !self->is_doubted;
+}
+
 static bool has_all(const struct peer *self) {
-    return self->is_compared && !self->is_doubted && !json_object_size(self->unsent) &&
-           !json_object_size(self->flying);
+    return is_known(self) && !json_object_size(self->unsent) && !json_object_size(self->flying);
+}
+
+bool definitions_peers_are_comparing(const struct definitions_space *space) {
+    rt_list_each (node, &space->peers) {
+        const struct peer *peer = rt_container_of(node, struct peer, link);
+        if (!peer->failures && !is_known(peer)) return true;
+    }
+    return false;
 }
 
 bool definitions_peers_have_all(const struct definitions_space *space) {
@@ -349,14 +361,15 @@ void definitions_peers_tell(const struct definitions_space *space,
         size_t count = json_object_size(peer->unsent) + json_object_size(peer->flying);
         const char *kind;
         json_t *why;
-        snprintf(subject, sizeof(subject), "%s%s%s", peer->name, *peer->trouble ? ": " : "",
-                 peer->trouble);
+        const char *trouble =
+            *peer->trouble || is_known(peer) ? peer->trouble : "it has not answered yet";
+        snprintf(subject, sizeof(subject), "%s%s%s", peer->name, *trouble ? ": " : "", trouble);
         if (peer->lacks_route || !peer->cluster.web_url)
             definitions_gap_add(space, report, BROKER_GAP_PARTNER, subject, 1);
-        else if (count || *peer->trouble)
+        else if (count || *trouble)
             report->add(report,
                         &(struct broker_gap){BROKER_GAP_DEFINITION, rt_bytes_of(space->name),
-                                             rt_bytes_of(subject), count, !peer->is_compared});
+                                             rt_bytes_of(subject), count, !is_known(peer)});
         json_object_foreach(peer->refused, kind, why) {
             snprintf(subject, sizeof(subject), "%s refuses the kind %s: %s", peer->name, kind,
                      json_is_string(why) ? json_string_value(why) : "");

@@ -129,6 +129,8 @@ void definitions_peers_review(struct definitions_space *space);
 void definitions_peers_send(struct definitions_space *space, const char *name);
 // Compares with each peer at once. Until then none counts as having every record.
 void definitions_peers_compare(struct definitions_space *space);
+// Whether a comparison is under way with a peer whose last request has not failed.
+bool definitions_peers_are_comparing(const struct definitions_space *space);
 bool definitions_peers_have_all(const struct definitions_space *space);
 // Stores, for each peer that has every record, the digest of the table.
 void definitions_peers_confirm(struct definitions_space *space);
@@ -159,6 +161,12 @@ void definitions_survey_admit(struct broker_definitions *all, const char *space)
 
 static inline const char *definitions_cluster(const struct definitions_space *space) {
     return broker_service_cluster(space->all->service);
+}
+
+// Whether this cluster takes itself for the active one of a standby namespace, or may soon.
+static inline bool definitions_claim_lead(const struct definitions_space *space) {
+    const enum broker_standby_role role = space->regions.region.role;
+    return role && role != BROKER_STANDBY_FOLLOWS;
 }
 
 static inline bool definitions_are_inherited(const struct definitions_space *space) {

@@ -600,6 +600,25 @@ Test(sim_system, restores_a_tombstone_spares_a_kafka_group_that_has_committed_si
 
 // A NEW STANDBY
 
+// East has last compared its definitions with the west that had the setting.
+static void status_right_after_a_restore(void) {
+    snapshot_take(WEST);
+    rest_insist(EAST, "PUT", NULL, SPACE_PATH "/property/queue.half.checkInterval/7s");
+    time_pass(SECONDS(3));
+    CHECK(!shows(EAST, STATUS_PATH, "\"definitions\""));
+    halt(WEST, DISKS_RESTORE);
+    CHECK(shows(EAST, STATUS_PATH, "\"definitions\""));
+    start(WEST);
+    adopt(WEST);
+    CHECK(!shows(EAST, STATUS_PATH, "\"definitions\""));
+    CHECK(shows(WEST, SPACE_PATH "/properties", "7s"));
+}
+
+Test(sim_system, restores_the_status_asks_the_standby_for_its_definitions) {
+    script_check(status_right_after_a_restore, WITHOUT_DEVICES, 0);
+    script_check(status_right_after_a_restore, WITHOUT_DEVICES, WITH(TWO_BROKERS));
+}
+
 // Kafka's compaction has replaced a part of the log that a subscription has not consumed.
 Test(sim_system, restores_a_new_standby_gets_a_backlog_that_is_compacted) {
     struct plan plan = {

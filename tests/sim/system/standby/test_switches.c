@@ -257,3 +257,20 @@ static void one_topic_is_refused(void) {
 Test(sim_system, rounds_load_the_other_topics_after_a_refusal) {
     script_check(one_topic_is_refused, WITHOUT_DEVICES, 0);
 }
+
+// East gets the removal before it hears of the promotion.
+static void setting_removed_after_a_promotion(void) {
+    const char *path = SPACE_PATH "/property/queue.half.checkInterval";
+    rest_insist(EAST, "PUT", NULL, "%s/7s", path);
+    time_pass(SECONDS(3));
+    regions_separate(true);
+    CHECK(roles_request(WEST, "promote?force=true") == 200);
+    rest_insist(WEST, "DELETE", NULL, "%s", path);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    for (unsigned r = 0; r < 2; r++) CHECK(!shows(r, SPACE_PATH "/properties", "7s"));
+}
+
+Test(sim_system, switches_a_deposed_cluster_undoes_no_change_of_the_promoted_one) {
+    script_check(setting_removed_after_a_promotion, WITHOUT_DEVICES, 0);
+}
