@@ -105,8 +105,7 @@ static void entries_clear(struct broker_place *place) {
 void broker_subscription_begin_at(struct broker_subscription *subscription,
                                   struct proto_ml_position start) {
     const struct broker_ledger_list *spans = spans_of(subscription);
-    struct proto_ml_position end =
-        broker_position_next(broker_position_of(spans, broker_ledger_list_last(spans)));
+    struct proto_ml_position end = broker_position_next(broker_ledger_list_end(spans));
     if (!subscription->place) subscription->place = RT_NEW(struct broker_place);
     if (is_tracked(subscription) && spans->count && broker_position_compare(start, end) > 0)
         start = end;
@@ -254,7 +253,7 @@ void broker_place_ack(struct broker_subscription *subscription, struct proto_ml_
     struct broker_place *place = subscription->place;
     if (!place) return;
     if (is_cumulative) {
-        struct proto_ml_position last = broker_position_of(spans, broker_ledger_list_last(spans));
+        struct proto_ml_position last = broker_ledger_list_end(spans);
         if (spans->count && broker_position_compare(position, last) > 0) position = last;
         if (position.entry < INT64_MAX) start_raise(subscription, broker_position_next(position));
     } else if (place->count) {

@@ -366,8 +366,7 @@ static void adopt_and_trim(struct rt_task *task) {
     uint64_t consumed = 5;  // by the slowest subscription
     (void)task;
     cr_assert_eq(broker_compaction_adopt(cursor, broker_compaction_figures(world.topic).ledger,
-                                         broker_position_of(spans, broker_ledger_list_last(spans)),
-                                         NULL),
+                                         broker_ledger_list_end(spans), NULL),
                  RT_OK);
     cr_expect(part->kind->trims(part, &consumed));
     cr_expect_eq(consumed, 5, "%llu", (unsigned long long)consumed);

@@ -47,8 +47,7 @@ static void log_fill(json_t *out, const struct managed_ledger *log, struct rt_ar
     else
         json_object_set_new(out, "lastLedgerCreationFailureTimestamp", json_null());
     field_int(out, "pendingAddEntriesCount", stats.pending_adds);
-    field_position(out, "lastConfirmedEntry",
-                   broker_position_of(spans, broker_ledger_list_last(spans)));
+    field_position(out, "lastConfirmedEntry", broker_ledger_list_end(spans));
     field_text(out, "state", rt_bytes_of(stats.state));
     for (size_t i = 0; i < info->ledger_count; i++) {
         // A ledger behind the open one is about to leave the record (managed_rollover.c).

@@ -98,7 +98,7 @@ static void on_terminated(struct managed_op *op, rt_err err) {
     struct broker_topic *topic = self->topic;
     if (err) return topic_refuse(self, 500, "Failed to terminate the topic: %s", rt_err_text(err));
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    json_t *id = topic_id_json(self, broker_position_of(spans, broker_ledger_list_last(spans)));
+    json_t *id = topic_id_json(self, broker_ledger_list_end(spans));
     const char *number = rt_arena_print(self->call.arena, "%u", self->at);
     broker_topic_terminated(topic);
     // The last ledger is closed now, and may be due for tiered storage.

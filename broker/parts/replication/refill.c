@@ -49,8 +49,7 @@ static const struct broker_standby *record_of(const struct broker_topic *topic) 
 }
 
 static struct proto_ml_position end_of(const struct broker_subscription *cursor) {
-    const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
-    return broker_position_of(spans, broker_ledger_list_last(spans));
+    return broker_ledger_list_end(managed_ledger_spans(cursor->topic->log));
 }
 
 // Whether the answering cluster lacks its own message at this position, in a ledger of this date.

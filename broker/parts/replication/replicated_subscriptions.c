@@ -275,8 +275,8 @@ static void on_request(struct replicated_subscriptions *self,
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     struct replication_marker marker = {
         .type = REPLICATION_RESPONSE, .id = request->id, .count = 1};
-    marker.positions[0] = (struct replication_position){
-        own_name(self), broker_position_of(spans, broker_ledger_list_last(spans))};
+    marker.positions[0] =
+        (struct replication_position){own_name(self), broker_ledger_list_end(spans)};
     marker.ledger_ms[0] =
         managed_ledger_date_of(self->topic->log, marker.positions[0].position.ledger);
     marker_write(self, &marker, request->source);

@@ -36,8 +36,7 @@ bool replication_hold_decide(struct broker_subscription *cursor, bool is_old) {
     }
     const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
     managed_cursor_set_number(cursor->cursor, HELD, &adopted_ms);
-    replication_cursor_position_set(cursor->cursor, HELD,
-                                    broker_position_of(spans, broker_ledger_list_last(spans)));
+    replication_cursor_position_set(cursor->cursor, HELD, broker_ledger_list_end(spans));
     replication_cursor_flush(cursor->cursor);
     return true;
 }

@@ -209,7 +209,7 @@ static void on_noted(struct managed_op *op, rt_err err) {
 static void promotion_note(struct standby *self, uint64_t epoch) {
     struct broker_topic *topic = self->part.topic;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    struct proto_ml_position last = broker_position_of(spans, broker_ledger_list_last(spans));
+    struct proto_ml_position last = broker_ledger_list_end(spans);
     if (self->is_noting) return;
     rt_buf_clear(&self->note);
     rt_buf_print(&self->note, "%" PRIu64 " ", epoch);

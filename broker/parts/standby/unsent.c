@@ -149,7 +149,7 @@ void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal,
                   const struct replication_adoptions *adoptions) {
     const struct broker_ledger_list *spans = spans_of(self);
     struct unsent_tail tail = {.first = broker_position_of(spans, ordinal),
-                               .last = broker_position_of(spans, broker_ledger_list_last(spans))};
+                               .last = broker_ledger_list_end(spans)};
     if (self->is_writing || ordinal <= broker_ledger_list_first(spans) ||
         unsent_record_at(&self->record, tail.first))
         return;

@@ -130,3 +130,7 @@ struct proto_ml_position broker_position_of(const struct broker_ledger_list *led
     if (entry > span->entries) entry = span->entries;
     return (struct proto_ml_position){span->ledger, (int64_t)entry - 1};
 }
+
+struct proto_ml_position broker_ledger_list_end(const struct broker_ledger_list *ledger_list) {
+    return broker_position_of(ledger_list, broker_ledger_list_last(ledger_list));
+}

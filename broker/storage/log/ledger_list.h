@@ -59,5 +59,7 @@ uint64_t broker_ordinal_upto(const struct broker_ledger_list *ledger_list,
 // entry.
 struct proto_ml_position broker_position_of(const struct broker_ledger_list *ledger_list,
                                             uint64_t ordinal);
+// The position of broker_ledger_list_last.
+struct proto_ml_position broker_ledger_list_end(const struct broker_ledger_list *ledger_list);
 
 #endif

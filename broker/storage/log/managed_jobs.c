@@ -164,7 +164,7 @@ static void end_topic(struct managed_ledger *ledger, struct managed_op *op, mana
 static bool terminate(struct managed_op *op, struct managed_draft *draft) {
     const struct broker_ledger_list *ledger_list = managed_ledger_spans(draft->owner);
     (void)op;
-    draft->next.terminated = broker_position_of(ledger_list, broker_ledger_list_last(ledger_list));
+    draft->next.terminated = broker_ledger_list_end(ledger_list);
     return draft->next.has_terminated = true;
 }
 

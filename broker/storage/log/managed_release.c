@@ -12,8 +12,7 @@ static void release_next(struct managed_release *release);
 // of the record when the topic closes, and Pulsar's brokers drop that one if the bookies do not
 // have it.
 static bool is_newest(const struct managed_ledger *ledger, int64_t id) {
-    const struct broker_ledger_list *spans = &ledger->ledger_list;
-    return broker_position_of(spans, broker_ledger_list_last(spans)).ledger == id;
+    return broker_ledger_list_end(&ledger->ledger_list).ledger == id;
 }
 
 static bool is_kept(const struct managed_release *release, int64_t id) {

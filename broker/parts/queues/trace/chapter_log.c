@@ -106,7 +106,7 @@ static void on_ready(void *context, bool has_gaps) {
     struct trace_log *log = context;
     const struct broker_ledger_list *spans = broker_side_log_spans(log->side);
     (void)has_gaps;  // nothing is replayed
-    if (spans) log->last = broker_position_of(spans, broker_ledger_list_last(spans));
+    if (spans) log->last = broker_ledger_list_end(spans);
     load_from(log, log->last);
 }
 

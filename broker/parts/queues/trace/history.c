@@ -35,7 +35,7 @@ static struct proto_ml_position position_of(const struct trace_history *self, ui
 }
 
 static struct proto_ml_position newest_of(const struct trace_history *self) {
-    return position_of(self, broker_ledger_list_last(managed_ledger_spans(self->part.topic->log)));
+    return broker_ledger_list_end(managed_ledger_spans(self->part.topic->log));
 }
 
 struct trace_history *trace_history_of(const struct broker_topic *topic) {

@@ -98,8 +98,7 @@ static uint64_t ordinal_of(const struct broker_subscription *cursor, const char 
 // NOTING
 
 static struct proto_ml_position end_of(const struct broker_topic *topic) {
-    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    return broker_position_of(spans, broker_ledger_list_last(spans));
+    return broker_ledger_list_end(managed_ledger_spans(topic->log));
 }
 
 void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start) {
