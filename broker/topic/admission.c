@@ -75,6 +75,11 @@ void broker_topic_admit(struct broker_topic *topic) {
     look_again(topic);
 }
 
+void broker_producer_fini(struct broker_producer *producer) {
+    broker_party_fini(&producer->party);
+    rt_free(producer->in);
+}
+
 void broker_topic_produced(struct broker_producer *producer) {
     struct broker_topic *topic = producer->topic;
     if (!topic) return;

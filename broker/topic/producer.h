@@ -122,6 +122,8 @@ void broker_topic_terminated(struct broker_topic *topic);
 // Requests admission. The caller has set the members of `producer` before last_sequence.
 void broker_topic_produce(struct broker_topic *topic, struct broker_producer *producer);
 void broker_topic_produced(struct broker_producer *producer);  // the producer leaves, in any state
+// Frees its statistics and metadata, once it has left and its publishes have completed.
+void broker_producer_fini(struct broker_producer *producer);
 // The client of the producer has answered `asked`.
 void broker_producer_lives(struct broker_producer *producer);
 

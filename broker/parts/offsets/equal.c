@@ -262,7 +262,7 @@ static void equal_end(struct broker_part *part) {
     struct equal_offsets *self = equal_of(part);
     rt_timer_cancel(&self->timer);
     rt_list_remove(&self->gap.link);
-    rt_free(self->producer.in);
+    broker_producer_fini(&self->producer);
     rt_free(self);
 }
 

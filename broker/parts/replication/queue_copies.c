@@ -346,7 +346,7 @@ static void copies_end(struct broker_part *part) {
     json_decref(self->senders);
     json_decref(self->late);
     json_decref(self->agreed);
-    rt_free(self->producer.in);
+    broker_producer_fini(&self->producer);
     rt_free(self);
 }
 

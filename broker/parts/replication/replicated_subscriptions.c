@@ -574,6 +574,6 @@ void replicated_subscriptions_free(struct replicated_subscriptions *self) {
     for (size_t i = 0; i < self->snapshot_count; i++) snapshot_free(self->snapshots[i]);
     snapshot_free(self->asking);
     rt_free(self->snapshots);
-    rt_free(self->producer.in);
+    broker_producer_fini(&self->producer);
     rt_free(self);
 }

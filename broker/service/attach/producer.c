@@ -39,8 +39,7 @@ static void producer_release(struct attachment *attachment) {
     const struct service_producer_events *events = self->events;
     void *context = attachment->context;
     rt_buf_fini(&self->name);
-    broker_party_fini(&self->core.party);
-    rt_free(self->core.in);
+    broker_producer_fini(&self->core);
     rt_free(self);
     events->released(context);
 }

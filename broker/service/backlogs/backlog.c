@@ -37,8 +37,7 @@ static void backlog_free(struct broker_backlog *self) {
     rt_flush_forget(self->loop, &self->advance);
     backlog_placing_free(self->placing);
     broker_party_fini(&self->consumer.party);
-    broker_party_fini(&self->appends.producer.party);
-    rt_free(self->appends.producer.in);
+    broker_producer_fini(&self->appends.producer);
     self->events->closed(self->context);
     rt_free(self);
     broker_service_unref(service);

@@ -106,7 +106,7 @@ static void stop_continue(struct broker_machine *self) {
     if (self->operations) return;
     broker_own_log_close(self);
     rt_timer_cancel(&self->step);
-    rt_free(self->producer.in);
+    broker_producer_fini(&self->producer);
     if (self->topic) broker_topic_drop(self->topic);
     rt_free(self);
     broker_machines_unref(machines);
