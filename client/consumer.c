@@ -448,6 +448,12 @@ const struct client_message *client_consumer_take(struct client_consumer *consum
     return NULL;
 }
 
+size_t client_consumer_release(struct client_consumer *consumer) {
+    if (rt_list_is_empty(&consumer->ready)) return 0;
+    return client_receiver_release(
+        rt_container_of(consumer->ready.prev, struct client_receiver, ready));
+}
+
 void client_consumer_ack(struct client_consumer *consumer, const struct client_id *id) {
     struct client_receiver *receiver = receiver_at(consumer, id);
     if (consumer->letters) client_dead_letters_forget(consumer->letters, id);

@@ -107,6 +107,9 @@ struct client_message {
 // Returns the next message, or NULL if there is none now. Valid until the next call for this
 // consumer.
 const struct client_message *client_consumer_take(struct client_consumer *consumer);
+// Frees the message that was just taken, which otherwise stays until the next one is. If its entry
+// has further messages, it is kept, and its size is returned.
+size_t client_consumer_release(struct client_consumer *consumer);
 
 void client_consumer_ack(struct client_consumer *consumer, const struct client_id *id);
 // Acknowledges all messages of the topic up to this one. Exclusive and Failover only; otherwise

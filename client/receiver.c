@@ -208,6 +208,12 @@ const struct client_message *client_receiver_take(struct client_receiver *receiv
     }
 }
 
+size_t client_receiver_release(struct client_receiver *receiver) {
+    const struct client_unpacking *current = &receiver->current;
+    if (!current->is_open || current->index >= current->count) current_close(receiver);
+    return current->entry.size;
+}
+
 // PAUSING
 
 // The remaining chunks of a message that is begun would be useless to another consumer.

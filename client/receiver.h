@@ -65,6 +65,7 @@ void client_receiver_open(struct client_receiver *receiver, struct client *clien
 void client_receiver_close(struct client_receiver *receiver);
 void client_receiver_fini(struct client_receiver *receiver);
 const struct client_message *client_receiver_take(struct client_receiver *receiver);
+size_t client_receiver_release(struct client_receiver *receiver);  // see client_consumer_release
 
 // consumer_commands.c: acknowledgements and negative acknowledgements
 void client_receiver_ack(struct client_receiver *receiver, const struct client_id *id);

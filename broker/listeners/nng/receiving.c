@@ -26,7 +26,7 @@ struct consumer {
     struct rt_buf lease_prefix;
     struct rt_list waiters;       // oldest first
     struct rt_account_wait room;  // for the replies
-    size_t popped_bytes;          // the subscriber keeps the last message until the next pop
+    size_t begun_bytes;           // of a batch that the subscriber keeps for its other messages
     struct rt_list leases;
     struct holder *holders;  // uthash by route, without the id of the request
     size_t ack_count;        // under way
@@ -199,7 +199,7 @@ static void on_room(struct rt_account_wait *room) {
 // The consumer's own messages do not count, or a very large one would wait for itself.
 static bool lacks_memory(const struct consumer *consumer, const struct rt_budget *flight) {
     return rt_budget_is_tight_without(
-        flight, broker_subscriber_held_bytes(consumer->subscriber) + consumer->popped_bytes);
+        flight, broker_subscriber_held_bytes(consumer->subscriber) + consumer->begun_bytes);
 }
 
 // A reply is a copy, which stays until its peer has read it.
@@ -217,9 +217,10 @@ static void waiters_serve(struct consumer *consumer) {
         const struct broker_message *message = broker_subscriber_pop(consumer->subscriber);
         while (message && message->is_damaged)
             message = broker_subscriber_pop(consumer->subscriber);
-        consumer->popped_bytes = message ? message->payload.size : 0;
+        consumer->begun_bytes = 0;
         if (!message) return;
         waiter_serve(waiter, message);
+        consumer->begun_bytes = broker_subscriber_release(consumer->subscriber);
     }
 }
 

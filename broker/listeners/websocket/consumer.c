@@ -210,8 +210,10 @@ static bool next_send(struct consumer *self, struct rt_buf *text) {
     }
     if (self->room <= 0 || websocket_connection_is_full(conn) || delivery_waits(self)) return false;
     const struct broker_message *message = broker_subscriber_pop(self->subscriber);
-    if (message) message_send(self, message, text);
-    return message != NULL;
+    if (!message) return false;
+    message_send(self, message, text);
+    (void)broker_subscriber_release(self->subscriber);
+    return true;
 }
 
 // Returns false if the tenant's turn has ended first.

@@ -173,6 +173,10 @@ const struct broker_message *broker_subscriber_pop(struct broker_subscriber *sub
     return &subscriber->message;
 }
 
+size_t broker_subscriber_release(struct broker_subscriber *subscriber) {
+    return subscriber->lifetime.is_closing ? 0 : client_consumer_release(subscriber->consumer);
+}
+
 static void acknowledge(struct broker_subscriber *self, const struct broker_message_id *id,
                         bool is_up_to, struct broker_handle_call *stored) {
     const struct client_id converted = broker_message_id_to_client(id);

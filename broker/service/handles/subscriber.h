@@ -82,6 +82,9 @@ void broker_subscriber_close_lost(struct broker_subscriber *subscriber, struct r
 
 // Returns the next message, valid until the next call for this subscriber, or NULL.
 const struct broker_message *broker_subscriber_pop(struct broker_subscriber *subscriber);
+// Frees the message that was just popped, for an owner that may not pop again soon. If its entry
+// has further messages, it is kept, and its size is returned.
+size_t broker_subscriber_release(struct broker_subscriber *subscriber);
 
 // `stored` may be NULL. Otherwise it succeeds once the acknowledgement is on a quorum of disks, so
 // that the message is not delivered again after a crash. After a failure it may be. For a message

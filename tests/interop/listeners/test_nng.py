@@ -121,6 +121,13 @@ class OpenBrokerTest(unittest.TestCase):
         self.assertTrue(replies[5].payload == large)
         self.assertRegex(self.admin("GET", "/stats"), r'"msgBacklog": ?0\b')
 
+    def test_an_idle_consumer_does_not_keep_the_memory_of_its_last_message(self):
+        self.nng.must(f"receive {self.topic} s wait=0")
+        self.client.create_producer(self.topic, chunking_enabled=True).send(bytes(MESSAGE_MAX * 2))
+        reply = self.nng.receive(self.topic, options="lease=600")  # which keeps the consumer open
+        self.assertLess(self.server.metric("geminga_memory_state_used_bytes"), len(reply.payload))
+        self.nng.must(f"ack {self.topic} s {reply.id}")
+
     def test_an_ack_skips_all_chunks_of_a_message_that_is_too_large(self):
         self.nng.must(f"receive {self.topic} s wait=0")
         self.client.create_producer(self.topic, chunking_enabled=True).send(bytes(MESSAGE_MAX * 4))

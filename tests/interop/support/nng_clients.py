@@ -85,7 +85,7 @@ class NngStandalone(Standalone):
     def metric(self, name, headers=None):
         request = urllib.request.Request(f"http://127.0.0.1:{self.http_port}/metrics", headers=headers or {})
         with urllib.request.urlopen(request, timeout=PATIENCE_MS / 1000) as answer:
-            return float(re.search(rf"^{name}{{.*}} (\S+)", answer.read().decode(), re.MULTILINE)[1])
+            return float(re.search(rf"^{name}(?:{{.*}})? (\S+)", answer.read().decode(), re.MULTILINE)[1])
 
     def stop(self):
         status = self.end(signal.SIGTERM)
