@@ -272,7 +272,7 @@ void broker_topic_unsubscribe(struct broker_subscription *subscription,
 // these topics, and they can always be created.
 static inline bool broker_topic_is_internal(const struct broker_name *name) {
     return broker_name_is_system(name) ||
-           rt_bytes_starts_with(name->local, RT_BYTES_LITERAL(BROKER_HEALTH_TOPIC));
+           rt_bytes_starts_with(name->full, RT_BYTES_LITERAL(BROKER_HEALTH_TOPIC));
 }
 // The same, and all topics of the tenant `pulsar`.
 static inline bool broker_topic_is_system(const struct broker_topic *topic) {

@@ -119,7 +119,7 @@ void broker_ask_topic(struct broker_ask *ask, const struct broker_name *name) {
 }
 
 bool broker_owner_matters(const struct broker_name *name) {
-    return !rt_bytes_starts_with(name->local, RT_BYTES_LITERAL(BROKER_HEALTH_TOPIC));
+    return !rt_bytes_starts_with(name->full, RT_BYTES_LITERAL(BROKER_HEALTH_TOPIC));
 }
 
 void broker_owners_ask(struct broker_owners *owners, struct rt_loop *loop, struct broker_ask *ask) {

@@ -158,7 +158,7 @@ struct broker_ask {
 // Sets `space` and `hash`.
 void broker_ask_topic(struct broker_ask *ask, const struct broker_name *name);
 // Topics of health checks. Each broker serves its own one, whichever broker owns their bundle.
-#define BROKER_HEALTH_TOPIC "__healthcheck-"
+#define BROKER_HEALTH_TOPIC "persistent://pulsar/system/__healthcheck-"
 bool broker_owner_matters(const struct broker_name *name);
 void broker_owners_ask(struct broker_owners *owners, struct rt_loop *loop, struct broker_ask *ask);
 // Returns true if this broker is known to own the topic. False: use broker_owners_ask.

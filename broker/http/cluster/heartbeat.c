@@ -143,8 +143,7 @@ static void get_health(struct admin_call *call) {
                             call->site->metadata, (unsigned)(away_ns / RT_NS_PER_S));
     }
     const char *full =
-        rt_arena_print(call->arena, "persistent://pulsar/system/" BROKER_HEALTH_TOPIC "%s",
-                       admin_broker_id(call->admin));
+        rt_arena_print(call->arena, BROKER_HEALTH_TOPIC "%s", admin_broker_id(call->admin));
     if (broker_name_parse(rt_bytes_of(full), name))
         return admin_refuse(call, 500, "%s is not a valid topic name", full);
     admin_visit(call, broker_topic_shard(name, call->site->shard_count), beat_begin);
