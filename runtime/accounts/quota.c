@@ -27,6 +27,11 @@ bool rt_quota_is_reached(const struct rt_account *account, enum rt_quota_kind ki
     return quota.limit != RT_QUOTA_NONE && quota.measured + quota.held >= quota.limit;
 }
 
+bool rt_quota_is_reached_twice(const struct rt_account *account, enum rt_quota_kind kind) {
+    const struct rt_quota quota = rt_quota_get(account, kind);
+    return quota.limit != RT_QUOTA_NONE && (quota.measured + quota.held) / 2 >= quota.limit;
+}
+
 void rt_quota_set(struct rt_account *account, enum rt_quota_kind kind, struct rt_quota quota) {
     struct rt_account_quota *own = &account->quotas[kind];
     atomic_store(&own->measured, quota.measured);

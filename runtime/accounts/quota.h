@@ -19,6 +19,8 @@ struct rt_quota {
 struct rt_quota rt_quota_get(const struct rt_account *account, enum rt_quota_kind kind);
 // Cheap enough for each message.
 bool rt_quota_is_reached(const struct rt_account *account, enum rt_quota_kind kind);
+// Writes that make room elsewhere go on beyond the limit, until this is true.
+bool rt_quota_is_reached_twice(const struct rt_account *account, enum rt_quota_kind kind);
 // Leaves `held` as it is.
 void rt_quota_set(struct rt_account *account, enum rt_quota_kind kind, struct rt_quota quota);
 

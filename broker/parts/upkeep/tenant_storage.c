@@ -1,7 +1,10 @@
 #include "broker/parts/upkeep/tenant_storage.h"
 
+#include "broker/machine_names.h"
+#include "broker/own_names.h"
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/tenant_name.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/accounts/quota.h"
 
@@ -13,20 +16,29 @@ static bool is_full(const struct broker_topic *topic) {
            !managed_ledger_is_shadow(topic->log);
 }
 
+// The name of a shard's producer goes on with the namespace of its devices.
+static bool is_of_tenants_devices(const struct broker_topic *topic, struct rt_bytes producer) {
+    const struct rt_bytes prefix = RT_BYTES_LITERAL(BROKER_OWN_PREFIX BROKER_OWN_LOG_LISTENER "/");
+    return rt_bytes_starts_with(producer, prefix) &&
+           rt_bytes_equal(broker_tenant_of(rt_bytes_skip(producer, prefix.size)),
+                          topic->name.tenant);
+}
+
 // These producers free entries elsewhere, so they go on up to twice the limit. Otherwise two full
-// clusters would each keep what the other refuses, and a queue could not consume the topic that
-// feeds it. A queue refuses new messages itself (broker/service/backlogs/appending.c).
+// clusters would each keep what the other refuses, a queue could not consume the topic that feeds
+// it, and a device could not delete a retained message. Queues and shards refuse new messages
+// themselves (broker/service/backlogs/appending.c, broker/listeners/mqtt/shard/storage.c).
 static bool moves_entries(const struct broker_topic *topic,
                           const struct broker_producer *producer) {
-    return producer->is_replicator ||
+    return producer->is_replicator || is_of_tenants_devices(topic, producer->name) ||
            (broker_topic_is_queue(topic) && !producer->party.address[0] &&
             strcmp(producer->party.client, "geminga") == 0);
 }
 
 static bool is_refused(const struct broker_topic *topic, const struct broker_producer *producer) {
     if (!is_full(topic)) return false;
-    const struct rt_quota quota = rt_quota_get(topic->account, RT_QUOTA_STORED_BYTES);
-    return !moves_entries(topic, producer) || (quota.measured + quota.held) / 2 >= quota.limit;
+    return !moves_entries(topic, producer) ||
+           rt_quota_is_reached_twice(topic->account, RT_QUOTA_STORED_BYTES);
 }
 
 bool broker_tenant_refuses_producer(const struct broker_topic *topic,

@@ -52,10 +52,6 @@ bool broker_tenant_use(struct broker_tenant_uses *uses, const struct broker_serv
     return true;
 }
 
-bool broker_tenant_uses_full_storage(const struct broker_tenant_uses *uses) {
-    return uses->first && rt_quota_is_reached(uses->first->account, RT_QUOTA_STORED_BYTES);
-}
-
 void broker_tenant_uses_end(struct broker_tenant_uses *uses) {
     while (uses->first) {
         struct broker_tenant_use *use = uses->first;

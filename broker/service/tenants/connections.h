@@ -26,8 +26,6 @@ extern const char broker_tenant_has_no_connections[];  // the text for a client 
 // Returns false if the tenant is new to this connection and has reached its limit.
 bool broker_tenant_use(struct broker_tenant_uses *uses, const struct broker_service *service,
                        struct rt_bytes space, const struct broker_tenant_client *client);
-// Whether the tenant that the connection has used last is at its limit of stored bytes.
-bool broker_tenant_uses_full_storage(const struct broker_tenant_uses *uses);
 void broker_tenant_uses_end(struct broker_tenant_uses *uses);
 
 #endif

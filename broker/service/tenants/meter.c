@@ -53,10 +53,6 @@ static bool has_limits(const struct meter_tenant *tenant) {
     return false;
 }
 
-static bool storage_is_full(const struct meter_tenant *tenant) {
-    return rt_quota_is_reached(tenant->account, RT_QUOTA_STORED_BYTES);
-}
-
 static void claims_lapse(struct meter_tenant *tenant) {
     if (tenant->meter->began_ns < tenant->lapsing_ns) return;
     rt_quota_hold(tenant->account, RT_QUOTA_TOPICS, -tenant->lapsing_claims);
@@ -66,7 +62,7 @@ static void claims_lapse(struct meter_tenant *tenant) {
 
 // The next round sends the producers of a full tenant away, so it follows at once.
 static void tenant_conclude(struct meter_tenant *tenant, rt_err err) {
-    const bool was_full = storage_is_full(tenant);
+    const bool was_full = tenant->is_full;
     for (enum rt_quota_kind kind = 0; kind < RT_QUOTA_KINDS; kind++) {
         struct rt_quota quota = rt_quota_get(tenant->account, kind);
         if (!err)
@@ -76,7 +72,8 @@ static void tenant_conclude(struct meter_tenant *tenant, rt_err err) {
         rt_quota_set(tenant->account, kind, quota);
     }
     if (!err) claims_lapse(tenant);
-    if (!was_full && storage_is_full(tenant)) {
+    tenant->is_full = rt_quota_is_reached(tenant->account, RT_QUOTA_STORED_BYTES);
+    if (!was_full && tenant->is_full) {
         rt_log_warn("broker", "a tenant has reached its limit of stored bytes tenant=%s",
                     tenant->name);
         meter_hurry(tenant->meter);

@@ -9,6 +9,7 @@ import subprocess
 import unittest
 
 import confluent_kafka.admin
+import paho.mqtt.client as paho
 import pika
 import pulsar
 
@@ -20,7 +21,7 @@ from tests.interop.support.secured_brokers import SecuredBrokers
 from tests.interop.support.servers import free_ports, program, wait_until
 
 ROOT, OWNER = token({"sub": "root"}), token({"sub": "owner"})
-TENANTS = ("many", "busy", "full", "brief")
+TENANTS = ("many", "busy", "full", "inbox", "kept", "brief")
 NONE = {"topics": -1, "connections": -1, "storedBytes": -1}
 PROTOCOLS = ("pulsar", "kafka", "mqtt", "amqp")
 
@@ -28,7 +29,7 @@ PROTOCOLS = ("pulsar", "kafka", "mqtt", "amqp")
 class OneBroker(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        spaces = [f"{tenant}/space" for tenant in TENANTS[:3]]
+        spaces = [f"{tenant}/space" for tenant in TENANTS[:-1]]
         config = [*teams.TOKENS, "numIOThreads=2"]
         cls.server = cls.enterClassContext(AllListeners(config, token=ROOT, namespaces=spaces))
         for tenant in TENANTS:
@@ -132,11 +133,13 @@ class OneBroker(unittest.TestCase):
         bulk.subscribe()
         bulk.send(Message(os.urandom(60000)))
         stats = "persistent/full/space/a/stats"
-        wait_until("the producers are sent away",
-                   lambda: self.view("full") and not self.server.ask("GET", stats)["publishers"])
+        wait_until("the producers are sent away, but for MQTT's shard", lambda: self.view("full") and all(
+            "own.mqtt/" in item["producerName"] for item in self.server.ask("GET", stats)["publishers"]))
         for sender, word in zip(senders, ("Quota", "POLICY_VIOLATION", "Quota exceeded", "Nack"), strict=True):
             with self.assertRaisesRegex(Refused, word):
                 sender.send(Message(b"refused", b"a/"))
+        with self.assertRaisesRegex(Refused, "Quota"):  # only the brokers' own health checks have no limits
+            self.client("pulsar", "full/space/__healthcheck-a").send(Message(b"refused"))
         with self.assertRaises(pika.exceptions.NackError):
             senders[3].channel.basic_publish("", "own", b"refused")
         for protocol in ("pulsar", "kafka", "amqp"):
@@ -151,6 +154,88 @@ class OneBroker(unittest.TestCase):
         wait_until("the consumed message is deleted", lambda: self.view("full")["used"]["storedBytes"] < 50000)
         for protocol in PROTOCOLS:
             self.client(protocol, "full/space/a").send(Message(b"again", b"a/"))
+
+    def stored(self, tenant):
+        return self.view(tenant)["used"]["storedBytes"]
+
+    def fill_by_mqtt(self, tenant, **options):
+        """Sends a message that fills the tenant's limit, and waits until only a shard has it."""
+        self.client("amqp", f"{tenant}/space/a").channel.queue_delete("a")  # It would keep a copy.
+        self.server.ask("POST", f"tenants/{tenant}/limits", {"storedBytes": 50000})
+        sender = self.enterContext(CLIENTS["mqtt"](self.server, f"{tenant}/space/a", OWNER, **options))
+        sender.send(Message(os.urandom(60000), b"a/large"))
+        wait_until("the data topic is trimmed", lambda: self.view(tenant) and self.server.ask(
+            "GET", f"persistent/{tenant}/space/a/stats")["storageSize"] < 1000)
+        self.assertEqual(self.stored(tenant) // 10000, 6)
+        for protocol in ("mqtt", "pulsar"):
+            with self.assertRaisesRegex(Refused, "Quota"):
+                self.client(protocol, f"{tenant}/space/a").send(Message(b"refused", b"a/"))
+        return sender
+
+    def await_room(self, tenant):
+        wait_until("the tenant has room", lambda: self.stored(tenant) < 10000)
+        self.client("mqtt", f"{tenant}/space/a").send(Message(b"again", b"a/"))
+
+    def test_the_messages_of_an_offline_session_count_until_it_takes_them_or_ends(self):
+        with CLIENTS["mqtt"](self.server, "inbox/space/a", OWNER) as device:
+            device.subscribe("s")
+        self.fill_by_mqtt("inbox")
+        self.assertLess(self.stored("busy"), 10000)
+
+        # MQTT 3.1.1 would be disconnected for a refused publish, before it has acknowledged anything.
+        old = paho.Client(paho.CallbackAPIVersion.VERSION2, "a-s", clean_session=False, protocol=paho.MQTTv311)
+        self.addCleanup(old._reset_sockets)
+        old.username_pw_set("device", OWNER)
+        old.connect("127.0.0.1", self.server.mqtt_ports["inbox/space"])
+        old.manual_ack_set(True)
+        arrived = []
+        old.on_message = lambda _, __, message: arrived.append(message)
+        repeated = old.publish("a/repeated", b"", 1)
+        wait_until("the device is served", lambda: old.loop(0.02) or (repeated.is_published() and arrived))
+        self.assertTrue(repeated.is_published())
+        self.assertEqual(len(arrived[0].payload), 60000)
+        old.ack(arrived[0].mid, 1)
+        old.disconnect()
+        self.await_room("inbox")
+
+        self.fill_by_mqtt("inbox")
+        session = "/admin/v3/mqtt/inbox/space/session?clientId=a-s"
+        self.assertEqual(teams.request(self.server.http_port, "DELETE", session, None, "owner")[0], 204)
+        self.await_room("inbox")
+
+    def test_a_retained_message_counts_until_a_device_deletes_it(self):
+        sender = self.fill_by_mqtt("kept", retain=True)
+
+        self.server.ask("POST", "tenants/kept/limits", {"storedBytes": 20000})
+        self.assertEqual(self.stored("kept") // 10000, 6)
+        with self.assertRaisesRegex(Refused, "Quota exceeded"):  # beyond twice the limit
+            sender.send(Message(b"", b"a/large"))
+        waiting = self.client("mqtt", "kept/space/a")
+        waiting.subscribe("waits")
+        passing = self.client("mqtt", "kept/space/a")
+        passing.producer.subscribe("a/#", 0)  # needs no copy in the session
+        wait_until("the message comes at QoS 0", lambda: passing.producer.loop(0.02) or passing.arrived)
+        self.assertEqual([len(message.payload) for message in passing.arrived], [60000])
+        self.assertEqual(self.stored("kept") // 10000, 6)
+
+        self.server.ask("POST", "tenants/kept/limits", {"storedBytes": 50000})
+        self.assertEqual(len(waiting.receive().payload), 60000)
+        wait_until("its copy is gone", lambda: self.stored("kept") < 70000)
+        sender.send(Message(b"", b"a/large"))
+        self.await_room("kept")
+
+    def test_what_shards_have_stored_counts_after_a_crash(self):
+        with AllListeners() as server:
+            def stored():
+                return server.ask("GET", "tenants/public/limits")["used"]["storedBytes"] // 10000
+
+            with CLIENTS["mqtt"](server, "public/default/a") as device:
+                device.subscribe()
+            with CLIENTS["mqtt"](server, "public/default/a", retain=True) as sender:
+                sender.send(Message(os.urandom(60000)))
+            wait_until("topic, session and retained message count", lambda: stored() == 18)
+            server.restart()
+            wait_until("they count again", lambda: stored() == 18)
 
 
 class TwoBrokers(unittest.TestCase):

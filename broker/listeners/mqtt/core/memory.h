@@ -3,6 +3,7 @@
 #define GEMINGA_BROKER_LISTENERS_MQTT_CORE_MEMORY_H
 
 #include "runtime/account.h"
+#include "runtime/accounts/quota.h"
 
 // The memory of an allocation. The allocator has four size classes for each power of two.
 static inline size_t mqtt_resident_size(size_t size) {
@@ -45,6 +46,15 @@ static inline void mqtt_usage_add(struct mqtt_usage *usage, size_t bytes) {
 
 static inline void mqtt_usage_remove(struct mqtt_usage *usage, size_t bytes) {
     mqtt_usage_set(usage, usage->bytes - bytes);
+}
+
+// Changes what the caller holds of the tenant's limit of stored bytes, from `*held` to `bytes`.
+// That has to be 0 before the usage closes.
+static inline void mqtt_storage_hold(const struct mqtt_usage *usage, uint64_t *held,
+                                     uint64_t bytes) {
+    if (bytes != *held)
+        rt_quota_hold(usage->account, RT_QUOTA_STORED_BYTES, (int64_t)bytes - (int64_t)*held);
+    *held = bytes;
 }
 
 // RESERVES. One kind of use, such as sessions, has room for what its share is assured of

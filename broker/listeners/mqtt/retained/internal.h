@@ -25,6 +25,7 @@ struct mqtt_retained_space {
     struct mqtt_retained_index index;
     uint64_t count;                          // without deletions
     uint64_t message_bytes, deletion_bytes;  // of memory
+    uint64_t stored_bytes, held_bytes;       // the payloads in the log; in the tenant's quota
     uint64_t *allowances;  // by shard, in bytes; NULL: no device has published a retained message
     struct mqtt_usage topics;  // state
     struct mqtt_usage pages;   // in flight: pages that are being answered or fetched

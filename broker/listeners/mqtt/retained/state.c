@@ -13,10 +13,22 @@ enum { MICROSECOND_BITS = 32 - BROKER_ORIGIN_BITS };
 
 // TOPICS
 
+static uint64_t stored_size(const struct mqtt_retained_value *value) {
+    return value->payload ? value->payload->size : 0;
+}
+
+// A replay passes through values that are long gone, and these must not fill the tenant's limit.
+static void storage_hold(struct mqtt_retained_space *space) {
+    if (space->retained->has_started)
+        mqtt_storage_hold(&space->topics, &space->held_bytes, space->stored_bytes);
+}
+
 static void value_replace(struct mqtt_retained_space *space, struct mqtt_retained_topic *topic,
                           const struct mqtt_retained_value *value) {
     struct mqtt_shard *shard = space->retained->shard;
     int more = (value->payload != NULL) - (topic->value.payload != NULL);
+    space->stored_bytes += stored_size(value) - stored_size(&topic->value);
+    storage_hold(space);
     if (value->payload) mqtt_payload_hold(value->payload);
     if (topic->value.payload) mqtt_payload_drop(shard, topic->value.payload);
     topic->value = *value;
@@ -256,8 +268,10 @@ void mqtt_retained_state_init(struct mqtt_retained *retained) {
 void mqtt_retained_state_start(struct mqtt_retained *retained) {
     retained->has_started = true;
     rt_timer_after(&retained->sweep_timer, 0);
-    for (struct mqtt_retained_space *space = retained->spaces; space; space = space->hh.next)
+    for (struct mqtt_retained_space *space = retained->spaces; space; space = space->hh.next) {
         space_watch(space);
+        storage_hold(space);
+    }
 }
 
 void mqtt_retained_state_fini(struct mqtt_retained *retained) {

@@ -177,7 +177,10 @@ struct mqtt_inbox_item *mqtt_session_push_item(struct mqtt_sessions *sessions,
     struct mqtt_inbox_item *item =
         mqtt_inbox_push(&session->inbox, mqtt_payload_hold(payload), identifiers);
     space->inbox_bytes += mqtt_inbox_memory_bytes(&session->inbox) - bytes_before;
-    if (!payload->items++) space->inbox_bytes += MQTT_PAYLOAD_BYTES;
+    if (!payload->items++) {
+        space->inbox_bytes += MQTT_PAYLOAD_BYTES;
+        space->stored_bytes += payload->size;
+    }
     return item;
 }
 
@@ -187,7 +190,10 @@ void mqtt_session_remove_item(struct mqtt_sessions *sessions, struct mqtt_sessio
     size_t bytes_before = mqtt_inbox_memory_bytes(&session->inbox);
     struct mqtt_payload *payload = mqtt_inbox_remove(&session->inbox, index);
     space->inbox_bytes -= bytes_before - mqtt_inbox_memory_bytes(&session->inbox);
-    if (!--payload->items) space->inbox_bytes -= MQTT_PAYLOAD_BYTES;
+    if (!--payload->items) {
+        space->inbox_bytes -= MQTT_PAYLOAD_BYTES;
+        space->stored_bytes -= payload->size;
+    }
     sessions->host->drop_payload(sessions->shard, payload);
     sessions->filled_inboxes -= !session->inbox.count;
     space->filled_inboxes -= !session->inbox.count;

@@ -41,6 +41,7 @@ struct mqtt_space {
     uint32_t filled_inboxes;
     size_t memory_bytes;                   // of its sessions, without the tries and inboxes
     size_t inbox_bytes;                    // the memory of the inboxes and their payloads
+    uint64_t stored_bytes;                 // the size of these payloads in the log
     struct mqtt_served_space *served;      // not stored, like the next
     struct mqtt_space_observer *observer;  // NULL: none
     struct mqtt_role *role;                // NULL: the namespace was never in standby mode

@@ -83,6 +83,9 @@ struct mqtt_served_space {
     struct rt_timer block_timer;  // armed while the inboxes block the feed
     bool holds_deliveries;
     size_t fetch_count, page_bytes;  // of retained messages: running fetches, and the last page
+
+    uint64_t held_bytes;            // of the tenant's limit of stored bytes
+    struct rt_timer storage_timer;  // armed while retained messages wait for that limit
 };
 
 // ADMITTING --> ACCEPTING --> OPEN --> CLOSING. A claim begins in OPEN, and each phase may lead to
@@ -121,7 +124,7 @@ struct mqtt_attachment {
     bool is_subscribing;
     bool may_connect;          // it was checked since the last change of patterns or grants
     bool awaits_rules;         // a message cannot be judged, so nothing is sent
-    uint8_t spared_publishes;  // that were admitted while the inboxes were full
+    uint8_t spared_publishes;  // that were admitted while the inboxes or the storage were full
     bool has_disconnect;
     struct mqtt_disconnect disconnect;
 
@@ -187,6 +190,8 @@ void mqtt_space_memory_close(struct mqtt_served_space *served);
 void mqtt_space_charge(struct mqtt_served_space *served);  // what the stored sessions have now
 // Whether sessions, wills and subscriptions may take `more` bytes.
 bool mqtt_space_admits(struct mqtt_served_space *served, size_t more);
+// Returns true, and counts the publish, if its refusal would keep the device from its inbox.
+bool mqtt_attachment_spare_publish(struct mqtt_attachment *conn);
 // Whether the inboxes have room for a new message of QoS 1 or 2. A refusal is counted and logged.
 bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn);
 // The window for the inbox, which is smaller while the tenant has no memory left.
@@ -196,6 +201,14 @@ void mqtt_attachment_await_memory(struct mqtt_attachment *conn);  // wakes it af
 bool mqtt_attachment_can_take(struct mqtt_attachment *conn);
 void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
                              const struct mqtt_delivery *delivery);
+
+// storage.c: the tenant's limit of stored bytes. It is open only while the memory is.
+void mqtt_space_storage_open(struct mqtt_served_space *served);
+void mqtt_space_storage_close(struct mqtt_served_space *served);
+void mqtt_space_hold_storage(struct mqtt_served_space *served);  // what the inboxes have now
+bool mqtt_storage_admits_publish(struct mqtt_attachment *conn, const struct mqtt_message *message);
+// Whether retained messages may be copied to the inbox. If not, the attachment is woken later.
+bool mqtt_storage_admits_copies(struct mqtt_attachment *conn);
 
 // transients.c: messages of QoS 0
 // One message on its way to its recipients. It is copied once, if one of them cannot take it.

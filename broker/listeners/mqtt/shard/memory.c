@@ -74,17 +74,19 @@ static size_t inbox_reserve(const struct mqtt_served_space *served) {
     return inboxes_reserve(served) / mqtt_greater(1, served->engine->sessions.filled_inboxes);
 }
 
+// Before MQTT 5 a refusal ends the connection. A device that repeats its publishes after each
+// CONNECT would then never empty its inbox.
+bool mqtt_attachment_spare_publish(struct mqtt_attachment *conn) {
+    const bool is_spared = conn->version < PROTO_MQTT_V5 && conn->session->inbox.count &&
+                           conn->spared_publishes < SPARED_PUBLISHES_MAX;
+    conn->spared_publishes += is_spared;
+    return is_spared;
+}
+
 bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn) {
     struct mqtt_served_space *served = conn->served;
     if (served->inboxes_are_full) mqtt_space_charge(served);  // the tenant may have room again
-    if (!served->inboxes_are_full) return true;
-    // Before MQTT 5 a refusal ends the connection. A device that repeats its publishes after each
-    // CONNECT would then never empty its inbox.
-    if (conn->version < PROTO_MQTT_V5 && conn->session->inbox.count &&
-        conn->spared_publishes < SPARED_PUBLISHES_MAX) {
-        conn->spared_publishes++;
-        return true;
-    }
+    if (!served->inboxes_are_full || mqtt_attachment_spare_publish(conn)) return true;
     rt_budget_count_refusal(served->inboxes.budget);
     mqtt_session_warn(conn->session,
                       "publish refused: the tenant's memory is used up, and sessions have too many "

@@ -35,6 +35,7 @@ static void gauges_update(struct mqtt_engine *engine) {
         counts.subscriptions += space->counts.subscriptions;
         if (!space->served) continue;
         mqtt_space_charge(space->served);
+        mqtt_space_hold_storage(space->served);
         mqtt_routing_update(space->served);
     }
     gauges_set(engine, counts);

@@ -99,7 +99,7 @@ static bool exceeds_quota(const struct request *request, const struct mqtt_messa
     struct mqtt_attachment *conn = request->conn;
     if (message->qos == 2 && mqtt_session_has_received(conn->session, request->packet_id))
         return false;
-    return broker_tenant_uses_full_storage(&conn->tenant) ||
+    return !mqtt_storage_admits_publish(conn, message) ||
            (message->qos && !mqtt_attachment_admits_publish(conn));
 }
 

@@ -83,6 +83,8 @@ void mqtt_scanning_advance(struct mqtt_attachment *conn) {
     struct mqtt_engine *engine = conn->engine;
     const struct mqtt_scan *scan = conn->session->scans;
     if (!scan || conn->scanning || !has_room(conn)) return;
+    if (scan->subscription->options & PROTO_MQTT_OPTION_QOS && !mqtt_storage_admits_copies(conn))
+        return;
     if (!has_memory(conn, conn->served->fetch_count * conn->served->page_bytes)) return;
     conn->served->fetch_count++;
     conn->scanning = RT_NEW(struct mqtt_scanning);

@@ -1,0 +1,42 @@
+// The tenant's limit of stored bytes (broker/service/tenants). The shard's log belongs to no
+// tenant, so the messages of a namespace's inboxes are held in the quota of its account.
+//
+// The data topics of a full tenant take its shards' messages up to twice the limit
+// (broker/parts/upkeep/tenant_storage.c). The shard admits only those that help to make room.
+#include "broker/listeners/mqtt/shard/internal.h"
+
+enum { ROOM_CHECK_MS = 1000 };
+
+void mqtt_space_hold_storage(struct mqtt_served_space *served) {
+    mqtt_storage_hold(&served->inboxes, &served->held_bytes, served->space->stored_bytes);
+}
+
+bool mqtt_storage_admits_publish(struct mqtt_attachment *conn, const struct mqtt_message *message) {
+    const struct rt_account *account = conn->served->inboxes.account;
+    if (!rt_quota_is_reached(account, RT_QUOTA_STORED_BYTES)) return true;
+    if (rt_quota_is_reached_twice(account, RT_QUOTA_STORED_BYTES)) return false;
+    return (message->retain && !message->payload.size) ||
+           (message->qos && mqtt_attachment_spare_publish(conn));
+}
+
+bool mqtt_storage_admits_copies(struct mqtt_attachment *conn) {
+    struct mqtt_served_space *served = conn->served;
+    if (!rt_quota_is_reached_twice(served->inboxes.account, RT_QUOTA_STORED_BYTES)) return true;
+    mqtt_attachment_await_space(conn);
+    if (!rt_timer_is_armed(&served->storage_timer))
+        rt_timer_after(&served->storage_timer, ROOM_CHECK_MS * RT_NS_PER_MS);
+    return false;
+}
+
+static void room_check(struct rt_timer *timer) {
+    mqtt_space_wake(rt_container_of(timer, struct mqtt_served_space, storage_timer));
+}
+
+void mqtt_space_storage_open(struct mqtt_served_space *served) {
+    rt_timer_init(&served->storage_timer, served->engine->shard->loop, room_check, "mqtt.storage");
+}
+
+void mqtt_space_storage_close(struct mqtt_served_space *served) {
+    rt_timer_cancel(&served->storage_timer);
+    mqtt_storage_hold(&served->inboxes, &served->held_bytes, 0);
+}
