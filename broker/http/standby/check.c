@@ -17,7 +17,7 @@
 #include "proto/decimal.h"
 
 enum { TRANSACTIONS_MAX = 100, ENDS_MAX = 2000, CHECK_PATIENCE_MS = 15000 };
-enum { OPEN_TRIES = 20, OPEN_PAUSE_MS = 20 };
+enum { AWAIT_MS = 1500, AWAIT_PAUSE_MS = 20 };
 
 static const struct check {
     const char *word;
@@ -206,16 +206,21 @@ static void bundle_next(struct check_call *self) {
                                    bundle, rt_http_query_text(call->http)));
 }
 
+static uint64_t barrier_of(struct admin_call *call) {
+    const char *text = admin_query(call, "barrier");
+    int64_t barrier = 0;
+    if (text) (void)proto_decimal_read(rt_bytes_of(text), &barrier);
+    return (uint64_t)barrier;
+}
+
 static void definitions_check(struct check_call *self) {
     struct admin_call *call = &self->topic.call;
     const char *peer = admin_query(call, "peer");
     const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                                        admin_param(call, "namespace"));
-    const char *text = admin_query(call, "barrier");
-    int64_t barrier = 0;
-    if (text) (void)proto_decimal_read(rt_bytes_of(text), &barrier);
+    const uint64_t barrier = barrier_of(call);
     if (!self->check->wants_definitions || !peer || !barrier) return;
-    if (!broker_definitions_pass_barrier(call->site->service, space, (uint64_t)barrier) ||
+    if (!broker_definitions_pass_barrier(call->site->service, space, barrier) ||
         !broker_definitions_are_drained(call->site->service, space, peer))
         objection_note(self, space, "its definitions have not all arrived");
 }
@@ -230,19 +235,63 @@ static void on_bundles(struct admin_call *call, rt_err err) {
     bundle_next(self);
 }
 
-static void get_check(struct admin_call *call) {
-    struct check_call *self = check_of(call);
+// Returns NULL after refusing the call.
+static const struct check *check_find(struct admin_call *call) {
     const char *word = admin_query(call, "check");
     for (size_t i = 0; word && i < sizeof(checks) / sizeof(checks[0]); i++) {
-        if (strcmp(word, checks[i].word) == 0) self->check = &checks[i];
+        if (strcmp(word, checks[i].word) == 0) return &checks[i];
     }
-    if (!self->check)
-        return admin_refuse(call, 400,
-                            "Give check=open|sure|near|sent|alone|settled|ends|told|whole");
+    admin_refuse(call, 400, "Give check=open|sure|near|sent|alone|settled|ends|told|whole");
+    return NULL;
+}
+
+static void get_check(struct admin_call *call) {
+    const struct check *check = check_find(call);
+    if (!check) return;
+    check_of(call)->check = check;
     if (!admin_name_is_valid(admin_param(call, "tenant")) ||
         !admin_name_is_valid(admin_param(call, "namespace")))
         return admin_refuse(call, 412, "A standby namespace is named TENANT/NAMESPACE");
     admin_bundles(call, on_bundles);
+}
+
+// REPEATING A CHECK FOR THE OTHER CLUSTER, which would pay round trips for each try
+
+struct await_call {
+    struct standby_call base;
+    const struct check *check;
+    uint64_t until_ns;
+};
+
+static struct await_call *await_of(struct standby_job *job) {
+    return rt_container_of(standby_call_of(job), struct await_call, base);
+}
+
+static void await_try(struct standby_job *job);
+
+static void on_tried(struct standby_job *job) {
+    const struct await_call *self = await_of(job);
+    if (self->base.objection && rt_loop_now(job->site->topics->loop) < self->until_ns)
+        return standby_pause(job, AWAIT_PAUSE_MS, await_try);
+    json_t *answer = json_object();
+    if (self->base.objection)
+        json_object_set_new(answer, "objection",
+                            broker_json_text(rt_bytes_of(self->base.objection)));
+    standby_reply(job, answer);
+}
+
+static void await_try(struct standby_job *job) {
+    if (standby_has_peer(job)) standby_check(job, await_of(job)->check->word, on_tried);
+}
+
+static void get_await(struct admin_call *call) {
+    struct await_call *self = rt_container_of(call, struct await_call, base.call);
+    const struct check *check = check_find(call);
+    if (!check) return;
+    self->check = check;
+    self->base.barrier = barrier_of(call);
+    self->until_ns = rt_loop_now(call->site->topics->loop) + AWAIT_MS * RT_NS_PER_MS;
+    standby_call_begin(call, await_try);
 }
 
 static const struct admin_route routes[] = {
@@ -250,6 +299,8 @@ static const struct admin_route routes[] = {
      "For brokers: ask the topics of a standby namespace whether they are drained"},
     {"GET", "/admin/v2/namespaces/:tenant/:namespace/:bundle/standby/check", ADMIN_SUPERUSER,
      get_check, sizeof(struct check_call), "For brokers: the same for the topics of a bundle"},
+    {"GET", STANDBY_PATH "/await", ADMIN_SUPERUSER, get_await, sizeof(struct await_call),
+     "For the other cluster: wait a moment until the topics of a standby namespace are drained"},
 };
 const struct admin_table admin_standby_check = ADMIN_TABLE(routes);
 
@@ -311,21 +362,19 @@ void standby_check_peer(struct standby_job *job, const char *check, standby_step
                           next);
 }
 
-static void open_ask(struct standby_job *job);
-
-static void on_open(struct standby_job *job) {
-    struct standby_call *self = standby_call_of(job);
-    if (self->objection && !job->trouble[0] && ++self->open_tries < OPEN_TRIES)
-        return standby_pause(job, OPEN_PAUSE_MS, open_ask);
-    job->trouble[0] = '\0';
-    self->opened(job);
+void standby_await_peer(struct standby_job *job, const char *check, standby_step *next) {
+    standby_check_peer_at(job,
+                          rt_arena_print(&job->arena, "/await?check=%s&barrier=%" PRIu64, check,
+                                         standby_call_of(job)->barrier),
+                          next);
 }
 
-static void open_ask(struct standby_job *job) {
-    standby_check_peer(job, "open", on_open);
+static void on_open(struct standby_job *job) {
+    job->trouble[0] = '\0';
+    standby_call_of(job)->opened(job);
 }
 
 void standby_await_open(struct standby_job *job, standby_step *next) {
     standby_call_of(job)->opened = next;
-    open_ask(job);
+    standby_await_peer(job, "open", on_open);
 }

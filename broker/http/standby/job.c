@@ -320,9 +320,21 @@ static bool their_record(struct standby_job *job, struct broker_standby *theirs)
     return !job->trouble[0];
 }
 
+static void records_compare(struct standby_job *job);
+
+static void record_send(struct standby_job *job) {
+    struct rt_buf body = {0};
+    json_t *state = standby_state(job);
+    broker_json_print(state, &body);
+    rt_buf_append(&body, RT_BYTES("", 1));
+    json_decref(state);
+    job->has_told = true;
+    standby_ask(job, "PUT", "", (const char *)body.data, STANDBY_PATIENCE_MS, records_compare);
+    rt_buf_fini(&body);
+}
+
 static void records_compare(struct standby_job *job) {
     struct broker_standby theirs;
-    struct rt_buf body = {0};
     if (!their_record(job, &theirs)) return job->exchanged(job);
     if (broker_standby_is_ahead(&theirs, &job->record))
         return standby_adopt(job, &theirs, job->answer, records_compare);
@@ -344,19 +356,20 @@ static void records_compare(struct standby_job *job) {
                  job->peer);
         return job->exchanged(job);
     }
-    json_t *state = standby_state(job);
-    broker_json_print(state, &body);
-    rt_buf_append(&body, RT_BYTES("", 1));
-    json_decref(state);
-    job->has_told = true;
-    standby_ask(job, "PUT", "", (const char *)body.data, STANDBY_PATIENCE_MS, records_compare);
-    rt_buf_fini(&body);
+    record_send(job);
 }
 
 void standby_exchange(struct standby_job *job, standby_step *next) {
     job->exchanged = next;
     job->has_told = false;
     standby_ask(job, "GET", "", "", STANDBY_PATIENCE_MS, records_compare);
+}
+
+void standby_tell(struct standby_job *job, standby_step *next) {
+    if (offload_custody_is_denied(job->site->topics->storage->offload))
+        return standby_exchange(job, next);
+    job->exchanged = next;
+    record_send(job);
 }
 
 // LIFE

@@ -77,6 +77,8 @@ void standby_ask(struct standby_job *job, const char *method, const char *suffix
 // After standby_load: gives the later of the two records to both clusters. `trouble` says why that
 // has failed. Otherwise `answer` is the other cluster's state.
 void standby_exchange(struct standby_job *job, standby_step *next);
+// The same in one request instead of two, for a record that has just been stored in a new epoch.
+void standby_tell(struct standby_job *job, standby_step *next);
 void standby_pause(struct standby_job *job, uint64_t pause_ms, standby_step *next);
 int64_t standby_now_ms(const struct standby_job *job);  // by the wall clock
 
@@ -97,7 +99,6 @@ struct standby_call {
     struct standby_job job;
     struct admin_forward forward;
     standby_step *checked, *opened;
-    unsigned open_tries;
     standby_step *compared;  // of standby_check_sessions, like the next
     bool is_final;
     uint64_t barrier;       // for the definitions of a check (definitions.h); 0: none
@@ -117,7 +118,9 @@ bool standby_has_peer(struct standby_job *job);
 // Asks all topics of the namespace, in this cluster or the other one. `check` is a word of check.c.
 void standby_check(struct standby_job *job, const char *check, standby_step *next);
 void standby_check_peer(struct standby_job *job, const char *check, standby_step *next);
-// The same with any route that answers with findings: of a broker of this cluster (`urls` NULL:
+// The other cluster repeats the check for up to 1.5 s, until it has no objection.
+void standby_await_peer(struct standby_job *job, const char *check, standby_step *next);
+// A check by any route that answers with findings: of a broker of this cluster (`urls` NULL:
 // this one), or of the other cluster, as in standby_ask.
 void standby_check_at(struct standby_job *job, const struct broker_urls *urls, const char *path,
                       standby_step *next);

@@ -134,7 +134,7 @@ static void on_told(struct standby_job *job) {
 
 static void on_handed_over(struct standby_job *job) {
     if (!job->is_stored) return round_begin(job);
-    standby_exchange(job, on_told);
+    standby_tell(job, on_told);
 }
 
 static void give_up(struct standby_job *job) {
@@ -195,8 +195,11 @@ static void on_applied(struct standby_job *job) {
     standby_store(job, &wanted, on_handed_over);
 }
 
+// The sessions' last state stays the last one for as long as the record is the same.
 static void on_peer_settled(struct standby_job *job) {
-    if (standby_call_of(job)->objection) return round_fail(job);
+    const struct switch_call *self = switch_of(job);
+    if (self->base.objection) return round_fail(job);
+    if (self->clean_rounds && self->version == job->version) return on_applied(job);
     standby_check_sessions(job, true, on_applied);
 }
 
@@ -208,7 +211,7 @@ static void on_drained(struct standby_job *job) {
     if (self->base.objection) return transaction_next(job);
     self->has_asked_peer = true;
     if (self->enables) return on_applied(job);
-    standby_check_peer(job, "settled", on_peer_settled);
+    standby_await_peer(job, "settled", on_peer_settled);
 }
 
 static void on_stopped(struct standby_job *job) {

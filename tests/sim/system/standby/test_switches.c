@@ -122,6 +122,22 @@ Test(sim_system, switches_follow_a_restore_that_has_forgotten_a_refill) {
     script_check(backup_from_before_the_lost_messages, WITHOUT_DEVICES, 0);
 }
 
+// The seed has 100 ms between the regions, devices and AMQP's queues.
+Test(sim_system, switches_pause_briefly_between_distant_regions) {
+    const struct act *change = standby_act_find("switch the namespace");
+    const struct plan plan = {.seed = 7200036,
+                              .features = STANDBY_FEATURES,
+                              .traits = STANDBY | DISTANCE,
+                              .steps = {{standby_act_find("publish, mostly in the active region"),
+                                         EAST, .number = 11, .pause_ms = 3000},
+                                        {change, EAST, .number = 191, .pause_ms = 3000},
+                                        {change, EAST, .number = 183}},
+                              .step_count = 3};
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    cr_expect_eq(verdict.standby_reached[STANDBY_SWITCH], 3);
+}
+
 // THE ROUNDS
 
 static void one_namespace_stays_restored(void) {
