@@ -8,6 +8,7 @@
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/positions/arrival.h"
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/restore_hold.h"
 #include "broker/storage/log/cursor_numbers.h"
@@ -474,7 +475,9 @@ static bool section_admit(struct intake *self) {
         if (!section->has_items && told == (uint64_t)least && own < least) return false;
         if (section->is_admitted && told < (uint64_t)least && own <= least) return true;
     }
-    return section->is_admitted = arrival_admit(&section->arrival, self->subscription);
+    section->is_admitted = arrival_admit(&section->arrival, self->subscription);
+    if (section->is_admitted) replication_twin_note(self->subscription, &section->arrival.head);
+    return section->is_admitted;
 }
 
 static bool section_apply(struct intake *self) {

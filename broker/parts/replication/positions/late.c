@@ -8,6 +8,7 @@
 
 #define LATE "geminga.group.late"
 #define FOLLOWS_SINCE "geminga.group.followsSince"
+#define TWIN_LATE "geminga.group.twinLate"
 
 enum { SHARED_FLAGS = REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_OF_ACTIVE };
 
@@ -55,6 +56,13 @@ void replication_follower_note(struct broker_subscription *subscription) {
     if (record) epoch_store(subscription, FOLLOWS_SINCE, record->epoch);
 }
 
+void replication_twin_note(struct broker_subscription *subscription,
+                           const struct report_item *head) {
+    const int64_t number = (int64_t)head->subscription.late_epoch;
+    if (subscription->topic->settings.standby)
+        managed_cursor_set_number(subscription->cursor, TWIN_LATE, &number);
+}
+
 // A third cluster in the list of the topic has no record. A successor of a deleted subscription has
 // a higher epoch, but so has any subscription behind a promotion. A crash can leave a copy without
 // any mark.
@@ -65,6 +73,9 @@ bool replication_precedes(const struct broker_subscription *subscription,
     if (!record || !record->epoch) return false;
     const struct replication_group group = replication_group_load(subscription);
     if (group.epoch >= epoch_min && head->subscription.epoch > (uint64_t)group.epoch) return false;
+    int64_t twin_epoch;
+    if (managed_cursor_number(subscription->cursor, TWIN_LATE, &twin_epoch))
+        return (uint64_t)twin_epoch != late_epoch;
     return (replication_position_travels(subscription) || (group.flags & SHARED_FLAGS)) &&
            epoch_load(subscription, FOLLOWS_SINCE) < late_epoch;
 }

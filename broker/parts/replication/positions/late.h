@@ -1,7 +1,8 @@
 // A subscription of a standby namespace is LATE if it begins to travel behind some entries. It
 // counts them as acknowledged, and they may be the backlog of a namesake in the other cluster that
 // had not arrived. So that cluster takes its positions and its deletion only for a subscription
-// that it has made as a follower since: as a copy, or for a client of the standby.
+// that it has made as a follower since: as a copy, or for a client of the standby. A snapshot is in
+// an old epoch, so a subscription that has taken a report keeps to the late epoch in that report.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LATE_H
@@ -18,6 +19,9 @@ void replication_late_forget(struct broker_subscription *subscription);  // it w
 // The other cluster has just created the subscription, or a client has while this one is not
 // active.
 void replication_follower_note(struct broker_subscription *subscription);
+// The subscription has taken a report of the one that `head` names.
+void replication_twin_note(struct broker_subscription *subscription,
+                           const struct report_item *head);
 // Whether the subscription is older than the late one that `head` or a tombstone names.
 // `epoch_min`: see positions_epoch_min.
 bool replication_precedes(const struct broker_subscription *subscription,

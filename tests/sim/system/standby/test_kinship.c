@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
+#include "tests/sim/system/clients.h"
 #include "tests/sim/system/standby/script.h"
 
 #define ORDERS "/admin/v2/persistent/" SPACE "/orders"
@@ -168,4 +169,40 @@ Test(sim_system, kinship_of_a_late_subscription_holds_on_the_standby_and_in_its_
 
 Test(sim_system, kinship_of_a_late_subscription_spares_the_backlog_of_its_namesake) {
     script_check(created_again_at_the_end, WITHOUT_DEVICES, 0);
+}
+
+static unsigned forgetful, audited;
+
+static void audit_take(struct audience_place place, struct rt_bytes data) {
+    (void)oracle_identify(place, data);
+    audited++;
+}
+
+// The other cluster's copy of "audit" is from an epoch that the snapshot does not know.
+static void created_in_a_forgotten_epoch(void) {
+    const unsigned other = !forgetful;
+    CHECK(takes_message(EAST));
+    snapshot_take(forgetful);
+    switch_to(WEST);
+    if (forgetful == EAST) switch_to(EAST);
+    subscribe(forgetful, "audit", "?replicated=true");
+    switch_to(other);
+    regions_separate(true);
+    snapshot_start(forgetful);
+    subscribe_at_end(forgetful, "audit", "?replicated=true");
+    subscribe_at_end(forgetful, "new", "?replicated=true");
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(forgetful);
+    switch_to(other);
+    reader_start((struct audience_place){other, 0, READER}, "persistent://" SPACE "/orders",
+                 "audit", audit_take);
+    time_pass(SECONDS(5));
+    CHECK(audited == message_count);
+    CHECK(shows(other, STATUS_OF("new"), "true"));
+}
+
+Test(sim_system, kinship_of_a_late_subscription_does_not_rest_on_the_epoch_of_a_snapshot) {
+    for (forgetful = EAST; forgetful <= WEST; forgetful++)
+        script_check(created_in_a_forgotten_epoch, WITHOUT_DEVICES, 0);
 }
