@@ -4,16 +4,19 @@
 
 #include "broker/http/call/fields.h"
 #include "broker/http/standby/job.h"
+#include "broker/service/definitions/definitions.h"
 
 enum { ENDS_TRIES = 10, ALONE_TRIES = 20, PAUSE_MS = 50 };
 enum { SURE_MS = 3000, SURE_PAUSE_MS = 200 };
+enum { APPLY_TRIES = 100, APPLY_PAUSE_MS = 20 };
 // An active cluster that goes on without its standby gets ahead of all beats that it may have lost.
 #define BEAT_LEAP (UINT64_C(1) << 30)
 
 struct promote_call {
     struct standby_call base;
     bool is_forced;  // also if the other cluster answers, or objects
-    unsigned tries;
+    unsigned tries, apply_tries;
+    uint64_t barrier;
     uint64_t sure_by_ns;  // the end of the wait for the brokers; 0: the cluster was not active
 };
 
@@ -128,8 +131,20 @@ static void promote(struct standby_job *job) {
     standby_store(job, &wanted, on_promoted);
 }
 
+// A definition may still wait for its next try, although its topic or subscription has arrived.
+// Without it the active cluster could drop messages. A keeper that has failed stops no promotion.
+static void definitions_await(struct standby_job *job) {
+    struct promote_call *self = promote_of(job);
+    if (job->record.active[0] && !standby_is_active_here(job) &&
+        self->apply_tries++ < APPLY_TRIES &&
+        !broker_definitions_pass_local_barrier(job->site->service, job->space, self->barrier))
+        return standby_pause(job, APPLY_PAUSE_MS, definitions_await);
+    standby_exchange(job, promote);
+}
+
 static void promote_loaded(struct standby_job *job) {
-    if (standby_has_peer(job)) standby_exchange(job, promote);
+    promote_of(job)->barrier = rt_random_u64(rt_loop_random(job->site->topics->loop)) | 1;
+    if (standby_has_peer(job)) definitions_await(job);
 }
 
 static void post_promote(struct admin_call *call) {

@@ -80,10 +80,20 @@ void broker_definitions_note(struct broker_service *service, struct rt_bytes spa
 
 // REPORTS
 
+static bool barrier_pass(const struct broker_service *service, const char *space, uint64_t token,
+                         bool is_local) {
+    struct definitions_space *at = definitions_space_find(all_of(service), rt_bytes_of(space));
+    return at && at->table.is_loaded && definitions_space_pass_barrier(at, token, is_local);
+}
+
 bool broker_definitions_pass_barrier(const struct broker_service *service, const char *space,
                                      uint64_t token) {
-    struct definitions_space *at = definitions_space_find(all_of(service), rt_bytes_of(space));
-    return at && at->table.is_loaded && definitions_space_pass_barrier(at, token);
+    return barrier_pass(service, space, token, false);
+}
+
+bool broker_definitions_pass_local_barrier(const struct broker_service *service, const char *space,
+                                           uint64_t token) {
+    return barrier_pass(service, space, token, true);
 }
 
 bool broker_definitions_are_drained(const struct broker_service *service, const char *space,

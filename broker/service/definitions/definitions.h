@@ -107,6 +107,9 @@ void broker_definitions_note(struct broker_service *service, struct rt_bytes spa
 // later one gets the answer. Any broker.
 bool broker_definitions_pass_barrier(const struct broker_service *service, const char *space,
                                      uint64_t token);
+// The same without the other clusters, which may be unavailable.
+bool broker_definitions_pass_local_barrier(const struct broker_service *service, const char *space,
+                                           uint64_t token);
 // Whether `cluster` has stored every definition of the namespace that this broker knows of, and
 // the definitions that have arrived here are applied as far as they can be. Any broker.
 bool broker_definitions_are_drained(const struct broker_service *service, const char *space,

@@ -9,6 +9,8 @@
 #include "broker/storage/offload/custody.h"
 #include "broker/topic/topic.h"
 
+#define LOCAL_BARRIER "l"  // in front of the token of a barrier that needs no other cluster
+
 enum { TICK_MS = 1000, SCAN_MS = 10 * 60 * 1000, BARRIERS_MAX = 16 };
 
 struct definitions_space *definitions_space_find(const struct broker_definitions *all,
@@ -128,9 +130,9 @@ static json_t *barriers_copy(const struct definitions_space *self) {
     return json_is_object(stored) ? json_deep_copy(stored) : json_object();
 }
 
-bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t token) {
+bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t token, bool is_local) {
     char key[24];
-    snprintf(key, sizeof(key), "%" PRIu64, token);
+    snprintf(key, sizeof(key), "%s%" PRIu64, is_local ? LOCAL_BARRIER : "", token);
     const json_t *known =
         json_object_get(definitions_json(&self->table, DEFINITIONS_BARRIERS), key);
     if (known || self->is_writing) return json_is_true(known);
@@ -141,22 +143,30 @@ bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t tok
     return false;
 }
 
+static bool barriers_are_open(json_t *barriers) {
+    void *at = json_object_iter(barriers);
+    while (at && json_is_true(json_object_iter_value(at))) at = json_object_iter_next(barriers, at);
+    return at != NULL;
+}
+
 // The topic or subscription that a definition waits for may have arrived just before the barrier.
 // The other cluster may have been restored or installed anew since the last comparison.
 static void barriers_answer(struct definitions_space *self) {
     if (self->table.note_count || self->is_writing || !definitions_lanes_are_idle(self)) return;
     const json_t *stored = definitions_json(&self->table, DEFINITIONS_BARRIERS);
     json_t *barriers = barriers_copy(self);
-    for (void *at = json_object_iter(barriers); at; at = json_object_iter_next(barriers, at))
-        json_object_iter_set_new(barriers, at, json_true());
-    if (json_object_size(barriers) && !json_equal(barriers, stored)) {
+    if (barriers_are_open(barriers)) {
         const int64_t digest = broker_definition_digest(stored);
         if (self->retried != digest) {
             definitions_lanes_retry(self);
             definitions_peers_compare(self);
         }
         self->retried = digest;
-        if (definitions_lanes_are_idle(self) && definitions_peers_have_all(self))
+        for (void *at = json_object_iter(barriers); at; at = json_object_iter_next(barriers, at)) {
+            if (*json_object_iter_key(at) == *LOCAL_BARRIER || definitions_peers_have_all(self))
+                json_object_iter_set_new(barriers, at, json_true());
+        }
+        if (definitions_lanes_are_idle(self) && !json_equal(barriers, stored))
             return barriers_write(self, barriers);
     }
     json_decref(barriers);

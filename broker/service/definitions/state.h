@@ -150,7 +150,7 @@ int64_t definitions_period_ms(const struct definitions_space *self, bool since_a
 void definitions_space_close(struct definitions_space *self);
 void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
                             bool is_explicit);
-bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t token);
+bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t token, bool is_local);
 
 // survey.c
 

@@ -290,3 +290,38 @@ static void setting_removed_after_a_promotion(void) {
 Test(sim_system, switches_a_deposed_cluster_undoes_no_change_of_the_promoted_one) {
     script_check(setting_removed_after_a_promotion, WITHOUT_DEVICES, 0);
 }
+
+static void west_address_set(const char *port) {
+    char record[120];
+    snprintf(
+        record, sizeof(record),
+        "{\"serviceUrl\":\"http://x1.west:8080\",\"brokerServiceUrl\":\"pulsar://x1.west:%s\"}",
+        port);
+    rest_insist(EAST, "POST", record, "/admin/v2/clusters/west");
+}
+
+// The settings arrive long before their subscription, so west tries them only every few seconds.
+// Without them it would drop expired messages.
+static void promotion_right_after_a_subscription(void) {
+    const char *path = TOPICS_PATH "/orders/subscription/late";
+    west_address_set("1");
+    time_pass(SECONDS(3));
+    rest_insist(
+        EAST, "PUT",
+        "{\"ledgerId\":-1,\"entryId\":-1,\"properties\":{\"queue.expired\":\"deadLetter\"}}", "%s",
+        path);
+    time_pass(SECONDS(20));
+    CHECK(!shows(WEST, TOPICS_PATH "/orders/subscriptions", "late"));
+    west_address_set("6650");
+    for (unsigned i = 0; !shows(WEST, TOPICS_PATH "/orders/subscriptions", "late"); i++) {
+        CHECK(i < 1000);
+        time_pass(MILLISECONDS(20));
+    }
+    CHECK(roles_request(WEST, "promote?force=true") == 200);
+    CHECK(shows(WEST, TOPICS_PATH "/orders/subscription/late/properties", "deadLetter"));
+}
+
+Test(sim_system, switches_a_promotion_first_applies_the_definitions_that_have_arrived) {
+    script_check(promotion_right_after_a_subscription, WITHOUT_DEVICES, 0);
+    script_check(promotion_right_after_a_subscription, WITHOUT_DEVICES, WITH(TWO_BROKERS));
+}
