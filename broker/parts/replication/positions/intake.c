@@ -41,6 +41,7 @@ struct section {
     uint64_t position;                   // the subscription has consumed up to this ordinal
     struct entry_origin floors[FLOORS];  // `floor_count` of them are left to be applied
     size_t floor_count;
+    int64_t floor_start;  // the id of the start that says what the sender never had; 0: none
     uint64_t floored, floor_passed;  // the last message that they cover; how far that is known
     uint64_t at;                     // the search has looked at the entries in front of this one
     int64_t start;                   // the id, if the section tells a start
@@ -160,6 +161,7 @@ static void item_take(struct intake *self, const struct report_item *item) {
         return;
     case REPORT_FLOOR:
         if (section->floor_count < FLOORS) section->floors[section->floor_count++] = *origin;
+        section->floor_start = (int64_t)item->id;
         return;
     case REPORT_START: section->start = (int64_t)item->id; return item_keep(self, item);
     default: return item_keep(self, item);
@@ -251,7 +253,7 @@ static bool position_apply(struct intake *self, uint64_t position) {
     struct arrival *arrival = &self->section.arrival;
     struct broker_subscription *subscription = self->subscription;
     uint64_t *sifted = &self->traveller->sifted;
-    if (position <= self->acks->done) return true;
+    if (position <= self->acks->done || self->traveller->lacks_start) return true;
     uint64_t doubtful = replication_lacks_until(subscription, arrival->cluster, RT_BYTES(NULL, 0));
     if (doubtful <= self->acks->done) {
         arrival->has_moved |= range_ack(self, 1, position);
@@ -271,6 +273,11 @@ static bool position_apply(struct intake *self, uint64_t position) {
     return true;
 }
 
+static bool start_is_seen(const struct broker_subscription *subscription, int64_t id) {
+    int64_t seen = 0;
+    return managed_cursor_number(subscription->cursor, START_SEEN, &seen) && seen == id;
+}
+
 // Returns the last entry of the run that a floor covers, or 0.
 static uint64_t run_floored(const struct section *section, const struct origin_run *run) {
     for (size_t i = 0; run->kind == ORIGIN_NAMED && i < section->floor_count; i++) {
@@ -288,9 +295,10 @@ static bool floors_apply(struct intake *self) {
     struct section *section = &self->section;
     const uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic_of(self)->log));
     struct origin_run run;
-    if (topic_of(self)->settings.standby != BROKER_STANDBY_FOLLOWS) return true;
-    for (uint64_t at; section->floor_count &&
-                      (at = broker_acks_next_open(self->acks, section->floor_passed + 1)) <= last;
+    if (!section->floor_count || topic_of(self)->settings.standby != BROKER_STANDBY_FOLLOWS ||
+        (section->floor_start && !start_is_seen(self->subscription, section->floor_start)))
+        return position_apply(self, section->floored);
+    for (uint64_t at; (at = broker_acks_next_open(self->acks, section->floor_passed + 1)) <= last;
          section->floor_passed = run.last) {
         if (!run_find(self, at, &run)) return false;
         if (run.kind == ORIGIN_VOID) continue;
@@ -415,15 +423,13 @@ static bool start_apply(struct intake *self) {
     struct broker_subscription *subscription = self->subscription;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic_of(self)->log));
     struct origin_run run;
-    int64_t seen = 0;
     if (!subscription || !subscription->cursor) return true;
     // One that was made in an active cluster may begin to travel with the next section.
     if (!(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_OF_ACTIVE) &&
         (!replication_position_travels(subscription) ||
          positions_class_of(subscription) != section->arrival.head.subscription.class))
         return true;
-    if (managed_cursor_number(subscription->cursor, START_SEEN, &seen) && seen == section->start)
-        return true;
+    if (start_is_seen(subscription, section->start)) return true;
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     for (; (section->at = broker_acks_next_open(acks, section->at ? section->at : 1)) <= last &&
            !is_searched(section, section->at);
@@ -433,9 +439,17 @@ static bool start_apply(struct intake *self) {
         missed_match(self, &run);
         horizon_pass(section, &run);
     }
+    if (traveller_find(subscription)) traveller_find(subscription)->lacks_start = false;
     managed_cursor_set_number(subscription->cursor, START_SEEN, &section->start);
     replication_cursor_flush(subscription->cursor);
     return true;
+}
+
+// The entries cannot be read, so the sender may lack any of them.
+static void start_drop(struct intake *self) {
+    struct broker_subscription *subscription =
+        broker_topic_subscription(topic_of(self), self->section.arrival.head.bytes);
+    if (subscription && subscription->cursor) traveller_get(subscription)->lacks_start = true;
 }
 
 static void intake_run(struct intake *self);
@@ -580,6 +594,7 @@ void intake_read_ended(struct positions *positions, rt_err err) {
     if (err && positions->origins.read.first == self->wanted) {
         self->wanted = 0;
         if (pause_begin(self)) return;
+        if (self->section.start) start_drop(self);
         section_end(self);
     }
     intake_run(self);

@@ -62,7 +62,7 @@ struct report_item {
         } tally;
         uint64_t count;   // ACKED: entries. PARTIAL: messages of the entry
         uint64_t offset;  // KEEPS
-        uint64_t id;      // REQUEST, CONFIRMATION, START
+        uint64_t id;  // REQUEST, CONFIRMATION, START. FLOOR: that of the start; 0: there is none
     };
 };
 

@@ -175,7 +175,8 @@ static bool floors_tell(struct telling *self) {
     if ((self->wanted = floors_find(subscription, self->acks->done, floors))) return false;
     for (size_t i = 0; i < FLOORS; i++) {
         if (floors[i].position.ledger >= 0)
-            tell(self, &(struct report_item){REPORT_FLOOR, .origin = floors[i]});
+            tell(self,
+                 &(struct report_item){REPORT_FLOOR, floors[i], .id = start_id_of(subscription)});
     }
     return true;
 }

@@ -119,6 +119,15 @@ uint64_t start_tell(struct traveller *traveller) {
     return 0;
 }
 
+uint64_t start_id_of(const struct broker_subscription *subscription) {
+    int64_t id = 0;
+    for (size_t i = 0; i < SIDES; i++) {
+        if (replication_cursor_position(subscription->cursor, names[i].position).ledger >= 0)
+            (void)managed_cursor_number(subscription->cursor, ID, &id);
+    }
+    return (uint64_t)id;
+}
+
 // FLOORS
 
 // Of the replicator's cursor. The copies up to LAST, by position and date in their cluster, lie in

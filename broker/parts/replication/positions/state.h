@@ -44,6 +44,7 @@ struct traveller {
     struct {
         uint64_t passed, own, copies;
     } lack;
+    bool lacks_start;  // the last one that was told could not be applied, so only names count
     bool is_in_conflict;
     bool may_be_deleted;  // the active cluster has dropped tombstones, and has not named it since
     bool is_joined;       // a report has shown that the other cluster has the same subscription
@@ -164,6 +165,7 @@ void reporter_send(struct positions *self);
 // Adds the start of the subscription to the report as a section of its own, if that is due. Returns
 // the entry that has to be read first, or 0.
 uint64_t start_tell(struct traveller *traveller);
+uint64_t start_id_of(const struct broker_subscription *subscription);  // 0: none is told
 enum { FLOORS = 2 };
 // Notes where the copies end in the log, once the cluster is active and gets no more.
 void floors_note_copies(struct positions *self);
