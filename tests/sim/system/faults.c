@@ -255,8 +255,12 @@ static void begin_run(struct rt_sim_event *event, struct rt_sim *sim) {
 }
 
 void fault_begin(const struct step *step) {
+    fault_begin_after(step, 0);
+}
+
+void fault_begin_after(const struct step *step, uint64_t delay_ns) {
     struct fault *fault = &faults[fault_count++];
-    uint64_t delay_ns = step->number % 3 ? 0 : step->number * 20 * RT_NS_PER_US;
+    delay_ns += step->number % 3 ? 0 : step->number * 20 * RT_NS_PER_US;
     *fault = (struct fault){.step = *step,
                             .begin = {begin_run, "fault"},
                             .repair = {repair_run, "repair"},

@@ -123,6 +123,7 @@ void region_reinstall(unsigned region);
 void clients_disturb(unsigned region);
 const struct act *fault_draw_local(struct rt_random *random, uint64_t features);
 void fault_begin(const struct step *step);
+void fault_begin_after(const struct step *step, uint64_t delay_ns);
 void faults_await_begin(void);  // Some faults begin a few milliseconds after their step.
 void faults_await_repair(unsigned region);  // local ones
 void faults_repair_all(void);

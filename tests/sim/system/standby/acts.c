@@ -6,6 +6,7 @@
 #include "tests/sim/system/standby/standby.h"
 
 enum { PAUSE_MAX_MS = 5000, ACK_TRAVEL_MS = 300, LEFT_OPEN = 0 };
+enum { SWITCH_ROUND_TRIPS = 24 };  // from the request to the answer
 
 static json_int_t number_of(const char *member) {
     return json_integer_value(rest_json(member, NULL));
@@ -83,7 +84,8 @@ static void switch_with_consumer(const struct step *step) {
 }
 
 // A fault begins within the first 20 ms of the request, or the brokers are killed up to 200 ms
-// later. The operator then repeats the request, aborts it, or does nothing.
+// later; with a distance, at any of its round trips. The operator then repeats the request, aborts
+// it, or does nothing.
 static void switch_interrupt(const struct step *step) {
     struct rt_random random;
     struct step fault = *step;
@@ -93,8 +95,10 @@ static void switch_interrupt(const struct step *step) {
         rt_random_below(&random, 2) ? fault_draw_local(&random, 0) : act_find("kill a broker");
     fault.number = 3 * (unsigned)rt_random_below(&random, rt_random_below(&random, 2) ? 333 : 3333);
     jobs_stop_worker();
-    fault_begin(&fault);
-    if (switch_request(from, to)) return;
+    fault_begin_after(&fault, rt_random_between(&random, 0, round_trips_ns(SWITCH_ROUND_TRIPS)));
+    const bool has_switched = switch_request(from, to);
+    if (has_trait(DISTANCE)) faults_await_begin();
+    if (has_switched) return;
     run.verdict->standby_reached[STANDBY_INTERRUPTED]++;
     if (step->number % 3 == 0) return;
     faults_await_repair(fault.region);
