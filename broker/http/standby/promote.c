@@ -190,6 +190,7 @@ static void on_alone(struct standby_job *job) {
     struct promote_call *self = promote_of(job);
     const struct broker_standby wanted = {.epoch = broker_standby_latest_epoch(&job->record) + 1,
                                           .forced_epoch = job->record.forced_epoch,
+                                          .leap_epoch = job->record.leap_epoch,
                                           .is_peer_away = true};
     if (!self->base.objection) return standby_store_after_checks(job, &wanted, on_disabled);
     if (++self->tries < ALONE_TRIES && !job->trouble[0])

@@ -55,11 +55,15 @@ static int64_t original_offset(const struct broker_publish *publish) {
 }
 
 // AFTER A FORCED PROMOTION the first new message leaps over the offsets that the lost cluster may
-// have given out. The epoch is stored after that message, so a crash cannot omit the leap.
+// have given out. The epoch is stored after that message, so a crash cannot omit the leap. It
+// is due also if standby mode has been turned off meanwhile.
+
+static const struct broker_standby *record_of(const struct broker_topic *topic) {
+    return broker_namespace_standby(&topic->topics->spaces, &topic->name);
+}
 
 static uint64_t leap_epoch_of(const struct broker_topic *topic) {
-    const struct broker_standby *record =
-        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const struct broker_standby *record = record_of(topic);
     return record ? record->leap_epoch : 0;
 }
 
@@ -90,9 +94,7 @@ static void epoch_save(struct equal_offsets *self) {
 // Returns `next` behind the leap that is due, if there is one. The lost cluster may have had a
 // topic that is empty here, until a later switch has compared the two.
 static int64_t leap_end_of(const struct equal_offsets *self, int64_t next) {
-    const struct broker_topic *topic = self->part.topic;
-    const struct broker_standby *record =
-        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const struct broker_standby *record = record_of(self->part.topic);
     const uint64_t due = record ? record->leap_epoch : 0;
     if (due <= self->epoch || (!next && record->epoch > due)) return next;
     const int64_t first = EPOCH_BASE + (int64_t)due * OFFSETS_PER_TICK;
@@ -102,14 +104,22 @@ static int64_t leap_end_of(const struct equal_offsets *self, int64_t next) {
     return next + TAIL_LEAP + (int64_t)(due - self->epoch) * OFFSETS_PER_TICK;
 }
 
-// A leap also passes the offsets that a restore has lost. The floor of the restore, which has a
-// margin of an hour, could lie among the offsets of later epochs.
+// The floor of a restore has a margin, which soon after a promotion reaches into the offsets of
+// future epochs. The promotion or switch since the restore has passed the lost offsets without it.
+static bool floor_is_ahead(const struct broker_topic *topic, int64_t floor) {
+    const struct broker_standby *record = topic->settings.standby ? record_of(topic) : NULL;
+    if (!record || !record->leap_epoch) return false;
+    const int64_t age_ms = (int64_t)broker_stats_now_ms(topic->topics) - record->origin_ms;
+    return (floor - EPOCH_BASE) / OFFSETS_PER_TICK > age_ms / BROKER_STANDBY_TICK_MS;
+}
+
 static void promotion_leap(struct equal_offsets *self, struct broker_offsets *offsets,
                            const struct broker_publish *publish) {
     const int64_t end = leap_end_of(self, offsets->next);
     if (end != offsets->next) self->leaper = publish;
     offsets->next = end;
-    if (leap_epoch_of(self->part.topic)) offsets->floor = 0;
+    if (end < offsets->floor && floor_is_ahead(self->part.topic, offsets->floor))
+        offsets->floor = 0;
     epoch_take(self, leap_epoch_of(self->part.topic));
 }
 
@@ -211,9 +221,10 @@ static void equal_labels(struct broker_part *part, struct broker_publish *publis
     struct broker_offsets *offsets = broker_offsets_of(part->topic);
     const struct broker_entry_facts *facts = publish->facts;
     (void)fields;
-    if (!part->topic->settings.standby || !offsets || !offsets->is_known) return;
-    int64_t offset = original_offset(publish);
-    if (!facts->is_replicated && !facts->is_marker) promotion_leap(self, offsets, publish);
+    if (!offsets || !offsets->is_known) return;
+    const bool keeps_offset = facts->is_replicated && part->topic->settings.standby;
+    const int64_t offset = keeps_offset ? original_offset(publish) : -1;
+    if (!keeps_offset && !facts->is_marker) promotion_leap(self, offsets, publish);
     if (offset < 0) return;
     if (offset < offsets->next) return difference_note(self, offset, offsets->next);
     offsets->next = offset;
@@ -224,7 +235,7 @@ static void equal_stored(struct broker_part *part, struct broker_publish *publis
     struct equal_offsets *self = equal_of(part);
     if (self->leaper == publish && err) self->epoch = 0;  // the next message leaps
     if (self->leaper == publish) self->leaper = NULL;
-    if (!err && part->topic->settings.standby) epoch_save(self);
+    if (!err) epoch_save(self);
 }
 
 // THE TOPIC'S LIFE
@@ -250,8 +261,15 @@ static struct equal_offsets *equal_add(struct broker_topic *topic) {
     return self;
 }
 
+static bool may_leap(const struct broker_topic *topic) {
+    return leap_epoch_of(topic) && !broker_standby_exempts(&topic->name) &&
+           !broker_topic_is_internal(&topic->name);
+}
+
 static void equal_configure(struct broker_topic *topic) {
-    if (!topic->settings.standby || !topic->log || managed_ledger_is_shadow(topic->log)) return;
+    if (!topic->log || managed_ledger_is_shadow(topic->log) ||
+        (!topic->settings.standby && !may_leap(topic)))
+        return;
     struct broker_part *part = broker_part_of(topic, &broker_part_equal_offsets);
     struct equal_offsets *self = part ? equal_of(part) : equal_add(topic);
     if (topic->settings.standby == BROKER_STANDBY_ACTIVE) self->requested = 0;

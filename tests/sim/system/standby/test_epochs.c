@@ -91,6 +91,22 @@ Test(sim_system, epochs_of_promotions_have_higher_offsets_than_a_restored_cluste
     script_check(promoted_after_a_restore_of_the_active_cluster, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
+// East is lost with a tail, and the operator gives it up before west's first message.
+static void mode_ends_after_the_promotion(void) {
+    record_publish(EAST);
+    regions_separate(true);
+    record_publish(EAST);
+    promote(WEST);
+    standby_note_end();
+    CHECK(rest(WEST, "POST", NULL, STANDBY_PATH "/disable?force=true") == 200);
+    CHECK(rest(WEST, "PUT", NULL, TOPIC_PATH "/unload", "orders") / 100 == 2);
+    record_publish(WEST);
+}
+
+Test(sim_system, epochs_of_promotions_make_offsets_leap_also_when_the_mode_is_off) {
+    script_check(mode_ends_after_the_promotion, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
 static bool is_alone;
 
 static void active_forgets_messages(void) {
