@@ -28,6 +28,8 @@ enum { BROKER_STANDBY_NAME_MAX = 255, BROKER_STANDBY_TICK_MS = 64 };
 #define BROKER_STANDBY_EPOCH_MAX (UINT64_C(1) << 37)
 #define BROKER_STANDBY_BEAT_MAX (UINT64_C(1) << 52)
 #define BROKER_STANDBY_TIME_MAX (INT64_C(1) << 52)
+// The property of each topic that a cluster has had in the epoch of its forced promotion.
+#define BROKER_PROMOTED_PROPERTY "geminga.promoted"
 
 struct broker_standby {
     char active[BROKER_STANDBY_NAME_MAX + 1];  // "": standby mode is off

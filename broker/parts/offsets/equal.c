@@ -92,11 +92,14 @@ static void epoch_save(struct equal_offsets *self) {
 }
 
 // Returns `next` behind the leap that is due, if there is one. The lost cluster may have had a
-// topic that is empty here, until a later switch has compared the two.
+// topic that is empty here. Only one that is created in a later epoch counts as new.
 static int64_t leap_end_of(const struct equal_offsets *self, int64_t next) {
     const struct broker_standby *record = record_of(self->part.topic);
     const uint64_t due = record ? record->leap_epoch : 0;
-    if (due <= self->epoch || (!next && record->epoch > due)) return next;
+    if (due <= self->epoch) return next;
+    if (!next && record->epoch > due &&
+        !managed_ledger_property(self->part.topic->log, BROKER_PROMOTED_PROPERTY).size)
+        return 0;
     const int64_t first = EPOCH_BASE + (int64_t)due * OFFSETS_PER_TICK;
     if (next < first + UNSAVED_OFFSETS) return next > first ? next : first;
     // A wide gap has put the topic ahead of the epochs. The other cluster may have leaped from the

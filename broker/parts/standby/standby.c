@@ -23,8 +23,6 @@
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/queue_topic.h"
 
-#define PROMOTED_PROPERTY "geminga.promoted"
-
 enum {
     CLOSE_AGAIN_MS = 5,
     NEAR_ENTRIES = 10000  // of a backlog that a switch may have to send while producers wait
@@ -213,21 +211,21 @@ static void promotion_note(struct standby *self, uint64_t epoch) {
     if (self->is_noting) return;
     rt_buf_clear(&self->note);
     rt_buf_print(&self->note, "%" PRIu64 " ", epoch);
-    if (rt_bytes_starts_with(managed_ledger_property(topic->log, PROMOTED_PROPERTY),
+    if (rt_bytes_starts_with(managed_ledger_property(topic->log, BROKER_PROMOTED_PROPERTY),
                              rt_buf_bytes(&self->note)))
         return;
     rt_buf_print(&self->note, "%" PRId64 ":%" PRId64, last.ledger, last.entry);
     broker_dedup_torn_print(topic, &self->note);
     self->is_noting = true;
     broker_topic_hold(topic);
-    managed_ledger_set_property(topic->log, &self->op, RT_BYTES_LITERAL(PROMOTED_PROPERTY),
+    managed_ledger_set_property(topic->log, &self->op, RT_BYTES_LITERAL(BROKER_PROMOTED_PROPERTY),
                                 rt_buf_bytes(&self->note), on_noted);
 }
 
 struct rt_bytes broker_standby_end(const struct broker_topic *topic) {
     const struct standby *self = standby_of(topic);
     if (!self || self->is_noting || self->role != BROKER_STANDBY_ACTIVE) return RT_BYTES(NULL, 0);
-    struct rt_bytes note = managed_ledger_property(topic->log, PROMOTED_PROPERTY);
+    struct rt_bytes note = managed_ledger_property(topic->log, BROKER_PROMOTED_PROPERTY);
     const uint8_t *space = note.size ? memchr(note.data, ' ', note.size) : NULL;
     return space ? rt_bytes_skip(note, (size_t)(space - note.data) + 1) : RT_BYTES(NULL, 0);
 }

@@ -91,9 +91,11 @@ Test(sim_system, epochs_of_promotions_have_higher_offsets_than_a_restored_cluste
     script_check(promoted_after_a_restore_of_the_active_cluster, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
+static bool is_empty;  // the topic, in west
+
 // East is lost with a tail, and the operator gives it up before west's first message.
 static void mode_ends_after_the_promotion(void) {
-    record_publish(EAST);
+    if (!is_empty) record_publish(EAST);
     regions_separate(true);
     record_publish(EAST);
     promote(WEST);
@@ -104,6 +106,8 @@ static void mode_ends_after_the_promotion(void) {
 }
 
 Test(sim_system, epochs_of_promotions_make_offsets_leap_also_when_the_mode_is_off) {
+    script_check(mode_ends_after_the_promotion, WITHOUT_DEVICES, WITH(KAFKA));
+    is_empty = true;
     script_check(mode_ends_after_the_promotion, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
