@@ -84,8 +84,8 @@ static void switch_with_consumer(const struct step *step) {
 }
 
 // A fault begins within the first 20 ms of the request, or the brokers are killed up to 200 ms
-// later; with a distance, at any of its round trips. The operator then repeats the request, aborts
-// it, or does nothing.
+// later; with a distance, at any of its round trips, and also between the regions. The operator
+// then repeats the request, aborts it, or does nothing.
 static void switch_interrupt(const struct step *step) {
     struct rt_random random;
     struct step fault = *step;
@@ -94,8 +94,12 @@ static void switch_interrupt(const struct step *step) {
     fault.act =
         rt_random_below(&random, 2) ? fault_draw_local(&random, 0) : act_find("kill a broker");
     fault.number = 3 * (unsigned)rt_random_below(&random, rt_random_below(&random, 2) ? 333 : 3333);
+    const uint64_t delay_ns = rt_random_between(&random, 0, round_trips_ns(SWITCH_ROUND_TRIPS));
+    if (has_trait(DISTANCE) && rt_random_below(&random, 3) == 0)
+        fault.act = act_find(step->topic ? "reset the connections between the regions"
+                                         : "cut the regions apart");
     jobs_stop_worker();
-    fault_begin_after(&fault, rt_random_between(&random, 0, round_trips_ns(SWITCH_ROUND_TRIPS)));
+    fault_begin_after(&fault, delay_ns);
     const bool has_switched = switch_request(from, to);
     if (has_trait(DISTANCE)) faults_await_begin();
     if (has_switched) return;
