@@ -174,7 +174,9 @@ static const struct rt_option switch_options[] = {
                   "End a switch that was interrupted. Send it to the active cluster."),
     TIMEOUT_OPTION, JSON_OPTION, ADMIN_ACCESS_OPTIONS};
 static const struct rt_option promote_options[] = {
-    REGION_SWITCH("force", is_forced, "Promote this cluster although the active one answers."),
+    REGION_SWITCH("force", is_forced,
+                  "Promote this cluster although the active one answers. If this cluster takes "
+                  "itself for the active one and the other is unavailable, begin a new epoch."),
     JSON_OPTION, ADMIN_ACCESS_OPTIONS};
 static const struct rt_option_table standby_table = REGION_TABLE(standby_options),
                                     switch_table = REGION_TABLE(switch_options),

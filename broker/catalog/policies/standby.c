@@ -110,14 +110,14 @@ uint64_t broker_standby_latest_epoch(const struct broker_standby *standby) {
 // A clock that was put back hides how long the last epoch has lasted. One that is far ahead must
 // not use the epochs up.
 uint64_t broker_standby_promotion_epoch(const struct broker_standby *own, const char *local,
-                                        const char *peer, int64_t now_ms) {
-    enum { GUESSED_TICKS_MAX = 4096, ACTIVE_SLOWER = 16 };
+                                        const char *peer, int64_t now_ms, bool only_leaps) {
+    enum { GUESSED_TICKS_MAX = 4096, LEAP_SLOWER = 16 };
     const int64_t known = (int64_t)broker_standby_latest_epoch(own),
                   limit = BROKER_STANDBY_EPOCH_MAX / 2;
     const int64_t ticks = (now_ms - own->origin_ms) / BROKER_STANDBY_TICK_MS;
     int64_t passed = (ticks < limit ? ticks : limit) - known;
     if (passed < 0) passed = -passed < GUESSED_TICKS_MAX ? -passed : GUESSED_TICKS_MAX;
-    if (strcmp(own->active, local) == 0) passed /= ACTIVE_SLOWER;
+    if (only_leaps) passed /= LEAP_SLOWER;
     const uint64_t epoch = (uint64_t)(known + passed) + 1;
     return epoch + (epoch % 2 != (strcmp(local, peer) > 0));
 }

@@ -74,10 +74,10 @@ struct broker_standby broker_standby_follow(const struct broker_standby *own,
 
 uint64_t broker_standby_latest_epoch(const struct broker_standby *standby);  // or its leap epoch
 // Returns the epoch for a promotion of the cluster `local` at this time. It is even in one cluster
-// and odd in the other. The active cluster takes it only as its leap epoch, and counts a sixteenth
-// of the time: a promotion of its standby wins, and should have the higher offsets.
+// and odd in the other. `only_leaps`: it becomes only the leap epoch, and counts a sixteenth of the
+// time, since a promotion of the standby wins and should have the higher offsets.
 uint64_t broker_standby_promotion_epoch(const struct broker_standby *own, const char *local,
-                                        const char *peer, int64_t now_ms);
+                                        const char *peer, int64_t now_ms, bool only_leaps);
 // Returns the origin of the record that replaces `own`. No new epoch is ahead of the clock.
 int64_t broker_standby_origin_of(const struct broker_standby *own,
                                  const struct broker_standby *next, int64_t now_ms);

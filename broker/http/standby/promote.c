@@ -94,37 +94,51 @@ static bool peer_is_silent(const struct standby_job *job) {
     return !job->status || is_of_gateway;
 }
 
-// A cluster that is active already keeps its epoch. So if the other one was promoted meanwhile,
-// that wins when they meet. Its offsets leap if it may have lost its latest state.
+// Returns false after refusing the call. A restored cluster accepts no producers, and waits for the
+// promotion of its standby.
+static bool may_depose(struct standby_job *job) {
+    if (promote_of(job)->is_forced || json_is_true(json_object_get(job->answer, "isRestored")))
+        return true;
+    if (!job->trouble[0])
+        standby_refuse(job, 409,
+                       "Cluster %s is active and answers: 'geminga region switch' loses nothing. "
+                       "--force promotes this cluster all the same",
+                       job->peer);
+    else if (!peer_is_silent(job))
+        standby_refuse(
+            job, 409,
+            "%s. It may still serve producers. --force promotes this cluster all the same",
+            job->trouble);
+    else
+        return true;
+    return false;
+}
+
+// A cluster that only ends its wait for the other one keeps its epoch. So if that was promoted
+// meanwhile, it wins when they meet. But the record of a restored cluster may be from before a
+// change of roles, and only the operator knows that of a snapshot.
+static bool keeps_epoch(struct standby_job *job) {
+    return standby_is_active_here(job) &&
+           (!job->trouble[0] || (!job->record.is_restored && !promote_of(job)->is_forced));
+}
+
 static void promote(struct standby_job *job) {
     struct broker_standby wanted = job->record;
-    if (!is_on(job)) return;
+    if (!is_on(job) || (!standby_is_active_here(job) && !may_depose(job))) return;
+    const bool keeps = keeps_epoch(job);
     const uint64_t epoch = broker_standby_promotion_epoch(&job->record, job->site->cluster,
-                                                          job->peer, standby_now_ms(job));
+                                                          job->peer, standby_now_ms(job), keeps);
     promote_of(job)->sure_by_ns =
         standby_is_active_here(job) ? rt_loop_now(job->site->topics->loop) + SURE_MS * RT_NS_PER_MS
                                     : 0;
-    if (!standby_is_active_here(job)) {
-        // A restored cluster accepts no producers, and waits for this promotion.
-        bool is_forced =
-            promote_of(job)->is_forced || json_is_true(json_object_get(job->answer, "isRestored"));
-        if (!job->trouble[0] && !is_forced)
-            return standby_refuse(job, 409,
-                                  "Cluster %s is active and answers: 'geminga region switch' loses "
-                                  "nothing. --force promotes this cluster all the same",
-                                  job->peer);
-        if (!peer_is_silent(job) && !is_forced)
-            return standby_refuse(job, 409,
-                                  "%s. It may still serve producers. --force promotes this "
-                                  "cluster all the same",
-                                  job->trouble);
-        wanted = (struct broker_standby){
-            .epoch = epoch, .forced_epoch = epoch, .leap_epoch = epoch, .beat = 1};
-        snprintf(wanted.active, sizeof(wanted.active), "%s", job->site->cluster);
-    } else {
+    if (keeps) {
         if (job->trouble[0]) wanted.beat += BEAT_LEAP;
         if (wanted.is_restored || (job->trouble[0] && !wanted.is_peer_away))
             wanted.leap_epoch = epoch;
+    } else {
+        wanted = (struct broker_standby){
+            .epoch = epoch, .forced_epoch = epoch, .leap_epoch = epoch, .beat = 1};
+        snprintf(wanted.active, sizeof(wanted.active), "%s", job->site->cluster);
     }
     wanted.is_draining = wanted.is_restored = false;
     wanted.is_peer_away = job->trouble[0] != '\0';

@@ -67,8 +67,8 @@ Test(standby_records, promotions_of_the_two_clusters_never_have_the_same_epoch) 
     const struct broker_standby east = {"west", .epoch = 4, .origin_ms = ORIGIN_MS};
     const struct broker_standby west = {"east", .epoch = 5, .origin_ms = ORIGIN_MS};
     for (int64_t now_ms = ORIGIN_MS - 1000; now_ms < ORIGIN_MS + 1000; now_ms += 10) {
-        const uint64_t even = broker_standby_promotion_epoch(&east, "east", "west", now_ms);
-        const uint64_t odd = broker_standby_promotion_epoch(&west, "west", "east", now_ms);
+        const uint64_t even = broker_standby_promotion_epoch(&east, "east", "west", now_ms, false);
+        const uint64_t odd = broker_standby_promotion_epoch(&west, "west", "east", now_ms, false);
         cr_assert(even > east.epoch && even % 2 == 0 && odd > west.epoch && odd % 2 == 1);
     }
 }
@@ -76,13 +76,15 @@ Test(standby_records, promotions_of_the_two_clusters_never_have_the_same_epoch) 
 Test(standby_records, wrong_clocks_neither_repeat_nor_use_up_the_epochs) {
     struct broker_standby own = {"west", .epoch = 2, .origin_ms = ORIGIN_MS};
     struct broker_standby next = {"west", .epoch = MINUTE_TICKS};
-    cr_assert_gt(broker_standby_promotion_epoch(&own, "east", "west", 0), 4096);
-    cr_assert_lt(broker_standby_promotion_epoch(&own, "east", "west", BROKER_STANDBY_TIME_MAX),
-                 BROKER_STANDBY_EPOCH_MAX / 2 + 3);
+    cr_assert_gt(broker_standby_promotion_epoch(&own, "east", "west", 0, false), 4096);
+    cr_assert_lt(
+        broker_standby_promotion_epoch(&own, "east", "west", BROKER_STANDBY_TIME_MAX, false),
+        BROKER_STANDBY_EPOCH_MAX / 2 + 3);
     // The other cluster's clock has run a minute ahead.
     next.origin_ms = broker_standby_origin_of(&own, &next, ORIGIN_MS);
-    cr_assert_geq(broker_standby_promotion_epoch(&next, "east", "west", ORIGIN_MS + MINUTE_MS),
-                  2 * MINUTE_TICKS);
+    cr_assert_geq(
+        broker_standby_promotion_epoch(&next, "east", "west", ORIGIN_MS + MINUTE_MS, false),
+        2 * MINUTE_TICKS);
     cr_assert_eq(broker_standby_origin_of(&next, &next, 0), next.origin_ms);
 }
 

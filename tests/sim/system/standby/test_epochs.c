@@ -53,6 +53,31 @@ Test(sim_system, epochs_of_a_snapshot_of_the_standby_are_above_those_that_it_has
         script_check(standby_forgets_promotions, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
+static bool has_backup;
+
+// The operator knows east as the standby. Its state is from the time when it was active.
+static void standby_forgets_its_role(void) {
+    if (has_backup) CHECK(backup_take(EAST));
+    if (!has_backup) snapshot_take(EAST);
+    promote(WEST);
+    record_publish(WEST);
+    regions_separate(true);
+    if (has_backup) backup_start(EAST);
+    if (!has_backup) put_back(EAST);
+    CHECK(roles_request(EAST, has_backup ? "promote" : "promote?force=true") == 200);
+    adopt(EAST);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(shows(WEST, STANDBY_PATH, "\"active\":\"east\""));
+    record_publish(EAST);
+}
+
+Test(sim_system, epochs_begin_with_the_promotion_of_a_standby_that_takes_itself_for_active) {
+    script_check(standby_forgets_its_role, WITHOUT_DEVICES, WITH(KAFKA));
+    has_backup = true;
+    script_check(standby_forgets_its_role, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
 // East never hears of the first promotion.
 static void promoted_twice_alone(void) {
     snapshot_take(WEST);
@@ -121,10 +146,11 @@ static void active_forgets_messages(void) {
         record_publish(EAST);
         if (is_alone && !i) regions_separate(true);
         put_back(EAST);
-        promote(EAST);
+        adopt(EAST);
+        CHECK(roles_request(EAST, "promote") == 200 &&
+              !json_integer_value(rest_json("forcedEpoch", NULL)));
     }
     record_publish(EAST);
-    adopt(EAST);
     if (is_alone) regions_separate(false);
     time_pass(SECONDS(RECOVERY_S));
     CHECK(!log_has_awaited());
