@@ -45,6 +45,23 @@ const char *arrival_mark(const struct arrival *self) {
     return class == REPORT_OF_MIRROR ? BROKER_MIRROR_OFFSET : REPLICATION_SHARE_MARK;
 }
 
+// The mark of a share group is -1 from the creation of the cursor until here.
+static void group_note_copy(const struct arrival *self, struct broker_subscription *subscription) {
+    static const int64_t yes = 1;
+    const bool is_of_kafka =
+        subscription->is_mirror ||
+        rt_bytes_starts_with(self->head.bytes, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX));
+    const bool is_tentative = is_of_kafka && self->head.subscription.kinship != REPORT_IS_COMMON;
+    replication_group_flag(
+        subscription,
+        (is_tentative ? REPLICATION_GROUP_IS_TENTATIVE : REPLICATION_GROUP_IS_COMMON) |
+            REPLICATION_GROUP_IS_COPY | (subscription->is_mirror ? REPLICATION_GROUP_ADVANCES : 0),
+        true);
+    if (!subscription->is_mirror)
+        managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
+    replication_cursor_flush(subscription->cursor);
+}
+
 void arrival_created(const struct arrival *self, struct broker_subscription *subscription) {
     if (!subscription->cursor || positions_class_of(subscription) != self->head.subscription.class)
         return;
@@ -56,16 +73,20 @@ void arrival_created(const struct arrival *self, struct broker_subscription *sub
         (void)replicated_subscription_mark(subscription);
         return;
     }
-    const bool is_of_kafka =
-        subscription->is_mirror ||
-        rt_bytes_starts_with(self->head.bytes, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX));
-    const bool is_tentative = is_of_kafka && self->head.subscription.kinship != REPORT_IS_COMMON;
-    replication_group_flag(
-        subscription,
-        (is_tentative ? REPLICATION_GROUP_IS_TENTATIVE : REPLICATION_GROUP_IS_COMMON) |
-            REPLICATION_GROUP_IS_COPY | (subscription->is_mirror ? REPLICATION_GROUP_ADVANCES : 0),
-        true);
-    replication_cursor_flush(subscription->cursor);
+    group_note_copy(self, subscription);
+}
+
+// A crash can come between the creation of the cursor and its flags. Without a birth, the copy only
+// acknowledges less.
+void arrival_resume(const struct arrival *self, struct broker_subscription *subscription) {
+    int64_t mark = 0;
+    if (!subscription->cursor || self->head.subscription.class != REPORT_OF_SHARE_GROUP ||
+        !managed_cursor_number(subscription->cursor, REPLICATION_SHARE_MARK, &mark) || mark > 0 ||
+        positions_lead(subscription->topic))
+        return;
+    replication_follower_note(subscription);
+    replication_start_note(subscription);
+    group_note_copy(self, subscription);
 }
 
 // The group begins again at the start of the log, and the sender tells it all that it has consumed.

@@ -19,6 +19,8 @@ void arrival_note_deletion(const struct arrival *self, struct broker_topic *topi
 void arrival_take_tombstone(struct broker_topic *topic, const struct report_item *item);
 const char *arrival_mark(const struct arrival *self);  // for struct broker_wait
 void arrival_created(const struct arrival *self, struct broker_subscription *subscription);
+// Completes a copy whose creation was interrupted.
+void arrival_resume(const struct arrival *self, struct broker_subscription *subscription);
 // Returns whether the acknowledgements of the section count. It may be called again.
 bool arrival_admit(const struct arrival *self, struct broker_subscription *subscription);
 // Some of them were applied, or with `is_done` all.

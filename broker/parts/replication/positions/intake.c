@@ -502,6 +502,7 @@ static bool section_apply(struct intake *self) {
     if (self->subscription->is_fenced) return !pause_begin(self);
     if (traveller_find(self->subscription))
         traveller_find(self->subscription)->may_be_deleted = false;
+    arrival_resume(arrival, self->subscription);
     if (!section_admit(self)) return true;
     self->traveller = traveller_get(self->subscription);
     traveller_look(self->traveller);

@@ -100,6 +100,32 @@ Test(sim_system, kinship_that_is_not_known_lets_no_filter_travel) {
     text_check(text);
 }
 
+// West's broker is killed between the creation of a copy's cursor and the write of its flags.
+Test(sim_system, kinship_of_a_copy_outlasts_a_kill_during_its_creation) {
+    static char text[] =
+        "seed 7700341:\n"
+        "  features: production's shape, authorization, a standby, deduplication, delays, "
+        "schemas, transactions, retention, replication, replicated subscriptions, retention by "
+        "a global policy, shadows, two brokers, nng, bookies with shards, direct writes of all "
+        "entries, a proxy, queues, settings in the namespace, split, expiry, expired messages "
+        "as dead letters, retries, time-outs of acknowledgements, half messages, changes of "
+        "settings\n"
+        "   1. east: prepare, mostly in the active region (orders, number 57), wait 30 ms\n"
+        "   2. east: publish, mostly in the active region (orders-eu, number 480), wait 1200 ms\n"
+        "   3. east: send dead letters back, mostly in the active region (orders-eu, number "
+        "747), wait 300 ms\n"
+        "   4. east: promote the region (orders-eu, number 30), faults for 3000 ms, wait 3500 "
+        "ms\n"
+        "   5. east: switch retries off or on (orders, number 21), wait 100 ms\n"
+        "   6. east: install the standby anew (orders, number 461), faults for 100 ms, wait 1 "
+        "ms\n"
+        "   7. west: unload (orders-eu, number 324), wait 100 ms\n"
+        "   8. east: back up the standby, and restore it (orders, number 616), faults for 1 ms,"
+        " wait 30 ms\n"
+        "   9. west: interrupt a switch by a fault (orders, number 206), faults for 1000 ms\n";
+    text_check(text);
+}
+
 // LATE SUBSCRIPTIONS
 
 static void subscribe_at_end(unsigned region, const char *name, const char *query) {
