@@ -156,8 +156,7 @@ static void is_serving(struct broker_node *node) {
     broker_resolve_set_client(node->services[0], client);
     broker_extensible_start(node->extensible, node->owners, client, &node->load_settings);
     rate_shares_open(node);
-    node->sites[0].tenant_meter = broker_tenant_meter_open(
-        node->services[0], node->options.is_alone ? NULL : node_broker_id(node));
+    node->sites[0].tenant_meter = broker_tenant_meter_open(node->services[0], node_broker_id(node));
     node_balance_open(node);
     node_backups_open(node);
     for (unsigned i = 0; i < node->part_count; i++)

@@ -195,7 +195,7 @@ struct broker_tenant_meter *broker_tenant_meter_open(struct broker_service *serv
                                                      const char *broker_id) {
     struct broker_tenant_meter *meter = RT_NEW(struct broker_tenant_meter);
     meter->service = service;
-    meter->broker_id = broker_id ? rt_strdup(broker_id) : NULL;
+    meter->broker_id = rt_strdup(broker_id);
     meter->is_list_outdated = true;
     meter->hurry = meter_hurry;
     meter->hook.close = on_service_closing;

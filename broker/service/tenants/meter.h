@@ -10,7 +10,7 @@
 
 struct broker_tenant_meter;
 
-// The meter ends with the service. `broker_id` is copied; NULL: there are no other brokers.
+// The meter ends with the service. `broker_id` is copied.
 struct broker_tenant_meter *broker_tenant_meter_open(struct broker_service *service,
                                                      const char *broker_id);
 

@@ -8,8 +8,10 @@
 //
 // A report of another version, or an invalid one, counts as far as it can be read.
 //
-// The clients of a killed broker come to the others long before its session ends. So a report with
-// connections is written in every round, and they do not count once it is stale.
+// The clients and shards of a killed broker come to the others long before its session ends. So a
+// report with connections or bytes outside of topics is written in every round, and these do not
+// count once it is stale, or its broker is known to be dead.
+#include "broker/cluster/owners/peers.h"
 #include "broker/service/tenants/state.h"
 
 #define ROOT "/loadbalance/geminga-tenants"
@@ -18,19 +20,20 @@
 enum { VERSION = 1, EMPTY_REPORT_SIZE = 2, REPORT_BYTES_MAX = 900 << 10, HELD_BITS_MAX = 56 };
 enum { STALE_PAUSES = 3 };
 
-// Returns whether the report has connections.
+// Returns whether the report has figures that go stale.
 static bool report_write(const struct broker_tenant_meter *meter, struct rt_buf *report) {
     struct rt_writer w = rt_writer_into(report);
-    bool has_connections = false;
+    bool goes_stale = false;
     rt_write_u8(&w, VERSION);
     for (const struct meter_tenant *at = meter->tenants; at; at = at->hh.next) {
         if (!at->account) continue;
         const int64_t connections = rt_quota_get(at->account, RT_QUOTA_CONNECTIONS).held;
-        has_connections |= connections != 0;
+        const int64_t bytes = rt_quota_get(at->account, RT_QUOTA_STORED_BYTES).held;
+        goes_stale |= connections || bytes;
         rt_write_varint(&w, strlen(at->name));
         rt_write_bytes(&w, rt_bytes_of(at->name));
         rt_write_varint(&w, (uint64_t)connections);
-        rt_write_varint(&w, (uint64_t)rt_quota_get(at->account, RT_QUOTA_STORED_BYTES).held);
+        rt_write_varint(&w, (uint64_t)bytes);
     }
     rt_write_varint(&w, 0);
     for (const struct meter_figure *at = meter->sizes; at && report->size < REPORT_BYTES_MAX;
@@ -38,7 +41,7 @@ static bool report_write(const struct broker_tenant_meter *meter, struct rt_buf 
         rt_write_be64(&w, at->key);
         rt_write_varint(&w, at->value);
     }
-    return has_connections;
+    return goes_stale;
 }
 
 void meter_report_read(struct broker_tenant_meter *meter, struct rt_bytes report, bool is_stale) {
@@ -48,8 +51,8 @@ void meter_report_read(struct broker_tenant_meter *meter, struct rt_bytes report
         struct meter_tenant *tenant = meter_tenant_find(meter, rt_read_bytes(&r, size));
         uint64_t connections = rt_read_varint(&r), bytes = rt_read_varint(&r);
         if (rt_reader_failed(&r) || (connections | bytes) >> HELD_BITS_MAX) return;
-        if (!tenant) continue;
-        if (!is_stale) meter_use_add(tenant, RT_QUOTA_CONNECTIONS, connections);
+        if (!tenant || is_stale) continue;
+        meter_use_add(tenant, RT_QUOTA_CONNECTIONS, connections);
         meter_use_add(tenant, RT_QUOTA_STORED_BYTES, bytes);
     }
     while (rt_reader_left(&r)) {
@@ -98,13 +101,22 @@ void meter_reporters_forget(struct broker_tenant_meter *meter, uint64_t before_n
     }
 }
 
+static bool is_of_dead_broker(const struct broker_service *service,
+                              const struct meta_record_op *read) {
+    return !service->is_closing && !broker_service_is_stopping(service) &&
+           broker_liveness_is_dead(&broker_owners_peers(service->topics->owners)->liveness,
+                                   read->session);
+}
+
 static void next_read(struct broker_tenant_meter *meter);
 
 static void on_report(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     if (err && err != RT_ENOTFOUND) return meter->then(meter, err);
     const struct rt_bytes name = meter->reading.names[meter->reading.count];
-    if (!err) meter_report_read(meter, op->data, staleness_note(meter, name, op));
+    if (!err)
+        meter_report_read(meter, op->data,
+                          staleness_note(meter, name, op) || is_of_dead_broker(meter->service, op));
     next_read(meter);
 }
 
@@ -140,11 +152,11 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND) return meter->then(meter, err);
     meter->reading = (struct meter_reading){op->names, err ? 0 : op->name_count};
     for (size_t i = 0; i < meter->reading.count; i++) has_own |= rt_bytes_equal(op->names[i], own);
-    const bool has_connections = report_write(meter, &report);
+    const bool goes_stale = report_write(meter, &report);
     bool is_same = rt_bytes_equal(rt_buf_bytes(&report), rt_buf_bytes(&meter->report));
     rt_buf_fini(&meter->report);
     meter->report = report;
-    if (has_own && is_same && !has_connections) return next_read(meter);
+    if (has_own && is_same && !goes_stale) return next_read(meter);
     if (has_own)
         meta_record_write(records, op, path_of(meter, own), rt_buf_bytes(&report), -1, on_stored);
     else
@@ -153,7 +165,6 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
 }
 
 void meter_reports_exchange(struct broker_tenant_meter *meter, meter_step_fn *then) {
-    if (!meter->broker_id) return then(meter, RT_OK);
     meter->then = then;
     meta_record_list(broker_service_records(meter->service), &meter->op, RT_BYTES_LITERAL(ROOT),
                      &meter->arena, NULL, on_listed);

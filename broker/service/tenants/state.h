@@ -127,7 +127,7 @@ static inline void meter_figure_add(struct meter_figure **all, struct rt_arena *
 struct meter_tenant *meter_tenant_get(struct broker_tenant_meter *meter, struct rt_bytes name);
 void meter_tenant_free(struct meter_tenant *tenant);
 
-// reports.c. Adds a report to the figures of the round; a stale one without its connections.
+// reports.c. Adds a report to the figures of the round; of a stale one only its topics.
 void meter_report_read(struct broker_tenant_meter *meter, struct rt_bytes report, bool is_stale);
 // Forgets the brokers whose report was last read before that time.
 void meter_reporters_forget(struct broker_tenant_meter *meter, uint64_t before_ns);

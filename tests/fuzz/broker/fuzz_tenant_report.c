@@ -31,6 +31,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         assert(one.of[kind] >= 0 && one.of[kind] <= many.of[kind] &&
                many.of[kind] <= INT64_MAX / 2);
     assert(!many.of[RT_QUOTA_TOPICS] && !stale.of[RT_QUOTA_CONNECTIONS]);
-    assert(stale.of[RT_QUOTA_STORED_BYTES] == one.of[RT_QUOTA_STORED_BYTES]);
+    assert(stale.of[RT_QUOTA_STORED_BYTES] <= one.of[RT_QUOTA_STORED_BYTES]);
     return 0;
 }

@@ -6,9 +6,11 @@ import json
 import os
 import signal
 import subprocess
+import types
 import unittest
 
 import confluent_kafka.admin
+import kazoo.client
 import paho.mqtt.client as paho
 import pika
 import pulsar
@@ -16,6 +18,7 @@ import pulsar
 from tests.interop.listeners.test_pulsar_access import token
 from tests.interop.support import teams
 from tests.interop.support.all_listeners import AllListeners
+from tests.interop.support.brokers import Address, Broker
 from tests.interop.support.protocol_clients import CLIENTS, PATIENCE_S, Message, Refused
 from tests.interop.support.secured_brokers import SecuredBrokers
 from tests.interop.support.servers import free_ports, program, wait_until
@@ -292,3 +295,51 @@ class TwoBrokers(unittest.TestCase):
         await_count(1)
         connect(judge)
         self.assertIn(killed.name, cluster.ask(judge, "GET", f"brokers/{clusters[0]}"))
+
+    def test_the_sessions_of_a_killed_broker_count_once_before_its_session_ends(self):
+        cluster = SecuredBrokers(self)
+
+        def add(mqtt_port):
+            broker = cluster.add(f"mqttListeners=mqtt://127.0.0.1:{mqtt_port}/shop/space",
+                                 "metadataStoreSessionTimeoutMillis=60000")
+            broker.mqtt_ports = {"shop/space": mqtt_port}
+            return broker
+
+        def await_copies(broker):
+            wait_until("topic and session count",
+                       lambda: cluster.ask(broker, "GET", "tenants/shop/limits")["used"]["storedBytes"] // 10000 == 12)
+
+        killed = add(*free_ports(1))
+        clusters = cluster.ask(killed, "GET", "clusters")
+        cluster.ask(killed, "PUT", "tenants/shop", {"adminRoles": ["owner"], "allowedClusters": clusters})
+        cluster.ask(killed, "PUT", "namespaces/shop/space", {"bundles": {"numBundles": 1}})
+        cluster.ask(killed, "POST", "tenants/shop/limits", {"storedBytes": 1000000})
+        cluster.ask(killed, "POST", "namespaces/shop/space/retention",
+                    {"retentionTimeInMinutes": -1, "retentionSizeInMB": -1})
+        with CLIENTS["mqtt"](killed, "shop/space/a", OWNER) as device:
+            device.subscribe("s")
+        with CLIENTS["mqtt"](killed, "shop/space/a", OWNER) as sender:
+            sender.send(Message(os.urandom(60000)))
+        judge = add(*free_ports(1))
+        await_copies(judge)
+        killed.end(signal.SIGKILL)
+        session = "/admin/v3/mqtt/shop/space/session?clientId=a-s"
+        wait_until("the shard has moved",
+                   lambda: teams.request(judge.address.http_port, "GET", session, None, "owner")[0] == 200)
+        await_copies(judge)
+        metadata = kazoo.client.KazooClient(cluster.cluster.meta.hosts)
+        self.addCleanup(metadata.close)
+        self.addCleanup(metadata.stop)
+        metadata.start()
+        self.assertIn(killed.name, metadata.get_children("/loadbalance/geminga-tenants"))
+
+    def test_a_standalone_and_a_second_broker_count_together(self):
+        server = self.enterContext(AllListeners())
+        metadata = types.SimpleNamespace(meta=types.SimpleNamespace(hosts=server.meta))
+        second = Broker(metadata, Address(), ["clusterName=standalone"])
+        self.addCleanup(second.close)
+        second.start()
+        server.ask("POST", "tenants/public/limits", {"connections": 5})
+        self.assertTrue(self.enterContext(CLIENTS["amqp"](server, "public/default/a")).channel.is_open)
+        wait_until("the second broker counts the standalone's connection",
+                   lambda: second.address.ask("GET", "tenants/public/limits")["used"]["connections"] == 1)
