@@ -292,6 +292,22 @@ void commit_fetch(struct kafka_process *process, unsigned partition, channel_ans
                  answered);
 }
 
+// A time to live or a quota may have taken records from the replicator. The group has gone on
+// behind them in the other region, and its offset cannot leave them open.
+static void travelled_gap_check(const struct channel *channel, int64_t first, int64_t end) {
+    const unsigned region = channel->process->region;
+    for (int64_t next; first < end; first = next + 1) {
+        next = end;
+        EACH_RECORD(known, log_of(channel)) {
+            const struct message *message = known->message;
+            if (known->offset >= first && known->offset < next && message->region == region &&
+                message->in[region].may_be_dropped && !message->in[!region].position.is_known)
+                next = known->offset;
+        }
+        offsets_check_gap(channel, first, next);
+    }
+}
+
 // After a switch the region may have made the commit anew: without its metadata, and at the first
 // record that was neither consumed nor deleted. Returns the commit that it stands for, or NULL.
 static const struct commit *commit_find_travelled(const struct kafka_process *process,
@@ -306,7 +322,7 @@ static const struct commit *commit_find_travelled(const struct kafka_process *pr
         if (c->offset > offset) continue;
         const int64_t purged = log_of(channel)->purged;
         if (!offsets_may_be_purged(channel, c->offset, offset))
-            offsets_check_gap(channel, c->offset > purged ? c->offset : purged, offset);
+            travelled_gap_check(channel, c->offset > purged ? c->offset : purged, offset);
         return c;
     }
     // A group that has passed no record, but only markers and unsent ones, travels at the start.
