@@ -251,8 +251,8 @@ bool store_has_worked_since(uint64_t time_ns) {
     return store.state == STORE_WORKS && store.repaired_ns <= time_ns;
 }
 
-bool store_has_failed_read_since(uint64_t time_ns) {
-    return store.failed_read_ns > time_ns;
+uint64_t store_failed_read_end(void) {
+    return store.failed_read_ns;
 }
 
 void store_back_up(unsigned region) {

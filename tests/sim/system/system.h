@@ -247,7 +247,8 @@ enum store_state { STORE_WORKS, STORE_REFUSES, STORE_HANGS, STORE_HIDES_OBJECTS 
 void store_open(void);
 void store_set(enum store_state state);
 bool store_has_worked_since(uint64_t time_ns);
-bool store_has_failed_read_since(uint64_t time_ns);  // of an offloaded object, or let one hang
+// Of the reads of offloaded objects that a fault has hit. One that hangs outlasts the repair.
+uint64_t store_failed_read_end(void);
 // A backup of a region includes its objects. A restore or a new installation forgets objects, which
 // nobody has to delete then.
 void store_back_up(unsigned region);

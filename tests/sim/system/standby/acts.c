@@ -40,6 +40,15 @@ static bool switch_request(unsigned asked, unsigned to) {
     return true;
 }
 
+// Entries whose positions travel may be offloaded. If a read has failed during the pause, the time
+// counts from the store's repair, or from the time-out of a read that has hung.
+static bool store_has_held_pause(void) {
+    const uint64_t end_ns = store_failed_read_end();
+    const uint64_t due_ns = now_ns() - MILLISECONDS(PAUSE_MAX_MS);
+    if (end_ns <= now_ns() - MILLISECONDS(number_of("pauseMs"))) return false;
+    return !store_has_worked_since(due_ns) || (end_ns > due_ns && end_ns <= now_ns());
+}
+
 // The consumer of the replicated subscription stops before the switch, and goes on in the other
 // region. It gets nothing that it had acknowledged.
 static void switch_with_consumer(const struct step *step) {
@@ -66,10 +75,7 @@ static void switch_with_consumer(const struct step *step) {
     if (!switch_request(step->region, to)) return;
     // A quota that refuses producers holds replication up.
     bool is_held = oracle_limits(EAST).refuses || oracle_limits(WEST).refuses;
-    // Entries whose positions travel may be offloaded. If a read has failed during the pause, the
-    // time counts from the store's repair.
-    is_held |= store_has_failed_read_since(now_ns() - MILLISECONDS(number_of("pauseMs"))) &&
-               !store_has_worked_since(now_ns() - MILLISECONDS(PAUSE_MAX_MS));
+    is_held |= store_has_held_pause();
     if (number_of("pauseMs") > PAUSE_MAX_MS && !is_held && standby_was_calm(began_ns))
         rule_broken("a switch pauses briefly", "%.200s", rest_text());
     roamer_move(topic);

@@ -18,6 +18,7 @@ static struct {
     struct origin sent_back[2];  // by that region: from its first call to the end of its last
 } notes[MESSAGES_MAX];
 static unsigned noted_count;
+static bool has_doubted_sending_back;
 
 static struct {
     bool is_deposed;  // it may still act as the active region, although the other one was promoted
@@ -70,6 +71,13 @@ void standby_note_messages(void) {
     }
 }
 
+// The promoted region may lack the letter that was sent back, which is then unsent. Or it may lack
+// the acknowledgement of the dead letter, which can then be sent back again.
+static void sending_back_doubt(struct message *message, unsigned region) {
+    notes[message - messages].may_have_unsent_copy = true;
+    message->in[region].may_die_twice = has_doubted_sending_back = true;
+}
+
 // A dead letter that is sent back is a new message of its region, with the number of the old one.
 // An incomplete call may go on for a while.
 void standby_note_sending_back(struct audience_place place, uint64_t asked_ns, bool is_complete) {
@@ -77,13 +85,13 @@ void standby_note_sending_back(struct audience_place place, uint64_t asked_ns, b
     uint64_t stored_ns = now_ns();
     if (standby_is_passive_since(region, asked_ns)) return;
     if (!is_complete && oracle_calm_ns(region) > stored_ns) stored_ns = oracle_calm_ns(region);
-    for (const struct message *m = messages; m < messages + message_count; m++) {
+    for (struct message *m = messages; m < messages + message_count; m++) {
         struct origin *letter = &notes[m - messages].sent_back[region];
         if (m->topic != place.topic) continue;
         if (!m->in[region].is_dead_letter && !queue_may_be_given_up(m, place)) continue;
         *letter =
             (struct origin){region, letter->message ? letter->sent_ns : asked_ns, stored_ns, m};
-        notes[m - messages].may_have_unsent_copy |= regions[region].is_deposed;
+        if (regions[region].is_deposed) sending_back_doubt(m, region);
     }
 }
 
@@ -190,12 +198,12 @@ static bool may_lack_second_copy(const struct message *message, unsigned region)
            !copies_exist_in(region, copies_origin_of(message));
 }
 
-static bool may_lack_sent_back(const struct message *message, unsigned region) {
+static void sendings_back_check(struct message *message, unsigned promoted) {
     const struct origin *letters = notes[message - messages].sent_back;
     for (unsigned r = 0; r < 2; r++) {
-        if (letters[r].message && !copies_exist_in(region, letters[r])) return true;
+        if (letters[r].message && !copies_exist_in(promoted, letters[r]))
+            sending_back_doubt(message, r);
     }
-    return false;
 }
 
 // A half message is delivered in whichever region gets its commit.
@@ -210,8 +218,8 @@ void standby_note_promotion(unsigned to) {
         if (m->region == to) notes[m - messages].is_late = false;
         notes[m - messages].is_contested |= regions[to].is_deposed && !is_stored_in(m, !to);
         if (m->is_half || !is_stored_in(m, to)) unsent_allow(m);
-        notes[m - messages].may_have_unsent_copy |=
-            may_lack_second_copy(m, to) || may_lack_sent_back(m, to);
+        notes[m - messages].may_have_unsent_copy |= may_lack_second_copy(m, to);
+        sendings_back_check(m, to);
     }
 }
 
@@ -235,19 +243,31 @@ static void letter_take(struct audience_place place, struct rt_bytes data) {
     oracle_identify(place, data)->in[place.region].is_dead_letter = true;
 }
 
+static void unsent_take(struct audience_place place, struct rt_bytes data) {
+    struct message *message = oracle_identify(place, data);
+    if (message->txn && (message->txn->state == TXN_OPEN || message->txn->state == TXN_ABORTED))
+        rule_broken("only what was committed arrives", "%s is unsent", message_text(message));
+    notes[message - messages].is_unsent[place.region] = true;
+    if (notes[message - messages].sent_back[place.region].message)
+        message->in[place.region].is_dead_letter = true;
+}
+
+static void unsent_read(void) {
+    static bool has_begun;
+    for (unsigned i = 0; i < 2 * TOPICS && !has_begun; i++)
+        unsent_reader_start((struct audience_place){i / TOPICS, i % TOPICS, READER},
+                            topic_names[i % TOPICS], unsent_take);
+    has_begun = true;
+}
+
+// A letter that was sent back and then set aside is owed to its subscription no more.
 void standby_letters_read(void) {
     for (unsigned i = 0; i < 2 * TOPICS; i++) {
         const struct audience_place place = {i / TOPICS, i % TOPICS, DEAD_LETTERS};
         if (audience_exists(place) && standby_was_deposed_since(place.region, 0))
             unsent_reader_start(place, dead_letter_name(place), letter_take);
     }
-}
-
-static void unsent_take(struct audience_place place, struct rt_bytes data) {
-    const struct message *message = oracle_identify(place, data);
-    if (message->txn && (message->txn->state == TXN_OPEN || message->txn->state == TXN_ABORTED))
-        rule_broken("only what was committed arrives", "%s is unsent", message_text(message));
-    notes[message - messages].is_unsent[place.region] = true;
+    if (has_doubted_sending_back) unsent_read();
 }
 
 static bool may_be_dropped(const struct message *message) {
@@ -292,9 +312,7 @@ static bool may_be_unsent(const struct message *message) {
 }
 
 void standby_rules_check(void) {
-    for (unsigned i = 0; i < 2 * TOPICS; i++)
-        unsent_reader_start((struct audience_place){i / TOPICS, i % TOPICS, READER},
-                            topic_names[i % TOPICS], unsent_take);
+    unsent_read();
     time_pass(SECONDS(1));
     lack_await(unsent_lack_find);
     for (const struct message *m = messages; m < messages + message_count; m++) {

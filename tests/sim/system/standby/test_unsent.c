@@ -119,6 +119,27 @@ Test(sim_system, unsent_messages_include_dead_letters_that_were_sent_back) {
     cr_expect(verdict.standby_reached[STANDBY_UNSENT]);
 }
 
+// West is restored, so it lacks the letter. East's subscription is not owed an unsent message.
+Test(sim_system, unsent_letters_are_not_owed_to_their_subscription) {
+    const struct act *change = standby_act_find("switch the namespace");
+    const struct plan plan = {
+        .seed = 7601507,
+        .features = STANDBY_FEATURES | WITH(QUEUES) | WITH(SPLIT) | WITH(RETRIES),
+        .traits = STANDBY,
+        .steps = {{standby_act_find("consume from the Shared subscription"), EAST, .number = 879},
+                  {standby_act_find("publish, mostly in the active region"), EAST, .number = 677},
+                  {change, EAST, .number = 586},
+                  {change, EAST, .number = 935},
+                  {standby_act_find("back up the standby, and restore it"), EAST, .number = 671},
+                  {standby_act_find("send dead letters back, mostly in the active region"), EAST,
+                   .number = 92},
+                  {standby_act_find("promote the standby during an outage"), EAST, .number = 248}},
+        .step_count = 7};
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    cr_expect(verdict.standby_reached[STANDBY_UNSENT]);
+}
+
 // RESTORES
 
 // West's backup is older than east's refill, which has left a finished job out.
