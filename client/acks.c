@@ -100,6 +100,15 @@ void client_acks_forget_removed(struct client_acks *acks, const struct client_id
     if (ack && !ack->has_own && !rt_list_is_linked(&ack->due)) ack_free(acks, ack);
 }
 
+bool client_acks_has(const struct client_acks *acks, const struct client_id *id) {
+    const struct client_ack *ack = ack_find(acks, id);
+    int32_t index = id->batch_index;
+    if (!ack) return false;
+    if (ack->left == 0) return true;
+    return index >= 0 && index < ack->size &&
+           !(ack->words[index / WORD_BITS] >> index % WORD_BITS & 1);
+}
+
 // Drops acknowledgements that a cumulative one covers.
 static void forget_before(struct client_acks *acks, const struct client_id *id) {
     struct client_ack *ack, *next;

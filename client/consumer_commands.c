@@ -32,6 +32,7 @@ void client_acks_send(struct client_receiver *receiver) {
         ack_send(receiver, PROTO_PULSAR_ACK_CUMULATIVE, &up_to, 1);
     size_t count = client_acks_take(&receiver->acks, &receiver->arena, &ids);
     if (count) ack_send(receiver, PROTO_PULSAR_ACK_INDIVIDUAL, ids, count);
+    if (receiver->options->redeliver_max) client_prefetch_mark_spent(receiver, ids, count);
 }
 
 static void ack_due(struct rt_timer *timer) {
@@ -115,6 +116,7 @@ void client_receiver_redeliver_one(struct client_receiver *receiver, const struc
                                    bool is_lost) {
     if (client_receiver_keeps_order(receiver)) return client_receiver_redeliver(receiver);
     if (!client_link_is_ready(&receiver->link)) return;
+    if (id->batch_size > 1) client_acks_send(receiver);  // or their messages come again, too
     struct client_chunked_message *chunked =
         id->is_chunked ? client_chunk_assembly_find(&receiver->assembly, id) : NULL;
     const struct client_id *entries = chunked ? chunked->chunks : id;
@@ -134,26 +136,23 @@ static void negative_ack_drop(struct negative_ack *negative) {
     rt_free(negative);
 }
 
-static void id_add(struct proto_pulsar_id *ids, size_t *count, const struct client_id *id) {
-    struct proto_pulsar_id wire = {.ledger_id = (uint64_t)id->ledger,
-                                   .entry_id = (uint64_t)id->entry};
-    const struct proto_pulsar_id *last = *count ? &ids[*count - 1] : NULL;
-    if (last && last->ledger_id == wire.ledger_id && last->entry_id == wire.entry_id) return;
-    ids[(*count)++] = wire;
-}
-
-// Requests the redelivery of messages whose delay is over. Messages of a batch share an entry, so
-// an id equal to the previous one is not added again.
+// Requests the redelivery of messages whose delay is over. Messages of a batch share an entry and
+// come again together, so an id equal to the previous one is dropped even if it is not due.
 static void negative_acks_send(struct client_receiver *receiver, size_t room) {
     uint64_t now = rt_loop_now(receiver->link.client->loop);
     struct proto_pulsar_id *ids;
     size_t count = 0;
+    client_acks_send(receiver);  // or acknowledged messages of these batches come again, too
     rt_arena_clear(&receiver->arena);
     ids = rt_arena_zero(&receiver->arena, room, sizeof(*ids));
     rt_list_each_safe (node, &receiver->negative_acks) {
         struct negative_ack *negative = rt_container_of(node, struct negative_ack, link);
-        if (negative->due_ns > now) break;
-        id_add(ids, &count, &negative->id);
+        const struct proto_pulsar_id wire = {.ledger_id = (uint64_t)negative->id.ledger,
+                                             .entry_id = (uint64_t)negative->id.entry};
+        bool is_repeated = count && ids[count - 1].ledger_id == wire.ledger_id &&
+                           ids[count - 1].entry_id == wire.entry_id;
+        if (!is_repeated && negative->due_ns > now) break;
+        if (!is_repeated) ids[count++] = wire;
         negative_ack_drop(negative);
     }
     if (!client_link_is_ready(&receiver->link)) return;

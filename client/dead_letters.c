@@ -14,8 +14,9 @@ struct letter_key {
 
 struct letter {
     struct letter_key key;
-    UT_hash_handle hh;    // until it is sent or forgotten
-    struct rt_list link;  // then, until the broker has responded
+    UT_hash_handle hh;    // until it is settled or forgotten
+    struct rt_list link;  // while it waits for the producer
+    bool is_refused;      // it is being published; further copies of the message change nothing
     struct client_dead_letters *letters;
     struct client_id id;
     struct rt_arena arena;
@@ -32,6 +33,7 @@ struct client_dead_letters {
     struct client_producer *producer;
     struct client_producer_owner producer_owner;
     bool is_open, is_closing;
+    client_result last_result;  // of a publish; a failure that repeats is logged once
     struct rt_task closed;
     struct rt_task *over;
 };
@@ -54,7 +56,7 @@ static void letter_free(struct letter *letter) {
 
 void client_dead_letters_forget(struct client_dead_letters *letters, const struct client_id *id) {
     struct letter *letter = letter_find(letters, id);
-    if (!letter) return;
+    if (!letter || letter->is_refused) return;
     HASH_DEL(letters->known, letter);
     letter_free(letter);
 }
@@ -89,8 +91,9 @@ static void properties_fill(struct letter *letter, const struct client_message *
 
 void client_dead_letters_remember(struct client_dead_letters *letters,
                                   const struct client_message *message) {
-    struct letter *letter = RT_NEW(struct letter);
     client_dead_letters_forget(letters, &message->id);  // of an earlier delivery
+    if (letter_find(letters, &message->id)) return;
+    struct letter *letter = RT_NEW(struct letter);
     letter->letters = letters;
     letter->id = message->id;
     letter->key = key_of(&message->id);
@@ -114,13 +117,26 @@ static void letter_settle(struct letter *letter, bool is_stored) {
     struct client_dead_letters *letters = letter->letters;
     struct client_id id = letter->id;
     rt_list_remove(&letter->link);
+    HASH_DEL(letters->known, letter);
     letter_free(letter);
     if (!letters->is_closing) letters->owner->settled(letters->owner, &id, is_stored);
 }
 
+static void publish_end(struct letter *letter, client_result result) {
+    struct client_dead_letters *letters = letter->letters;
+    if (result && result != letters->last_result && !letters->is_closing)
+        rt_log_warn("client",
+                    "a dead letter was not stored, and its message is delivered again topic=%s "
+                    "entry=%lld:%lld err=%s",
+                    letters->topic, (long long)letter->id.ledger, (long long)letter->id.entry,
+                    client_result_name(result));
+    letters->last_result = result;
+    letter_settle(letter, result == CLIENT_OK);
+}
+
 static void sent(struct client_send *send, client_result result, const struct client_id *id) {
     (void)id;
-    letter_settle(rt_container_of(send, struct letter, send), result == CLIENT_OK);
+    publish_end(rt_container_of(send, struct letter, send), result);
 }
 
 static void send_all(struct client_dead_letters *letters) {
@@ -130,7 +146,7 @@ static void send_all(struct client_dead_letters *letters) {
             client_producer_send(letters->producer, &letter->payload, &letter->send, sent);
         if (result == CLIENT_QUEUE_FULL) return;
         rt_list_remove(&letter->link);
-        if (result) letter_settle(letter, false);
+        if (result) publish_end(letter, result);
     }
 }
 
@@ -150,12 +166,13 @@ static void on_room(struct client_producer_owner *owner) {
 }
 
 bool client_dead_letters_send(struct client_dead_letters *letters, const struct client_id *id) {
-    struct client_producer_options options = {.topic = letters->topic};
+    struct client_producer_options options = {.topic = letters->topic, .chunking = true};
     struct letter *letter = letter_find(letters, id);
     if (!letter) return false;
+    if (letter->is_refused) return true;
     if (letters->producer && !letters->is_open && rt_list_is_empty(&letters->waiting))
         return false;  // the producer could not be opened
-    HASH_DEL(letters->known, letter);
+    letter->is_refused = true;
     rt_list_push_back(&letters->waiting, &letter->link);
     if (!letters->producer)
         letters->producer =

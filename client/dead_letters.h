@@ -1,7 +1,7 @@
 // Dead letters: messages that are refused repeatedly are published to another topic and
 // acknowledged. Belongs to one consumer. As in Pulsar's Java client, a message that has been
 // redelivered the maximum number of times is delivered once more; a negative acknowledgement then
-// sends it to the dead letter topic.
+// sends it to the dead letter topic, in chunks if it is larger than the broker accepts.
 #ifndef GEMINGA_CLIENT_DEAD_LETTERS_H
 #define GEMINGA_CLIENT_DEAD_LETTERS_H
 

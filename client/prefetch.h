@@ -11,6 +11,7 @@ struct arrival {
     struct rt_slice entry;
     struct client_id id;
     uint32_t redelivery_count, permits;
+    bool is_spent;  // a copy of a batch that was acknowledged after it had arrived
     size_t ack_set_count;
     int64_t ack_set[];
 };
@@ -29,6 +30,9 @@ void client_receiver_return(struct client_receiver *receiver);
 // reconnection, must not be delivered any more.
 void client_prefetch_mark_stored(struct client_receiver *receiver, const struct client_id *id);
 bool client_prefetch_is_stored(const struct client_receiver *receiver, const struct client_id *id);
+// Marks the prefetched copies of the batches that these acknowledgements complete.
+void client_prefetch_mark_spent(struct client_receiver *receiver, const struct proto_pulsar_id *ids,
+                                size_t count);
 
 void client_permits_send(struct client_receiver *receiver, uint32_t permits);
 // Returns permits to the broker, once half of the queue is free.

@@ -88,6 +88,7 @@ static void arrival_open(struct client_receiver *receiver, struct arrival *arriv
     *message = (struct client_message){.id = arrival->id,
                                        .topic = receiver->link.topic,
                                        .redelivery_count = arrival->redelivery_count};
+    receiver->is_spent = arrival->is_spent;
     receiver->ack_set_count = arrival->ack_set_count;
     if (arrival->ack_set_count) {
         size_t size = arrival->ack_set_count * sizeof(arrival->ack_set[0]);

@@ -40,6 +40,7 @@ struct client_receiver {
     size_t ack_set_count;
     bool is_paused;
     bool is_stale;  // the broker redelivers the rest of `current`
+    bool is_spent;  // all messages of the current entry are acknowledged already
     bool is_reader, was_opened, is_active;
     bool is_gone;                  // refused for good
     bool is_at_end;                // the topic is terminated and everything was delivered

@@ -263,8 +263,8 @@ static void on_drained(struct websocket_connection *conn) {
 
 // COMMANDS
 
-// An id of an earlier connection is acknowledged unless it is of a message in a batch: the broker
-// knows whole entries only, and the other messages of the batch may be unacknowledged. A negative
+// An id of an earlier connection is acknowledged unless it is of a message in a batch: a filter may
+// have sent that batch in another form, where the index is another message. A negative
 // acknowledgement of it has no effect, because the broker has delivered the message again already.
 static void acknowledge(struct consumer *self, struct broker_message_id id, bool is_negative) {
     bool is_known = websocket_delivered_take(&self->delivered, &id);
@@ -446,6 +446,7 @@ static void options_read(struct consumer *self, struct websocket_query *query,
     if (self->is_reader) return start_read(query, options);
     options->type =
         (enum broker_subscription_type)websocket_query_choice(query, "subscriptionType", types);
+    options->acks_within_batches = true;
     options->is_non_durable = websocket_query_choice(query, "subscriptionMode", modes) == 1;
     bool is_earliest = websocket_query_choice(query, "subscriptionInitialPosition", starts) == 1;
     options->start = is_earliest ? BROKER_START_EARLIEST : BROKER_START_LATEST;

@@ -4,10 +4,12 @@ import base64
 import http.client
 import json
 import signal
+import time
 import unittest
 import urllib.request
 import uuid
 
+import pulsar
 import websocket
 
 from tests.interop.support.bookies import Cluster
@@ -77,6 +79,27 @@ class WebSocketTest(unittest.TestCase):
             socket.send(json.dumps({"messageId": message["messageId"]}))
         return messages
 
+    def refuse(self, socket, message):
+        socket.send(json.dumps({"type": "negativeAcknowledge", "messageId": message["messageId"]}))
+
+    def with_dead_letters(self, more=""):
+        """Returns a consumer, and one of its dead letters."""
+        dead = self.connect("consumer", "/dead", topic=f"{self.topic}-mine-DLQ")
+        return self.connect("consumer", "/mine?subscriptionType=Shared&negativeAckRedeliveryDelay=10"
+                                        f"&maxRedeliverCount=1{more}"), dead
+
+    def pulsar_producer(self, **options):
+        client = pulsar.Client(f"pulsar://127.0.0.1:{self.server.port}",
+                               logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        self.addCleanup(client.close)
+        return client.create_producer(self.topic, **options)
+
+    def publish_batch(self, texts):
+        producer = self.pulsar_producer(batching_enabled=True, batching_max_publish_delay_ms=60_000)
+        for text in texts:
+            producer.send_async(text.encode(), lambda *_: None)
+        producer.flush()
+
     def test_the_manuals_example(self):
         consumer = self.connect("consumer", "/mine")
         producer = self.connect("producer")
@@ -122,15 +145,64 @@ class WebSocketTest(unittest.TestCase):
         self.assertEqual(text_of(self.receive(consumer)[0]), "c")
 
     def test_negative_acknowledgements_and_dead_letters(self):
-        dead = self.connect("consumer", "/dead", topic=f"{self.topic}-mine-DLQ")
-        consumer = self.connect("consumer", "/mine?subscriptionType=Shared&negativeAckRedeliveryDelay=10"
-                                            "&maxRedeliverCount=1")
+        consumer, dead = self.with_dead_letters()
         self.publish(self.connect("producer"), "a")
         for count in range(2):
             message, = self.receive(consumer, acknowledge=False)
             self.assertEqual(message["redeliveryCount"], count)
-            consumer.send(json.dumps({"type": "negativeAcknowledge", "messageId": message["messageId"]}))
+            self.refuse(consumer, message)
         self.assertEqual(text_of(self.receive(dead)[0]), "a")
+
+    def test_a_chunked_message_becomes_a_dead_letter(self):
+        consumer, dead = self.with_dead_letters()
+        text = uuid.uuid4().hex * 170_000  # above maxMessageSize
+        self.pulsar_producer(chunking_enabled=True).send(text.encode())
+        for socket in consumer, dead:
+            socket.frame_buffer.skip_utf8_validation = socket.cont_frame.skip_utf8_validation = True  # it is slow
+        for _ in range(2):
+            self.refuse(consumer, self.receive(consumer, acknowledge=False)[0])
+        self.assertTrue(text_of(self.receive(dead)[0]) == text)
+
+    def test_only_the_refused_message_of_a_batch_comes_again(self):
+        consumer, dead = self.with_dead_letters()
+        self.publish_batch("abc")
+        self.receive(consumer, 2)
+        for count in range(2):
+            message, = self.receive(consumer, acknowledge=False)
+            self.assertEqual((text_of(message), message["redeliveryCount"]), ("c", count))
+            self.refuse(consumer, message)
+        self.assertEqual(text_of(self.receive(dead)[0]), "c")
+
+    def test_the_copy_of_an_acknowledged_message_becomes_no_dead_letter(self):
+        consumer, dead = self.with_dead_letters("&pullMode=true")
+        self.publish_batch("abc")
+        consumer.send('{"type": "permit", "permitMessages": 4}')
+        first, late, _ = self.receive(consumer, 3, acknowledge=False)
+        self.refuse(consumer, first)
+        self.assertEqual(text_of(self.receive(consumer)[0]), "a")  # so the copies of b and c wait
+        consumer.send(json.dumps({"messageId": late["messageId"]}))
+        consumer.send('{"type": "permit", "permitMessages": 2}')
+        for message in self.receive(consumer, 2, acknowledge=False):
+            self.refuse(consumer, message)
+        self.assertEqual(text_of(self.receive(dead)[0]), "c")
+
+    def test_the_copy_of_an_acknowledged_batch_becomes_no_dead_letter(self):
+        consumer, dead = self.with_dead_letters("&pullMode=true")
+        self.publish_batch("ab")
+        consumer.send('{"type": "permit", "permitMessages": 3}')
+        first, late = self.receive(consumer, 2, acknowledge=False)
+        self.refuse(consumer, first)
+        self.receive(consumer)
+        consumer.send(json.dumps({"messageId": late["messageId"]}))
+        while self.call("GET", f"{self.topic}/stats")["subscriptions"]["mine"]["msgBacklog"]:
+            time.sleep(0.02)
+        self.publish(self.connect("producer"), "c")
+        consumer.send('{"type": "permit", "permitMessages": 3}')
+        for text in "bcc":
+            message, = self.receive(consumer, acknowledge=False)
+            self.assertEqual(text_of(message), text)
+            self.refuse(consumer, message)
+        self.assertEqual(text_of(self.receive(dead)[0]), "c")
 
     def test_unacknowledged_messages_return_after_the_timeout(self):
         consumer = self.connect("consumer", "/mine?subscriptionType=Shared&ackTimeoutMillis=1000")
