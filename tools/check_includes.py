@@ -61,7 +61,7 @@ APART = {
                      "replication/replicated_subscriptions.h", "queues/shared/mover.h", "queues/retries/retries.h",
                      "queues/shared/message_properties.h", "transactions/transactions.h",
                      "clock.h", "offsets/end_marker.h", "replication/shadow_access.h",
-                     "replication/refill.h", "dedup/losses.h",
+                     "replication/refill.h", "dedup/losses.h", "standby/standby.h",
                      "replication/positions/lacks.h", "replication/positions/group_state.h"),
     "broker/coordinators": (),
     "broker/listeners": (),

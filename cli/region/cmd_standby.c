@@ -87,6 +87,12 @@ static void state_print(struct region_run *run, json_t *state) {
             broker_json_text_of(state, "peerTrouble"));
     else if (broker_json_text_of(state, "peerTrouble")[0])
         SAY(run, "%s, so it has not been told.", broker_json_text_of(state, "peerTrouble"));
+    if (broker_json_text_of(state, "peerTrouble")[0] && strcmp(active, here) == 0 &&
+        number_of(state, "forcedEpoch") != number_of(state, "epoch"))
+        SAY(run,
+            "%s was active already and keeps its epoch, so a promotion of %s wins. --force begins "
+            "a new epoch.",
+            here, peer);
     ends_print(run, state);
 }
 

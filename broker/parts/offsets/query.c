@@ -3,6 +3,7 @@
 #include "broker/forms/records.h"
 #include "broker/parts/offsets/record.h"
 #include "broker/parts/offsets/walk.h"
+#include "broker/parts/standby/standby.h"
 
 // A search is given up when its client has done so, or the repeated ones would pile up.
 enum { WAIT_MAX_MS = 5000, SEARCH_MAX_MS = 25000, SCAN_BYTES = 256 << 10 };
@@ -102,12 +103,18 @@ static rt_err records_search(struct inquiry *self, const struct broker_walked_en
     return err;
 }
 
+static bool is_unsent(const struct broker_topic *topic, const struct broker_walked_entry *entry) {
+    return entry->stored->ordinal &&
+           broker_standby_sight(topic, entry->stored, &entry->facts) == BROKER_SIGHT_SKIPPED;
+}
+
 static bool time_visit(struct broker_offset_walk *walk, const struct broker_walked_entry *entry) {
     struct inquiry *self = inquiry_of(walk);
     struct broker_form_summary summary = broker_form_summarize(&entry->facts.parts);
     if (entry->offset >= self->query->answer.bounds.end)
         self->is_found = true;
-    else if (!summary.has_max_timestamp || summary.max_timestamp >= walk->timestamp_min)
+    else if ((!summary.has_max_timestamp || summary.max_timestamp >= walk->timestamp_min) &&
+             !is_unsent(walk->topic, entry))
         self->err = records_search(self, entry);
     return !self->err && !self->is_found;
 }

@@ -33,7 +33,8 @@
 #define UNSENT_PROPERTY "geminga.unsent"
 // Refusals of a replicator's producer.
 #define REPLICATION_FORGOT_TAILS "Your cluster has lost the record of its unsent messages"
-#define REPLICATION_UNANSWERED "Your cluster has lost messages, and has not yet been asked which"
+#define REPLICATION_UNANSWERED \
+    "This cluster first compares its messages with those that yours has lost. No action is needed"
 
 // The last message of each cluster that the other one has, by its position where it was published.
 // Ledger -1: none.

@@ -126,3 +126,4 @@ class EqualOffsets(ValueRegions):
         self.assertGreater(west.write(topic + "new", rows("a")), 1 << 32)  # east may have had it
         self.heal()
         self.assertEqual(self.expect_equal("abc"), [0, first, first + 1])
+        self.assertEqual(east.offset_at(topic, east.batches(topic)[1][0].max_timestamp + 1), first)

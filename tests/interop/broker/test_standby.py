@@ -635,7 +635,9 @@ class StandbyTest(unittest.TestCase):
                 self.client(self.east, operation_timeout_seconds=1).create_producer(self.topic)
             self.assertIn("producers are refused until the other cluster", self.east.whole_log())
             for region in self.regions:
-                self.assertIn("the higher epoch wins", self.run_in(region, "promote"))
+                said = self.run_in(region, "promote")
+                self.assertIn("the higher epoch wins", said)
+                self.assertEqual("keeps its epoch" in said, region is self.east)
                 self.publish(region, region.name.encode())
         self.assertIn("west was promoted while east was active", self.run_in(self.east, "switch", "--to", "west"))
         self.run_in(self.east, "switch", "--to", "east")

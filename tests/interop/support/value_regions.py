@@ -17,7 +17,7 @@ from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import free_ports, wait_until
 
 PATIENCE_S = 60
-PRODUCE, FETCH = 0, 1
+PRODUCE, FETCH, LIST_OFFSETS = 0, 1, 2
 NOT_YET = (3, 5, 6, 44)  # Kafka's errors while a topic is being created or loaded, or learns of a switch
 
 
@@ -76,6 +76,13 @@ class ValueRegion(MqttServer, KafkaStandalone):
             return None
         records = MemoryRecords(answer[22 + 16 * max(aborted, 0) + 4:])
         return end, list(iter(records.next_batch, None))
+
+    def offset_at(self, topic, time_ms):
+        """Returns the offset of the first record from that time on."""
+        body = struct.pack(">ii", -1, 1) + sized(topic) + struct.pack(">iiq", 1, 0, time_ms)
+        error, _, offset = struct.unpack_from(">hqq", self.exchange(LIST_OFFSETS, 1, body), 4 + len(sized(topic)) + 8)
+        assert not error, f"Kafka's error {error}"
+        return offset
 
     def batches(self, topic, offset=0):
         """Returns the high watermark, and all batches that have records."""
