@@ -16,6 +16,9 @@ static const char *cursor_lack(const struct broker_subscription *cursor) {
     const struct broker_retention retention = broker_topic_retention(topic);
     struct broker_replication_view view;
     if (broker_replication_view(cursor, &view) && view.is_refilling) return NULL;
+    if (replication_lacks_records(cursor->topic))
+        return "the standby has deleted records that this cluster has; delete them here with "
+               "Kafka's DeleteRecords, or " REMEDY;
     const bool retains =
         retention.ms && retention.bytes && replication_lacks_older(cursor).ledger >= 0;
     const enum replication_lack lack =

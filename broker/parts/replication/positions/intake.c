@@ -170,7 +170,8 @@ static void item_take(struct intake *self, const struct report_item *item) {
 
 static bool is_of_section(enum report_kind kind) {
     return kind != REPORT_SUBSCRIPTION && kind != REPORT_REQUEST && kind != REPORT_CONFIRMATION &&
-           kind != REPORT_ABSENT && kind != REPORT_COUNT && kind != REPORT_COUNTED;
+           kind != REPORT_ABSENT && kind != REPORT_COUNT && kind != REPORT_COUNTED &&
+           kind != REPORT_PURGED;
 }
 
 static void section_read(struct intake *self, const struct report_item *head) {
@@ -543,6 +544,7 @@ static void item_next(struct intake *self) {
     if (item.kind == REPORT_SUBSCRIPTION) section_read(self, &item);
     if (item.kind == REPORT_ABSENT) arrival_take_tombstone(topic_of(self), &item);
     if (item.kind == REPORT_COUNT || item.kind == REPORT_COUNTED) tally_take(positions, &item);
+    if (item.kind == REPORT_PURGED) positions->purged = item.offset;
     if (item.kind == REPORT_REQUEST) handover_confirm(positions, item.id);
     if (item.kind == REPORT_CONFIRMATION && positions->handover == HANDOVER_WAITS &&
         item.id == positions->request)

@@ -288,6 +288,14 @@ bool replication_lacks_offsets(const struct broker_topic *topic) {
     return cursor && counted > ordinal_of(cursor, REFILLED);
 }
 
+bool replication_lacks_records(struct broker_topic *topic) {
+    const struct positions *positions = positions_of(topic);
+    struct broker_offset_bounds bounds;
+    if (!positions || !positions->purged) return false;
+    return !broker_offsets_bounds(topic, &bounds) || bounds.start < 0 ||
+           (bounds.start < bounds.end && (uint64_t)bounds.start < positions->purged);
+}
+
 // Only its origin says whether an entry in front of the end of a lack is among the lacked ones.
 static enum replication_lack subscription_lack(struct positions *positions,
                                                struct broker_subscription *subscription,

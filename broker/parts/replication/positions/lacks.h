@@ -94,6 +94,10 @@ const struct broker_subscription *replication_partner_cursor(const struct broker
 // Whether that cluster may have other Kafka offsets for messages that are older than the offsets.
 bool replication_lacks_offsets(const struct broker_topic *topic);
 
+// In the active cluster: whether it has records that the other one has deleted by a DeleteRecords
+// from before it was deposed, or from the time in which it did not know that.
+bool replication_lacks_records(struct broker_topic *topic);
+
 enum replication_lack { REPLICATION_HAS_ALL, REPLICATION_MAY_LACK, REPLICATION_LACKS };
 // Whether that cluster lacks a message that a travelling subscription has not acknowledged.
 // REPLICATION_MAY_LACK: entries are being read, and a later call knows.

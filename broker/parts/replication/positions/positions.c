@@ -264,6 +264,7 @@ void replication_positions_start_over(struct broker_topic *topic) {
     if (!self) return;
     origins_forget(&self->origins);
     self->handover = HANDOVER_NONE;
+    self->purged = 0;
     positions_replicate_all(topic);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (ready_of(at)) traveller_start_over(traveller_get(at));
@@ -458,6 +459,7 @@ static void positions_configure(struct broker_topic *topic) {
     self->role = topic->settings.standby;
     self->handover = HANDOVER_NONE;
     self->has_noted_copies = false;
+    if (!self->role || self->role == BROKER_STANDBY_FOLLOWS) self->purged = 0;
     // The other cluster may have been installed anew since its last report.
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (self->role == BROKER_STANDBY_FOLLOWS && traveller_find(at))

@@ -30,8 +30,9 @@ enum report_kind {
     REPORT_ABSENT,  // the active cluster has deleted this subscription at some time
     REPORT_COUNT,   // the standby is to count its copies of the messages up to this one
     REPORT_COUNTED,
-    REPORT_KEEPS,  // it keeps deleted records from this offset on
-    REPORT_FLOOR,  // it has consumed the earlier messages of that cluster
+    REPORT_KEEPS,   // it keeps deleted records from this offset on
+    REPORT_FLOOR,   // it has consumed the earlier messages of that cluster
+    REPORT_PURGED,  // the standby has deleted the records below this offset while it was active
     REPORT_KIND_END
 };
 
@@ -61,7 +62,7 @@ struct report_item {
             uint64_t first_ledger, count;
         } tally;
         uint64_t count;   // ACKED: entries. PARTIAL: messages of the entry
-        uint64_t offset;  // KEEPS
+        uint64_t offset;  // KEEPS, PURGED
         uint64_t id;  // REQUEST, CONFIRMATION, START. FLOOR: that of the start; 0: there is none
     };
 };

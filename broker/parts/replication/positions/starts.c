@@ -5,6 +5,7 @@
 // A report cannot name trimmed entries, whose acknowledgements a standby may have lost or never
 // got. So with its whole state a subscription of the active cluster tells a FLOOR for each cluster:
 // it has consumed all messages of that cluster in front of this position.
+#include "broker/catalog/policies/standby.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/dedup/losses.h"
 #include "broker/parts/replication/copy_doubt.h"
@@ -14,6 +15,7 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
+#include "broker/topic/mirror.h"
 
 #define ID "geminga.start.id"  // random; 0: the start has yet to be found
 
@@ -84,12 +86,27 @@ static int64_t start_store(struct broker_subscription *subscription,
     return id;
 }
 
+// The promoted cluster has followed no DeleteRecords that this one took while it was cut off. Only
+// a client of the active cluster sets the offset of this mirror.
+static void purge_tell(struct traveller *traveller) {
+    struct broker_topic *topic = traveller->subscription->topic;
+    if (traveller->has_told_start || topic->settings.standby != BROKER_STANDBY_FOLLOWS) return;
+    const struct broker_standby *record =
+        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const int64_t offset = broker_mirror_state(traveller->subscription).offset;
+    if (offset <= 0 || !record || record->forced_epoch != record->epoch) return;
+    report_add(&positions_of(topic)->report,
+               &(struct report_item){REPORT_PURGED, .offset = (uint64_t)offset});
+    traveller->has_told_start = true;
+}
+
 uint64_t start_tell(struct traveller *traveller) {
     struct broker_subscription *subscription = traveller->subscription;
     struct broker_topic *topic = subscription->topic;
     const struct broker_subscription *partner;
     struct entry_origin sides[SIDES];
     int64_t id;
+    if (broker_mirror_is_of_log_start(subscription)) purge_tell(traveller);
     if (traveller->has_told_start || !topic->settings.standby ||
         !managed_cursor_number(subscription->cursor, ID, &id) ||
         !(partner = replication_partner_cursor(topic)))

@@ -95,6 +95,7 @@ struct positions {
     unsigned loss_flushes;  // of cursors with a new loss (lacks.h)
 
     struct tally tally;
+    uint64_t purged;  // by the standby's last REPORT_PURGED; 0: none
 
     enum handover_step handover;
     enum broker_standby_role role;  // of the topic during that handover

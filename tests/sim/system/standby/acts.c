@@ -347,17 +347,20 @@ static void disagreement_find(struct lack *lack) {
 }
 
 // Operators do what the refusal says, if a reset or a restore has brought back messages that were
-// trimmed. After a restore these were trimmed before the other region was refilled.
+// trimmed. After a restore these were trimmed before the other region was refilled. So they do if
+// a deposed region has deleted records.
 static void doubted_topic_refill(unsigned region) {
     char name[64];
-    if (!strstr(rest_text(), "a backlog that the standby lacks")) return;
+    const bool is_purged = uses(KAFKA_PURGES) && standby_had_promotion() &&
+                           strstr(rest_text(), "the standby has deleted records");
+    if (!is_purged && !strstr(rest_text(), "a backlog that the standby lacks")) return;
     for (unsigned i = 0; i < TOPICS * PARTITIONS_MAX; i++) {
         const struct step step = {.region = region, .topic = i % TOPICS, .number = 1};
         if (i / TOPICS >= partition_count(step.topic)) continue;
         snprintf(name, sizeof(name), "/%s:", partition_name(step.topic, i / TOPICS));
         if (!strstr(rest_text(), name)) continue;
         const bool is_restored = !uses(RETENTION) && copies_loss_is_forgotten(region);
-        if (!is_restored && !resets_may_reach_trimmed(step.topic)) return;
+        if (!is_purged && !is_restored && !resets_may_reach_trimmed(step.topic)) return;
         standby_note_passive(!region);
         roles_learn();
         time_pass(SECONDS(1));  // until no broker drains any more

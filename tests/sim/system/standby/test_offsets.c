@@ -217,3 +217,32 @@ static void deletion_in_standby(void) {
 Test(sim_system, offsets_that_a_standby_has_deleted_stay_in_the_other_cluster_after_the_mode) {
     script_check(deletion_in_standby, WITHOUT_DEVICES, WITH(KAFKA) | WITH(KAFKA_PURGES));
 }
+
+static void deletion_in_deposed_cluster(void) {
+    const struct audience_place reader = {EAST, 0, KAFKA_READER};
+    records_publish(EAST);
+    regions_separate(true);
+    CHECK(standby_promote(WEST));
+    kafka_consumer_grant((struct audience_place){EAST, 0, KAFKA_MEMBER}, ALL_MESSAGES);
+    time_pass(SECONDS(3));
+    CHECK(run.verdict->kafka_reached[KAFKA_PURGE]);
+    clients_stop(EAST, 0);
+    regions_separate(false);
+    time_pass(SECONDS(RETURN_S));
+    CHECK(shows(WEST, STATUS_PATH, "the standby has deleted records"));
+    CHECK(roles_request(WEST, "switch?to=east&timeout=2") == 503);
+    CHECK(strstr(rest_text(), "the standby has deleted records"));
+    standby_note_passive(EAST);
+    roles_learn();
+    time_pass(SECONDS(1));
+    standby_topic_delete(&(struct step){.region = WEST, .number = 1});
+    time_pass(SECONDS(RETURN_S));
+    switch_note(EAST);
+    kafka_consumer_grant(reader, ALL_MESSAGES);
+    time_pass(SECONDS(3));
+    CHECK(messages[0].in[EAST].fates[KAFKA_READER].has_come);
+}
+
+Test(sim_system, offsets_that_a_deposed_cluster_has_deleted_hold_a_switch_back_up) {
+    script_check(deletion_in_deposed_cluster, WITHOUT_DEVICES, WITH(KAFKA) | WITH(KAFKA_PURGES));
+}
