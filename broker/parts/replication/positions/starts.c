@@ -8,6 +8,7 @@
 #include "broker/catalog/policies/standby.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/dedup/losses.h"
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/state.h"
@@ -27,15 +28,33 @@ enum { OWN, COPY, SIDES };
 
 // STARTS
 
-void replication_start_note(struct broker_subscription *subscription) {
+static void start_note(struct broker_subscription *subscription) {
     static const int64_t unknown = 0;
     struct positions *positions = positions_of(subscription->topic);
     struct traveller *traveller = traveller_find(subscription);
-    if (!positions || subscription->is_mirror) return;  // a mirror keeps no entries
+    if (!positions) return;
     managed_cursor_set_number(subscription->cursor, ID, &unknown);
     if (traveller) traveller->has_told_start = false;
     if (subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
         positions->handover = HANDOVER_NONE;
+}
+
+void replication_start_note(struct broker_subscription *subscription) {
+    if (!subscription->is_mirror) start_note(subscription);  // a mirror keeps no entries
+}
+
+// A retention or a truncation may have passed the group while this cluster was cut off.
+void start_note_deposed(struct broker_subscription *subscription) {
+    struct broker_topic *topic = subscription->topic;
+    struct broker_offset_bounds bounds;
+    if (!subscription->is_mirror || broker_mirror_is_of_log_start(subscription) ||
+        topic->settings.standby != BROKER_STANDBY_FOLLOWS ||
+        broker_subscription_acks(subscription)->done >
+            broker_ledger_list_first(managed_ledger_spans(topic->log)))
+        return;
+    const int64_t offset = broker_mirror_state(subscription).offset;
+    if (offset >= 0 && (!broker_offsets_bounds(topic, &bounds) || offset < bounds.start))
+        start_note(subscription);
 }
 
 // Returns the entry that has to be read first, or 0. Without a copy in the log, the start is the

@@ -166,6 +166,8 @@ void reporter_send(struct positions *self);
 // Adds the start of the subscription to the report as a section of its own, if that is due. Returns
 // the entry that has to be read first, or 0.
 uint64_t start_tell(struct traveller *traveller);
+// The epoch of a promotion puts the subscription back.
+void start_note_deposed(struct broker_subscription *subscription);
 uint64_t start_id_of(const struct broker_subscription *subscription);  // 0: none is told
 enum { FLOORS = 2 };
 // Notes where the copies end in the log, once the cluster is active and gets no more.

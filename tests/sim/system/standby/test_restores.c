@@ -598,26 +598,26 @@ Test(sim_system, restores_a_tombstone_spares_a_kafka_group_that_has_committed_si
     script_check(group_goes_on_in_the_standby, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
+// East removes records that the group has not consumed, while it does not know of the promotion.
+static void group_trimmed_in_deposed_cluster(void) {
+    CHECK(takes_message(EAST) && takes_message(EAST));
+    group_change(EAST, "slow", 1);
+    regions_separate(true);
+    CHECK(roles_request(WEST, "promote") == 200);
+    CHECK(rest(EAST, "DELETE", NULL, TOPIC_PATH "/truncate", "orders") / 100 == 2);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(roles_request(WEST, "switch?to=east&timeout=2") == 503);
+    CHECK(shows(WEST, STATUS_PATH, "a backlog that the standby lacks"));
+    group_change(WEST, "slow", message_count);
+    switch_to(EAST);
+}
+
+Test(sim_system, restores_a_switch_back_skips_no_records_that_a_deposed_cluster_has_trimmed) {
+    script_check(group_trimmed_in_deposed_cluster, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
 // A NEW STANDBY
-
-// East has last compared its definitions with the west that had the setting.
-static void status_right_after_a_restore(void) {
-    snapshot_take(WEST);
-    rest_insist(EAST, "PUT", NULL, SPACE_PATH "/property/queue.half.checkInterval/7s");
-    time_pass(SECONDS(3));
-    CHECK(!shows(EAST, STATUS_PATH, "\"definitions\""));
-    halt(WEST, DISKS_RESTORE);
-    CHECK(shows(EAST, STATUS_PATH, "\"definitions\""));
-    start(WEST);
-    adopt(WEST);
-    CHECK(!shows(EAST, STATUS_PATH, "\"definitions\""));
-    CHECK(shows(WEST, SPACE_PATH "/properties", "7s"));
-}
-
-Test(sim_system, restores_the_status_asks_the_standby_for_its_definitions) {
-    script_check(status_right_after_a_restore, WITHOUT_DEVICES, 0);
-    script_check(status_right_after_a_restore, WITHOUT_DEVICES, WITH(TWO_BROKERS));
-}
 
 // Kafka's compaction has replaced a part of the log that a subscription has not consumed.
 Test(sim_system, restores_a_new_standby_gets_a_backlog_that_is_compacted) {

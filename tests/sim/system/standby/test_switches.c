@@ -274,6 +274,27 @@ Test(sim_system, rounds_load_the_other_topics_after_a_refusal) {
     script_check(one_topic_is_refused, WITHOUT_DEVICES, 0);
 }
 
+// DEFINITIONS
+
+// East has last compared its definitions with the west that had the setting.
+static void status_right_after_a_restore(void) {
+    snapshot_take(WEST);
+    rest_insist(EAST, "PUT", NULL, SPACE_PATH "/property/queue.half.checkInterval/7s");
+    time_pass(SECONDS(3));
+    CHECK(!shows(EAST, STATUS_PATH, "\"definitions\""));
+    halt(WEST, DISKS_RESTORE);
+    CHECK(shows(EAST, STATUS_PATH, "\"definitions\""));
+    start(WEST);
+    adopt(WEST);
+    CHECK(!shows(EAST, STATUS_PATH, "\"definitions\""));
+    CHECK(shows(WEST, SPACE_PATH "/properties", "7s"));
+}
+
+Test(sim_system, switches_the_status_asks_the_standby_for_its_definitions) {
+    script_check(status_right_after_a_restore, WITHOUT_DEVICES, 0);
+    script_check(status_right_after_a_restore, WITHOUT_DEVICES, WITH(TWO_BROKERS));
+}
+
 // East gets the removal before it hears of the promotion.
 static void setting_removed_after_a_promotion(void) {
     const char *path = SPACE_PATH "/property/queue.half.checkInterval";
