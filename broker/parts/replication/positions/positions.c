@@ -220,6 +220,7 @@ static void tick_fire(struct rt_timer *timer) {
         traveller_look(traveller_get(at));
     }
     if (self->has_travellers && positions_have_partner(self)) (void)reporter_run(self);
+    starts_find(self);
     reporter_send(self);
     bool is_committing = positions_commit(self);
     handover_confirm_if_stored(self);
@@ -235,6 +236,7 @@ static void on_read(struct origins *origins, rt_err err) {
     if (reports_first) (void)reporter_run(self);
     intake_read_ended(self, err);
     if (reports && !reports_first) (void)reporter_run(self);
+    if (!err) starts_find(self);
     if (!err) tally_run(self);
     if (self->seeks_lack && !err) (void)replication_lacks_backlog(self->part.topic);
 }
@@ -482,6 +484,10 @@ static bool positions_trims(struct broker_part *part, uint64_t *consumed) {
         const bool keeps = at->is_mirror
                                ? broker_mirror_is_of_log_start(at) && !self->has_only_old_partners
                                : has_partner;
+        if (start_is_wanted(at)) {
+            positions_tick_later(self);
+            if (first < *consumed) *consumed = first;
+        }
         if (!keeps || !ready_of(at)) continue;
         struct traveller *traveller = traveller_get(at);
         if (!at->is_mirror) traveller_look(traveller);

@@ -92,8 +92,8 @@ static struct entry_origin own_find(const struct broker_subscription *partner) {
                                  .ledger_ms = managed_ledger_date_of(log, ledger)};
 }
 
-static int64_t start_store(struct broker_subscription *subscription,
-                           const struct entry_origin *sides) {
+static void start_store(struct broker_subscription *subscription,
+                        const struct entry_origin *sides) {
     const int64_t id = (int64_t)(rt_random_u64(rt_loop_random(subscription->topic->loop)) >> 1 | 1);
     for (size_t i = 0; i < SIDES; i++) {
         const int64_t date = (int64_t)sides[i].ledger_ms;
@@ -102,7 +102,33 @@ static int64_t start_store(struct broker_subscription *subscription,
     }
     managed_cursor_set_number(subscription->cursor, ID, &id);
     replication_cursor_flush(subscription->cursor);
-    return id;
+}
+
+bool start_is_wanted(const struct broker_subscription *subscription) {
+    int64_t id;
+    return subscription->cursor && subscription->topic->settings.standby &&
+           managed_cursor_number(subscription->cursor, ID, &id) && !id &&
+           replication_partner_cursor(subscription->topic);
+}
+
+// Returns the entry that has to be read first, or 0.
+static uint64_t start_find(struct traveller *traveller) {
+    struct entry_origin sides[SIDES];
+    if (!start_is_wanted(traveller->subscription)) return 0;
+    const struct broker_subscription *partner =
+        replication_partner_cursor(traveller->subscription->topic);
+    const uint64_t wanted = copy_find(traveller, partner, &sides[COPY]);
+    if (wanted) return wanted;
+    sides[OWN] = own_find(partner);
+    start_store(traveller->subscription, sides);
+    return 0;
+}
+
+void starts_find(struct positions *self) {
+    for (struct broker_subscription *at = self->part.topic->subscriptions; at; at = at->hh.next) {
+        const uint64_t wanted = start_is_wanted(at) ? start_find(traveller_get(at)) : 0;
+        if (wanted) origins_read(&self->origins, wanted);
+    }
 }
 
 // The promoted cluster has followed no DeleteRecords that this one took while it was cut off. Only
@@ -123,19 +149,14 @@ uint64_t start_tell(struct traveller *traveller) {
     struct broker_subscription *subscription = traveller->subscription;
     struct broker_topic *topic = subscription->topic;
     const struct broker_subscription *partner;
-    struct entry_origin sides[SIDES];
+    const uint64_t wanted = start_find(traveller);
     int64_t id;
+    if (wanted) return wanted;
     if (broker_mirror_is_of_log_start(subscription)) purge_tell(traveller);
     if (traveller->has_told_start || !topic->settings.standby ||
         !managed_cursor_number(subscription->cursor, ID, &id) ||
         !(partner = replication_partner_cursor(topic)))
         return 0;
-    if (!id) {
-        uint64_t wanted = copy_find(traveller, partner, &sides[COPY]);
-        if (wanted) return wanted;
-        sides[OWN] = own_find(partner);
-        id = start_store(subscription, sides);
-    }
     const char *clusters[SIDES] = {topic->topics->spaces.cluster,
                                    broker_replication_cluster(partner)};
     bool has_head = false;

@@ -166,6 +166,10 @@ void reporter_send(struct positions *self);
 // Adds the start of the subscription to the report as a section of its own, if that is due. Returns
 // the entry that has to be read first, or 0.
 uint64_t start_tell(struct traveller *traveller);
+// Whether its start has yet to be found. The log is not trimmed meanwhile, or consumed messages
+// would count as missed.
+bool start_is_wanted(const struct broker_subscription *subscription);
+void starts_find(struct positions *self);  // also while the other cluster is unavailable
 // The epoch of a promotion puts the subscription back.
 void start_note_deposed(struct broker_subscription *subscription);
 uint64_t start_id_of(const struct broker_subscription *subscription);  // 0: none is told

@@ -239,3 +239,25 @@ static void copies_out_of_order(void) {
 Test(sim_system, backlogs_of_a_standby_keep_a_message_that_came_late_to_the_active_cluster) {
     script_check(copies_out_of_order, WITHOUT_DEVICES, 0);
 }
+
+// West's log loses the messages only after the new subscription has consumed them.
+static void subscription_made_during_the_outage(void) {
+    tasks_prepare("ab");
+    regions_separate(true);
+    CHECK(roles_request(WEST, "promote") == 200);
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(WEST, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", "/subscription/new");
+    tasks_call(WEST, "PUT", NULL, "/unload");
+    tasks_call(WEST, "POST", NULL, "/subscription/new/skip_all");
+    tasks_call(WEST, "POST", NULL, "/subscription/work/skip_all");
+    time_pass(SECONDS(3));
+    tasks_call(WEST, "POST", NULL, "/trim");
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(EAST);
+    switch_to(WEST);
+}
+
+Test(sim_system, backlogs_that_a_promoted_cluster_has_consumed_do_not_count_as_missed) {
+    script_check(subscription_made_during_the_outage, WITHOUT_DEVICES, 0);
+}

@@ -230,7 +230,8 @@ static void deletion_in_deposed_cluster(void) {
     regions_separate(false);
     time_pass(SECONDS(RETURN_S));
     CHECK(shows(WEST, STATUS_PATH, "the standby has deleted records"));
-    CHECK(roles_request(WEST, "switch?to=east&timeout=2") == 503);
+    rest_insist(WEST, "PUT", NULL, TOPIC_PATH "/unload", "orders");
+    CHECK(roles_request(WEST, "switch?to=east&timeout=8") == 503);
     CHECK(strstr(rest_text(), "the standby has deleted records"));
     standby_note_passive(EAST);
     roles_learn();
