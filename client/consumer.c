@@ -486,6 +486,7 @@ void client_consumer_negative_ack(struct client_consumer *consumer, const struct
 
 void client_consumer_redeliver_one(struct client_consumer *consumer, const struct client_id *id) {
     struct client_receiver *receiver = receiver_at(consumer, id);
+    if (consumer->letters && client_dead_letters_send(consumer->letters, id)) return;
     if (receiver) client_receiver_redeliver_one(receiver, id, false);
 }
 

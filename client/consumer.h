@@ -124,6 +124,7 @@ void client_consumer_redeliver(struct client_consumer *consumer);  // all unackn
 // Shared only. A paused consumer sends no permits, and returns the entries that it has not begun.
 void client_consumer_set_paused(struct client_consumer *consumer, bool is_paused);
 // Requests the redelivery of one message now. Exclusive and Failover: of all messages of its topic.
+// After `redeliver_max` redeliveries it becomes a dead letter instead.
 void client_consumer_redeliver_one(struct client_consumer *consumer, const struct client_id *id);
 // The same for a message with which a gateway's client has died, while it had others, too.
 void client_consumer_abandon_one(struct client_consumer *consumer, const struct client_id *id);

@@ -67,6 +67,8 @@ static void ack_timer_arm(struct consumer *self) {
     rt_timer_at(&self->ack_timer, self->delivered->since_ns + self->ack_timeout_ns);
 }
 
+static void deliver(struct consumer *self);
+
 static void on_ack_timer(struct rt_timer *timer) {
     struct consumer *self = rt_container_of(timer, struct consumer, ack_timer);
     uint64_t until_ns = rt_loop_now(self->session.conn.loop) - self->ack_timeout_ns;
@@ -75,7 +77,7 @@ static void on_ack_timer(struct rt_timer *timer) {
         if (!self->pulls) self->room++;
         broker_subscriber_give_back(self->subscriber, &id);
     }
-    ack_timer_arm(self);
+    deliver(self);  // a dead letter does not come again, and leaves room for another message
 }
 
 // DELIVERY

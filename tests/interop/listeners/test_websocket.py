@@ -204,12 +204,13 @@ class WebSocketTest(unittest.TestCase):
             self.refuse(consumer, message)
         self.assertEqual(text_of(self.receive(dead)[0]), "c")
 
-    def test_unacknowledged_messages_return_after_the_timeout(self):
-        consumer = self.connect("consumer", "/mine?subscriptionType=Shared&ackTimeoutMillis=1000")
+    def test_unacknowledged_messages_return_after_the_timeout_and_then_become_dead_letters(self):
+        consumer, dead = self.with_dead_letters("&ackTimeoutMillis=1000")
         self.publish(self.connect("producer"), "a")
         first, again = self.receive(consumer, 2, acknowledge=False)
         self.assertEqual(first["messageId"], again["messageId"])
         self.assertEqual((first["redeliveryCount"], again["redeliveryCount"]), (0, 1))
+        self.assertEqual(text_of(self.receive(dead)[0]), "a")
 
     def test_the_end_of_a_terminated_topic(self):
         consumer = self.connect("consumer", "/mine")
