@@ -166,7 +166,7 @@ void standby_adopt(struct standby_job *job, const struct broker_standby *later, 
                    standby_step *next) {
     struct broker_standby wanted = broker_standby_follow(&job->record, later, job->site->cluster);
     const json_int_t their_ms = json_integer_value(json_object_get(state, "nowMs"));
-    if (their_ms > later->origin_ms && their_ms <= BROKER_STANDBY_TIME_MAX)
+    if (their_ms > later->origin_ms && their_ms <= later->origin_ms + BROKER_STANDBY_TIME_MAX)
         wanted.origin_ms = standby_now_ms(job) - (their_ms - later->origin_ms);
     standby_store(job, &wanted, next);
 }

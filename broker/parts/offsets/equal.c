@@ -13,7 +13,7 @@
 #include "proto/decimal.h"
 #include "runtime/log.h"
 
-// The last forced promotion that the offsets of the topic take into account.
+// The last leap epoch that the offsets of the topic take into account.
 #define EPOCH_KEY "geminga.offsetsEpoch"
 
 // The offsets of an epoch begin at EPOCH_BASE plus this many for each tick. That is 16 million in a
@@ -54,7 +54,7 @@ static int64_t original_offset(const struct broker_publish *publish) {
     return facts->is_marker ? -1 : broker_clock_original(publish).offset;
 }
 
-// AFTER A FORCED PROMOTION the first new message leaps over the offsets that the lost cluster may
+// AFTER A PROMOTION the first new message leaps over the offsets that the lost cluster may
 // have given out. The epoch is stored after that message, so a crash cannot omit the leap. It
 // is due also if standby mode has been turned off meanwhile.
 

@@ -119,11 +119,11 @@ class EqualOffsets(ValueRegions):
         west.restart()
         west.ask("POST", f"{SPACE}/standby/promote")
         first = west.write(topic, rows("b"), producer=7, sequence=3)
-        self.assertGreater(first, 1 << 32)
+        self.assertGreater(first, 1 << 42)
         west.ask("PUT", f"{self.path}/unload")
         self.assertEqual(west.write(topic, rows("c")), first + 1)
         west.create(topic + "new")
-        self.assertGreater(west.write(topic + "new", rows("a")), 1 << 32)  # east may have had it
+        self.assertGreater(west.write(topic + "new", rows("a")), 1 << 42)  # east may have had it
         self.heal()
         self.assertEqual(self.expect_equal("abc"), [0, first, first + 1])
         self.assertEqual(east.offset_at(topic, east.batches(topic)[1][0].max_timestamp + 1), first)
