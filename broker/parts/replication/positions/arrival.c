@@ -100,8 +100,7 @@ static void group_restart(struct broker_subscription *subscription, struct repli
     // The epoch of a promotion only undoes what was consumed here.
     const bool is_reset = group->epoch > positions_epoch_min(subscription->topic);
     const int64_t kept_from = broker_offsets_kept_from(subscription);
-    if (is_reset) replication_start_note(subscription);
-    if (!is_reset && group->epoch) start_note_deposed(subscription);
+    if (group->epoch) replication_start_note(subscription);
     positions_of(subscription->topic)->is_resetting = true;
     broker_subscription_reset(
         subscription, broker_ledger_list_first(managed_ledger_spans(subscription->topic->log)));

@@ -9,7 +9,8 @@
 // A subscription that another cluster has created later does not wait for them.
 //
 // In a standby namespace a subscription also stores where its MISSED messages end: the other
-// cluster had trimmed them when it created or reset its copy of the subscription (starts.c).
+// cluster had trimmed them when it created its copy of the subscription, or put it back for a reset
+// or a promotion (starts.c).
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LACKS_H

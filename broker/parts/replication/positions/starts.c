@@ -1,6 +1,7 @@
-// A subscription that another cluster has created or reset begins at the start of this log, which
-// may have been trimmed. Its START is the first message of each of the two clusters of a standby
-// namespace that it can get. The cursor stores it, because the log is trimmed further.
+// A subscription that another cluster has created, reset, or put back after its promotion begins at
+// the start of this log, which may have been trimmed. Its START is the first message of each of the
+// two clusters of a standby namespace that it can get. The cursor stores it, because the log is
+// trimmed further.
 //
 // A report cannot name trimmed entries, whose acknowledgements a standby may have lost or never
 // got. So with its whole state a subscription of the active cluster tells a FLOOR for each cluster:
@@ -8,7 +9,6 @@
 #include "broker/catalog/policies/standby.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/dedup/losses.h"
-#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/state.h"
@@ -28,33 +28,24 @@ enum { OWN, COPY, SIDES };
 
 // STARTS
 
-static void start_note(struct broker_subscription *subscription) {
+// A mirror keeps no entries, so each cluster's retention may pass it. But a standby that was
+// deposed may have removed records which the promoted cluster keeps.
+static bool has_start(const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    return !subscription->is_mirror ||
+           (topic->settings.standby == BROKER_STANDBY_FOLLOWS && positions_epoch_min(topic) &&
+            !broker_mirror_is_of_log_start(subscription));
+}
+
+void replication_start_note(struct broker_subscription *subscription) {
     static const int64_t unknown = 0;
     struct positions *positions = positions_of(subscription->topic);
     struct traveller *traveller = traveller_find(subscription);
-    if (!positions) return;
+    if (!positions || !has_start(subscription)) return;
     managed_cursor_set_number(subscription->cursor, ID, &unknown);
     if (traveller) traveller->has_told_start = false;
     if (subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
         positions->handover = HANDOVER_NONE;
-}
-
-void replication_start_note(struct broker_subscription *subscription) {
-    if (!subscription->is_mirror) start_note(subscription);  // a mirror keeps no entries
-}
-
-// A retention or a truncation may have passed the group while this cluster was cut off.
-void start_note_deposed(struct broker_subscription *subscription) {
-    struct broker_topic *topic = subscription->topic;
-    struct broker_offset_bounds bounds;
-    if (!subscription->is_mirror || broker_mirror_is_of_log_start(subscription) ||
-        topic->settings.standby != BROKER_STANDBY_FOLLOWS ||
-        broker_subscription_acks(subscription)->done >
-            broker_ledger_list_first(managed_ledger_spans(topic->log)))
-        return;
-    const int64_t offset = broker_mirror_state(subscription).offset;
-    if (offset >= 0 && (!broker_offsets_bounds(topic, &bounds) || offset < bounds.start))
-        start_note(subscription);
 }
 
 // Returns the entry that has to be read first, or 0. Without a copy in the log, the start is the

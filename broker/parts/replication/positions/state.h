@@ -170,8 +170,6 @@ uint64_t start_tell(struct traveller *traveller);
 // would count as missed.
 bool start_is_wanted(const struct broker_subscription *subscription);
 void starts_find(struct positions *self);  // also while the other cluster is unavailable
-// The epoch of a promotion puts the subscription back.
-void start_note_deposed(struct broker_subscription *subscription);
 uint64_t start_id_of(const struct broker_subscription *subscription);  // 0: none is told
 enum { FLOORS = 2 };
 // Notes where the copies end in the log, once the cluster is active and gets no more.

@@ -348,11 +348,13 @@ static void disagreement_find(struct lack *lack) {
 
 // Operators do what the refusal says, if a reset or a restore has brought back messages that were
 // trimmed. After a restore these were trimmed before the other region was refilled. So they do if
-// a deposed region has deleted records.
+// a deposed region has deleted records, or has trimmed messages that the promotion brings back. The
+// worker consumes such jobs.
 static void doubted_topic_refill(unsigned region) {
     char name[64];
     const bool is_purged = uses(KAFKA_PURGES) && standby_had_promotion() &&
                            strstr(rest_text(), "the standby has deleted records");
+    const bool is_deposed = standby_was_deposed_since(!region, now_ns());
     if (!is_purged && !strstr(rest_text(), "a backlog that the standby lacks")) return;
     for (unsigned i = 0; i < TOPICS * PARTITIONS_MAX; i++) {
         const struct step step = {.region = region, .topic = i % TOPICS, .number = 1};
@@ -360,12 +362,18 @@ static void doubted_topic_refill(unsigned region) {
         snprintf(name, sizeof(name), "/%s:", partition_name(step.topic, i / TOPICS));
         if (!strstr(rest_text(), name)) continue;
         const bool is_restored = !uses(RETENTION) && copies_loss_is_forgotten(region);
-        if (!is_purged && !is_restored && !resets_may_reach_trimmed(step.topic)) return;
+        const bool is_undone = !uses(RETENTION) && is_deposed;
+        if (!is_purged && !is_restored && !is_undone && !resets_may_reach_trimmed(step.topic))
+            return;
         standby_note_passive(!region);
         roles_learn();
         time_pass(SECONDS(1));  // until no broker drains any more
         return standby_topic_delete(&step);
     }
+    if (!is_deposed) return;
+    jobs_work(&(struct step){.number = 191});  // 16 jobs
+    time_pass(SECONDS(1));
+    jobs_stop_worker();
 }
 
 static void switch_lack_find(struct lack *lack) {

@@ -261,3 +261,38 @@ static void subscription_made_during_the_outage(void) {
 Test(sim_system, backlogs_that_a_promoted_cluster_has_consumed_do_not_count_as_missed) {
     script_check(subscription_made_during_the_outage, WITHOUT_DEVICES, 0);
 }
+
+// East does not know of the promotion yet. West still owes both messages.
+static void tasks_trim_in_deposed_cluster(void) {
+    tasks_prepare("ab");
+    regions_separate(true);
+    CHECK(roles_request(WEST, "promote") == 200);
+    tasks_call(EAST, "POST", NULL, "/subscription/work/skip_all");
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(EAST, "POST", NULL, "/trim");
+    time_pass(SECONDS(3));
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(roles_request(WEST, "switch?to=east&timeout=8") == 503);
+    CHECK(strstr(rest_text(), "a backlog that the standby lacks"));
+    CHECK(shows(WEST, STATUS_PATH, "a backlog that the standby lacks"));
+}
+
+static void skipped_tasks_are_refilled(void) {
+    tasks_trim_in_deposed_cluster();
+    tasks_call(EAST, "DELETE", NULL, "?force=true");
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_expect_after_switch(EAST, "ab");
+}
+
+static void skipped_tasks_are_skipped_again(void) {
+    tasks_trim_in_deposed_cluster();
+    tasks_call(WEST, "POST", NULL, "/subscription/work/skip_all");
+    tasks_publish(WEST, "c");
+    tasks_expect_after_switch(EAST, "c");
+}
+
+Test(sim_system, backlogs_that_a_deposed_cluster_has_trimmed_hold_a_switch_back_up) {
+    script_check(skipped_tasks_are_refilled, WITHOUT_DEVICES, 0);
+    script_check(skipped_tasks_are_skipped_again, WITHOUT_DEVICES, 0);
+}

@@ -71,6 +71,21 @@ static void jobs_trim(const struct step *step) {
 }
 static const struct act trim_act = {.name = "trim the jobs", .run = jobs_trim};
 
+// The worker finishes the jobs in west for as long as they hold a switch to east up.
+static void owed_jobs_finish(const struct step *step) {
+    unsigned rounds = 0;
+    if (roles_request(WEST, "switch?to=east&timeout=3") != 503 ||
+        !strstr(rest_text(), "jobs: a subscription has a backlog that the standby lacks"))
+        rule_broken("a switch skips no job", "%.300s", rest_text());
+    do {
+        jobs_move(step);
+        time_pass(SECONDS(2));
+        rest_insist(WEST, "GET", NULL, "/admin/v2/region/status");
+    } while (strstr(rest_text(), "a backlog that the standby lacks") && ++rounds < 10);
+    jobs_stop_worker();
+}
+static const struct act owed_act = {.name = "finish the owed jobs", .run = owed_jobs_finish};
+
 // The worker comes to the active region for less than a tick, and finds only markers there.
 static void finished_check(const struct step *step) {
     jobs_work(step);
@@ -265,12 +280,12 @@ Test(sim_system, forks_second_promotion_repeats_no_message_of_an_idle_subscripti
 }
 
 // East finishes jobs while it is cut off, and trims them before the new epoch can bring them back.
-Test(sim_system, forks_switch_back_tells_what_the_former_cluster_had_trimmed) {
-    const struct step steps[] = {OWN(jobs_act, 0),    WAIT(2000),       CUT,
-                                 OWN(jobs_act, 1),    WAIT(2000),       OWN(jobs_act, 1),
-                                 WAIT(1000),          OWN(trim_act, 0), PROMOTE(WEST),
-                                 WAIT(RETURN_MS),     SWITCH,           WAIT(3000),
-                                 OWN(finished_act, 0)};
+Test(sim_system, forks_switch_back_waits_for_jobs_that_the_former_cluster_had_trimmed) {
+    const struct step steps[] = {OWN(jobs_act, 0), WAIT(2000),          CUT,
+                                 OWN(jobs_act, 1), WAIT(2000),          OWN(jobs_act, 1),
+                                 WAIT(1000),       OWN(trim_act, 0),    PROMOTE(WEST),
+                                 WAIT(RETURN_MS),  OWN(owed_act, 1),    SWITCH,
+                                 WAIT(3000),       OWN(finished_act, 0)};
     plan_check(WITH_PULSAR_JOBS, steps, COUNT_OF(steps));
 }
 

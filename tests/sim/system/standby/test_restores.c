@@ -598,12 +598,16 @@ Test(sim_system, restores_a_tombstone_spares_a_kafka_group_that_has_committed_si
     script_check(group_goes_on_in_the_standby, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
-// East removes records that the group has not consumed, while it does not know of the promotion.
+static enum { GROUP_RESTS, GROUP_SKIPS_IN_EAST, GROUP_GOES_BACK_IN_WEST } group_move;
+
+// East removes records that west's group has not consumed, while it does not know of the promotion.
 static void group_trimmed_in_deposed_cluster(void) {
     CHECK(takes_message(EAST) && takes_message(EAST));
-    group_change(EAST, "slow", 1);
+    group_change(EAST, "slow", group_move == GROUP_GOES_BACK_IN_WEST ? message_count : 1);
     regions_separate(true);
     CHECK(roles_request(WEST, "promote") == 200);
+    if (group_move == GROUP_SKIPS_IN_EAST) group_change(EAST, "slow", message_count);
+    if (group_move == GROUP_GOES_BACK_IN_WEST) group_change(WEST, "slow", 1);
     CHECK(rest(EAST, "DELETE", NULL, TOPIC_PATH "/truncate", "orders") / 100 == 2);
     regions_separate(false);
     time_pass(SECONDS(RECOVERY_S));
@@ -614,7 +618,8 @@ static void group_trimmed_in_deposed_cluster(void) {
 }
 
 Test(sim_system, restores_a_switch_back_skips_no_records_that_a_deposed_cluster_has_trimmed) {
-    script_check(group_trimmed_in_deposed_cluster, WITHOUT_DEVICES, WITH(KAFKA));
+    for (group_move = GROUP_RESTS; group_move <= GROUP_GOES_BACK_IN_WEST; group_move++)
+        script_check(group_trimmed_in_deposed_cluster, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
 // A NEW STANDBY
