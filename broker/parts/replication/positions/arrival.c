@@ -67,6 +67,7 @@ void arrival_created(const struct arrival *self, struct broker_subscription *sub
         return;
     (void)tombstone_take(subscription);
     replication_group_note_copy(subscription);
+    replication_twin_note(subscription, &self->head);
     // Another cluster must not delete messages that it never had.
     if (!broker_mirror_is_of_log_start(subscription)) replication_lacks_note_birth(subscription);
     if (!replication_is_group(subscription)) {

@@ -2,7 +2,8 @@
 // counts them as acknowledged, and they may be the backlog of a namesake in the other cluster that
 // had not arrived. So that cluster takes its positions and its deletion only for a subscription
 // that it has made as a follower since: as a copy, or for a client of the standby. A snapshot is in
-// an old epoch, so a subscription that has taken a report keeps to the late epoch in that report.
+// an old epoch, so a subscription keeps to the late epoch of the report that made or last reached
+// it.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LATE_H
@@ -19,7 +20,7 @@ void replication_late_forget(struct broker_subscription *subscription);  // it w
 // The other cluster has just created the subscription, or a client has while this one is not
 // active.
 void replication_follower_note(struct broker_subscription *subscription);
-// The subscription has taken a report of the one that `head` names.
+// The subscription was created as a copy of the one that `head` names, or has taken its report.
 void replication_twin_note(struct broker_subscription *subscription,
                            const struct report_item *head);
 // Whether the subscription is older than the late one that `head` or a tombstone names.
