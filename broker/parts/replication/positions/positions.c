@@ -484,7 +484,7 @@ static bool positions_trims(struct broker_part *part, uint64_t *consumed) {
         const bool keeps = at->is_mirror
                                ? broker_mirror_is_of_log_start(at) && !self->has_only_old_partners
                                : has_partner;
-        if (start_is_wanted(at)) {
+        if (start_holds_log(at)) {
             positions_tick_later(self);
             if (first < *consumed) *consumed = first;
         }

@@ -95,11 +95,20 @@ static void start_store(struct broker_subscription *subscription,
     replication_cursor_flush(subscription->cursor);
 }
 
-bool start_is_wanted(const struct broker_subscription *subscription) {
+static bool start_is_wanted(const struct broker_subscription *subscription) {
     int64_t id;
     return subscription->cursor && subscription->topic->settings.standby &&
            managed_cursor_number(subscription->cursor, ID, &id) && !id &&
            replication_partner_cursor(subscription->topic);
+}
+
+bool start_holds_log(const struct broker_subscription *subscription) {
+    enum { PATIENCE_S = 60 };
+    if (!start_is_wanted(subscription)) return false;
+    const struct traveller *traveller = traveller_find(subscription);
+    return !traveller || !traveller->start_wanted ||
+           rt_loop_now(subscription->topic->loop) - traveller->start_wanted_ns <
+               PATIENCE_S * RT_NS_PER_S;
 }
 
 // Returns the entry that has to be read first, or 0.
@@ -109,6 +118,9 @@ static uint64_t start_find(struct traveller *traveller) {
     const struct broker_subscription *partner =
         replication_partner_cursor(traveller->subscription->topic);
     const uint64_t wanted = copy_find(traveller, partner, &sides[COPY]);
+    if (wanted != traveller->start_wanted)
+        traveller->start_wanted_ns = rt_loop_now(partner->topic->loop);
+    traveller->start_wanted = wanted;
     if (wanted) return wanted;
     sides[OWN] = own_find(partner);
     start_store(traveller->subscription, sides);

@@ -26,6 +26,7 @@ struct traveller {
     uint64_t done;      // its mark-delete position, likewise
     uint64_t told_ns, read_turn;
     uint64_t start_passed;  // the search for its start has found no copy up to here
+    uint64_t start_wanted, start_wanted_ns;  // the entry that it waits for, or 0; since when
     bool has_told_start;
     bool has_led;       // it was looked at in the active cluster
     bool is_active;     // it is consumed in this cluster
@@ -166,9 +167,9 @@ void reporter_send(struct positions *self);
 // Adds the start of the subscription to the report as a section of its own, if that is due. Returns
 // the entry that has to be read first, or 0.
 uint64_t start_tell(struct traveller *traveller);
-// Whether its start has yet to be found. The log is not trimmed meanwhile, or consumed messages
-// would count as missed.
-bool start_is_wanted(const struct broker_subscription *subscription);
+// The log is not trimmed until the start is found, or consumed messages would count as missed. But
+// only trimming removes an entry that can never be read, so each entry is awaited for a minute.
+bool start_holds_log(const struct broker_subscription *subscription);
 void starts_find(struct positions *self);  // also while the other cluster is unavailable
 uint64_t start_id_of(const struct broker_subscription *subscription);  // 0: none is told
 enum { FLOORS = 2 };

@@ -296,3 +296,32 @@ Test(sim_system, backlogs_that_a_deposed_cluster_has_trimmed_hold_a_switch_back_
     script_check(skipped_tasks_are_refilled, WITHOUT_DEVICES, 0);
     script_check(skipped_tasks_are_skipped_again, WITHOUT_DEVICES, 0);
 }
+
+static bool has_offloaded_tasks(void) {
+    tasks_call(WEST, "GET", NULL, "/internalStats");
+    return strstr(rest_text(), "\"offloaded\":true") != NULL;
+}
+
+// The search for the start of the new subscription needs an object that is gone.
+static void start_cannot_be_read(void) {
+    store_choose(WEST, 0);
+    tasks_prepare("ab");
+    tasks_call(WEST, "PUT", NULL, "/unload");
+    regions_separate(true);
+    CHECK(roles_request(WEST, "promote") == 200);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(has_offloaded_tasks());
+    store_set(STORE_HIDES_OBJECTS);
+    tasks_call(WEST, "PUT", NULL, "/unload");
+    tasks_call(WEST, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", "/subscription/new");
+    tasks_call(WEST, "POST", NULL, "/subscription/new/skip_all");
+    tasks_call(WEST, "POST", NULL, "/subscription/work/skip_all");
+    time_pass(SECONDS(70));
+    tasks_call(WEST, "POST", NULL, "/trim");
+    time_pass(SECONDS(3));
+    CHECK(!has_offloaded_tasks());
+}
+
+Test(sim_system, backlogs_that_cannot_be_read_are_trimmed_after_a_skip) {
+    script_check(start_cannot_be_read, WITHOUT_DEVICES, WITH(OFFLOAD));
+}
