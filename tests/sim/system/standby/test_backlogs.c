@@ -325,3 +325,36 @@ static void start_cannot_be_read(void) {
 Test(sim_system, backlogs_that_cannot_be_read_are_trimmed_after_a_skip) {
     script_check(start_cannot_be_read, WITHOUT_DEVICES, WITH(OFFLOAD));
 }
+
+// New west is promoted without the subscription, so it trims the jobs that it has sent to east.
+// East is promoted, and loses the only copies with its disks.
+Test(sim_system, backlogs_need_a_subscription_in_the_region_that_survives) {
+    static char text[] =
+        "seed 7300200:\n"
+        "  features: a third region, a standby, deduplication, schemas, replication, replicated "
+        "subscriptions, fetches, message indexes, bookies with shards, a proxy, queues, split, "
+        "expiry, half messages\n"
+        "   1. west: consume (orders, number 906)\n"
+        "   2. west: consume (orders, number 520), wait 1200 ms\n"
+        "   3. east: prepare, mostly in the active region (orders, number 977)\n"
+        "   4. east: install the standby anew (orders, number 944), faults for 30000 ms, wait 1 "
+        "ms\n"
+        "   5. east: consume from the Shared subscription (orders, number 586)\n"
+        "   6. west: fetch from the beginning (orders, number 573), wait 100 ms\n"
+        "   7. east: publish, mostly in the active region (orders-eu, number 869)\n"
+        "   8. west: fetch (orders-eu, number 237)\n"
+        "   9. east: prepare, mostly in the active region (orders, number 643)\n"
+        "  10. west: promote the region (orders, number 661), faults for 100 ms, wait 300 ms\n"
+        "  11. east: consume (orders-eu, number 459), wait 3500 ms\n"
+        "  12. east: fetch (orders, number 131), wait 3500 ms\n"
+        "  13. east: back up the running region (orders-eu, number 109)\n"
+        "  14. east: publish, mostly in the active region (orders, number 599)\n"
+        "  15. east: promote the region (orders-eu, number 463), faults for 30000 ms, wait 1 ms\n"
+        "  16. east: consume (orders, number 464), wait 300 ms\n"
+        "  17. east: skip a backlog (orders, number 352), wait 10 ms\n"
+        "  18. east: consume from the Shared subscription (orders-eu, number 468), wait 3500 ms\n"
+        "  19. west: consume all on every subscription (orders, number 102), wait 100 ms\n"
+        "  20. east: lose the active region, and restore it (orders, number 751), faults for 100 "
+        "ms, wait 10 ms\n";
+    text_check(text);
+}
