@@ -267,6 +267,13 @@ static void copy_doubt(struct mqtt_engine *engine, struct mqtt_session *session)
     mqtt_session_doubt_ids(engine, session);
 }
 
+// The other cluster may have got the PUBREL for an id that is held here. The next message with that
+// id would be acknowledged as a copy, and dropped.
+static void original_doubt(struct mqtt_engine *engine, struct mqtt_session *session) {
+    if (session->expiry_s) mqtt_copy_clear_received(&engine->sessions, session);
+    mqtt_session_doubt_ids(engine, session);
+}
+
 // Release 0.3 refuses the record, which a session without QoS 2 would keep for ever.
 static void idle_doubt_end(struct mqtt_engine *engine, struct mqtt_session *session) {
     if (session->doubtful.count && !session->doubtful.first)
@@ -278,8 +285,7 @@ static void epoch_enter(struct mqtt_role *self, const struct broker_region *regi
     const struct mqtt_served_space *served = self->space->served;
     if (!region->role) return sessions_visit(served, idle_doubt_end);
     if (!region->is_forced) return;
-    sessions_visit(served,
-                   self->standing.duty == MQTT_DUTY_FOLLOWS ? copy_doubt : mqtt_session_doubt_ids);
+    sessions_visit(served, self->standing.duty == MQTT_DUTY_FOLLOWS ? copy_doubt : original_doubt);
 }
 
 // Also when standby mode is switched off: the copies then go on as sessions of this cluster.

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "tests/sim/mqtt/device_session.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/standby/script.h"
 
 // As the number of a step, these let twelve messages be published. With the second the subscriber
 // of QoS 2 then stops acknowledging, and with the third the messages get time to travel.
@@ -112,4 +112,62 @@ Test(sim_system, devices_take_another_message_of_qos_1_with_an_id_in_flight) {
     packet.publish.payload = rt_bytes_of("2");
     device_session_handle(&device, &packet);
     cr_expect(receptions == 2 && violations == 1);
+}
+
+// A DEVICE THAT MOVES BETWEEN TWO ACTIVE REGIONS
+
+static struct device rover = {
+    .client = "rover", .version = PROTO_MQTT_V5, .session_expiry_s = 3600};
+static struct proto_mqtt_packet greeting;  // sent behind the CONNACK, and not followed up
+
+static void rover_boot(struct rt_sim_program *program, struct rt_machine *machine) {
+    (void)program;
+    rover.loop = rt_machine_loop(machine, 0);
+}
+
+static void rover_greet(struct device *device) {
+    if (greeting.id) device_send(device->connection, greeting);
+}
+
+static void rover_visit(unsigned region, struct proto_mqtt_packet first) {
+    greeting = first;
+    rover.hosts[0] = rt_sim_node_name(region_broker(region, 0));
+    if (rover.is_connected) device_leave(&rover, DEVICE_CLOSES);
+    device_connect(&rover);
+    time_pass(SECONDS(3));
+    CHECK(rover.is_connected);
+}
+
+static void promote_alone(unsigned region) {
+    time_pass(SECONDS(10));
+    CHECK(roles_request(region, "promote?force=true") == 200);
+}
+
+// East gets a PUBLISH, and west its PUBREL. The next message has the same packet id.
+static void rover_releases_elsewhere(void) {
+    static const struct device_events events = {
+        .violated = violation_count, .connected = rover_greet, .received = reception_count};
+    static struct rt_sim_program program = {.boot = rover_boot};
+    rover.events = &events;
+    rt_sim_start(rt_sim_node_add(run.sim, "rover", 1, &program));
+    time_pass(SECONDS(1));
+    rover_visit(EAST, (struct proto_mqtt_packet){
+                          PROTO_MQTT_PUBLISH, .id = 1,
+                          .publish = {rt_bytes_of("first"), rt_bytes_of("1"), 2, false}});
+    regions_separate(true);
+    promote_alone(WEST);
+    rover_visit(WEST, (struct proto_mqtt_packet){PROTO_MQTT_PUBREL, .id = 1});
+    promote_alone(EAST);
+    rover_visit(EAST, (struct proto_mqtt_packet){.id = 0});
+    device_subscribe(&rover, "second", 1);
+    time_pass(SECONDS(3));
+    const struct device_request *request =
+        device_publish(&rover, &(struct device_message){.topic = "second", .text = "2", .qos = 2});
+    time_pass(SECONDS(3));
+    CHECK(rover.session_present && request->id == 1 && request->is_finished && !request->code);
+    CHECK(receptions == 1);
+}
+
+Test(sim_system, devices_may_use_an_id_again_that_they_have_released_in_the_other_region) {
+    script_check(rover_releases_elsewhere, WITH_DEVICES, 0);
 }
