@@ -220,8 +220,7 @@ static struct broker_dedup_last copies_note(const struct broker_subscription *pa
         return last;
     replication_cursor_position_set(partner->cursor, LAST, last.position);
     managed_cursor_set_number(partner->cursor, LAST_DATE, &date);
-    replication_cursor_position_set(partner->cursor, END,
-                                    broker_position_of(spans, broker_ledger_list_last(spans)));
+    replication_cursor_position_set(partner->cursor, END, broker_ledger_list_end(spans));
     return last;
 }
 
