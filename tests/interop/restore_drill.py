@@ -66,7 +66,7 @@ class Place:
 
 class Server(AllListeners):
     def __init__(self, config, bookies=1):
-        super().__init__(config)
+        super().__init__(["geminga.restoreDiskUsagePercent=100", *config])  # the machine's disk may be well filled
         self.bookies, self.data_dir = bookies, Path(self.folder.name, "data")
         self.bookie_port = 0
 

@@ -150,7 +150,8 @@ class Copies(StoreCase):
         wait_until("the original renews its claim", lambda: claim.read_bytes() != before)
 
     def test_a_rehearsal_looks_for_its_original_at_the_place_of_the_backup(self):
-        original, copy = self.enterContext(KafkaStandalone([], "east")), KafkaStandalone([], "east")
+        original = self.enterContext(KafkaStandalone([], "east"))
+        copy = KafkaStandalone(["geminga.restoreDiskUsagePercent=100"], "east")
         place, key = self.store / "backups", self.store / "key"
         place.mkdir()
         key.write_text("k" * 64)
