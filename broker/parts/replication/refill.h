@@ -34,7 +34,7 @@
 // Refusals of a replicator's producer.
 #define REPLICATION_FORGOT_TAILS "Your cluster has lost the record of its unsent messages"
 #define REPLICATION_UNANSWERED \
-    "This cluster first compares its messages with those that yours has lost. No action is needed"
+    "This cluster first finds out which messages your cluster has lost. No action is needed"
 
 // The last message of each cluster that the other one has, by its position where it was published.
 // Ledger -1: none.
