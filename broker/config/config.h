@@ -43,7 +43,7 @@ struct broker_config_load {
 struct broker_config_offload {
     char *driver, *bucket, *region, *endpoint, *read_priority, *folder;
     int64_t block_max, read_bytes, threshold_bytes, threshold_s, uploads_max;
-    int64_t lag_ms;
+    int64_t lag_ms, disk_percent;
     char *s3_bucket, *s3_region, *s3_endpoint, *s3_role, *s3_role_session, *s3_key_id, *s3_secret;
     int64_t s3_block_max, s3_read_bytes;
     char *gcs_bucket, *gcs_region, *gcs_key_file;

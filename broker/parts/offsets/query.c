@@ -221,6 +221,8 @@ static bool can_answer(struct inquiry *self) {
     case BROKER_OFFSET_BEHIND_POSITION:
         return asked_ordinal(self) >= broker_segments_begin(&offsets->segments).ordinal;
     case BROKER_OFFSET_START:
+    case BROKER_OFFSET_LOCAL_START:
+    case BROKER_OFFSET_LAST_TIERED:
     case BROKER_OFFSET_AT_TIME:
     case BROKER_OFFSET_AT_LARGEST_TIME:
     case BROKER_OFFSET_DELETE_BELOW: break;
@@ -234,7 +236,9 @@ static void answer_find(struct inquiry *self) {
     const struct broker_offset_bounds *bounds = &answer->bounds;
     int64_t in_log = question->value > bounds->start ? question->value : bounds->start;
     switch (question->subject) {
-    case BROKER_OFFSET_START: answer->offset = bounds->start; break;
+    case BROKER_OFFSET_START:
+    case BROKER_OFFSET_LOCAL_START: answer->offset = bounds->start; break;
+    case BROKER_OFFSET_LAST_TIERED: break;
     case BROKER_OFFSET_END:
         answer->offset = question->reads_uncommitted ? bounds->end : bounds->stable;
         break;

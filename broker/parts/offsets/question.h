@@ -28,7 +28,11 @@ enum broker_offset_subject {
     BROKER_OFFSET_AT_TIME,
     BROKER_OFFSET_AT_LARGEST_TIME,
     // Raises the log start to `value` (-1: the end), and stores it. `offset` is the new start.
-    BROKER_OFFSET_DELETE_BELOW
+    BROKER_OFFSET_DELETE_BELOW,
+    // `offset` is the first one from which on the bookies have the log.
+    BROKER_OFFSET_LOCAL_START,
+    // `offset` is the last one in tiered storage; -1: there is none.
+    BROKER_OFFSET_LAST_TIERED
 };
 
 struct broker_offset_question {
@@ -36,6 +40,9 @@ struct broker_offset_question {
     int64_t value;
     struct proto_ml_position position;
     bool reads_uncommitted;
+    // For BROKER_OFFSET_TO_POSITION: instead of a search in tiered storage, an earlier position in
+    // the same ledger is answered.
+    bool avoids_store;
 };
 
 struct broker_offset_answer {

@@ -286,7 +286,8 @@ typedef void managed_release_done_fn(struct managed_release *release, rt_err err
 // on the bookies, and `err` says why; the next call tries again. The newest ledger with entries
 // stays, too.
 struct managed_release {
-    int64_t lag_ms;                 // -1: deletes nothing
+    int64_t lag_ms;                 // -1: no ledger is due by its lag
+    uint64_t due_upto;              // ledgers that end by this ordinal are due whatever their lag
     uint64_t kept_from;             // ledgers with this or a later ordinal stay; 0: no such limit
     unsigned released;              // result: number of ledgers
     managed_release_done_fn *done;  // private from here
