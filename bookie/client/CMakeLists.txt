@@ -1,6 +1,6 @@
 # What ledger handles stand on: connections to bookies, and the metadata of ledgers.
 gem_library(gem_bookie_client
-    SOURCES bookies.c calls.c channel.c ledger_store.c packets.c peers.c registry.c slow.c start_tls.c store_change.c
+    SOURCES bookies.c calls.c channel.c ledger_store.c packets.c peers.c registry.c slow.c start_tls.c zones.c store_change.c
         store_ids.c store_list.c store_paths.c
     DEPENDS gem_meta_client gem_proto gem_runtime)
 

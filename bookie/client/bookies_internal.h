@@ -16,6 +16,7 @@
 #define GEMINGA_BOOKIE_CLIENT_BOOKIES_INTERNAL_H
 
 #include "bookie/client/bookies.h"
+#include "bookie/client/zones.h"
 #include "runtime/address.h"
 #include "runtime/hash.h"
 
@@ -95,6 +96,8 @@ struct bookies_peer {
         uint64_t mean_ns;                   // in the period before; 0: unknown
         uint64_t slow_until_ns;
     } latency;
+    enum bookies_zone zone;
+    uint64_t zone_until_ns;  // then the zone is looked up again
     size_t id_size;
     char id[];
 };
@@ -114,7 +117,10 @@ struct bookies {
     struct rt_task *closed;
     struct rt_log_limit log_limit;
     struct bookies_stats stats;
-    uint64_t slow_until_ns;  // the latest of any peer
+    uint64_t slow_until_ns;            // the latest of any peer
+    struct ledger_topology *topology;  // NULL: bookies_locate was not called
+    const char *host;
+    struct bookies_traffic traffic;
 };
 
 // bookies.c
@@ -136,6 +142,9 @@ void bookies_peer_ended(struct bookies_peer *peer, enum bookies_result result);
 
 // slow.c
 void bookies_peer_added(struct bookies_peer *peer, uint64_t started_ns);
+
+// zones.c
+enum bookies_zone bookies_peer_zone(struct bookies_peer *peer);
 
 // calls.c
 struct bookies_call *bookies_calls_find(const struct bookies_calls *calls,

@@ -182,6 +182,7 @@ static void frame_arrived(struct rt_conn *conn, const struct rt_frame *frame) {
         struct bookies_call *call = bookies_calls_find(&channel->calls, &key);
         channel->heard_ns = rt_loop_now(bookies->loop);
         bookies->stats.answers++;
+        bookies->traffic.received[bookies_peer_zone(channel->peer)] += LENGTH_SIZE + frame->size;
         // No call: an unexpected or very late answer.
         if (call) call_answer(call, &response, &answer);
     }
@@ -411,6 +412,7 @@ enum bookies_result bookies_peer_send(struct bookies_peer *peer, struct bookies_
     struct bookies_channel *channel = channel_open(peer, place, form);
     if (!channel) return BOOKIES_UNREACHABLE;
     call_start(channel, op, request, request_id, size);
+    bookies->traffic.sent[bookies_peer_zone(peer)] += size;
     struct rt_writer length = rt_writer_over(head, LENGTH_SIZE);
     rt_write_be32(&length, (uint32_t)(size - LENGTH_SIZE));
     bookies_channel_write(channel, RT_BYTES(head, size - behind));

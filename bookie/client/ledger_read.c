@@ -5,6 +5,7 @@
 
 #include "bookie/client/archive.h"
 #include "bookie/client/ledger_internal.h"
+#include "bookie/client/zones.h"
 #include "runtime/log.h"
 
 enum { READ_ENTRIES_MAX = 4096, READ_AHEAD = 16, BATCH_BYTES_MAX = 5 << 20, REFRESH_MS = 5000 };
@@ -183,6 +184,16 @@ void ledger_reads_tick(struct ledger_client *client) {
     }
 }
 
+static uint64_t near_slots(const struct ledger *ledger, int64_t entry) {
+    uint64_t near = 0;
+    for (uint64_t rest = ledger_write_set(&ledger->shape, entry); rest; rest &= rest - 1) {
+        unsigned slot = ledger_slot_lowest(rest);
+        if (bookies_is_near(ledger->client->options.bookies, bookie_of(ledger, entry, slot)))
+            near |= ledger_slot_bit(slot);
+    }
+    return near;
+}
+
 static void read_start(struct ledger_read *range, unsigned index, bool is_batch) {
     struct ledger *ledger = range->ledger;
     unsigned replicas = ledger->shape.write_quorum;
@@ -196,6 +207,7 @@ static void read_start(struct ledger_read *range, unsigned index, bool is_batch)
     ledger_hold(ledger);
     rt_list_push_back(&ledger->client->reads, &read->link);
     ledger_search_init(&read->search, &ledger->shape, range->first + index, ledger->avoided, false);
+    read->search.near = near_slots(ledger, read->search.entry);
     ask_next(read);
 }
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "bookie/client/bookies_internal.h"
+#include "bookie/client/registry.h"
 #include "bookie/client/slow.h"
 
 // Upper estimate of what an add has besides its payload.
@@ -129,4 +130,11 @@ bool bookies_is_slow(const struct bookies *bookies, struct rt_bytes bookie) {
 
 bool bookies_any_is_slow(const struct bookies *bookies) {
     return rt_loop_now(bookies->loop) < bookies->slow_until_ns;
+}
+
+bool bookies_is_near(struct bookies *bookies, struct rt_bytes bookie) {
+    if (!bookies->topology || !bookie_registry_find(bookies->options.registry, bookie))
+        return false;
+    return bookies_peer_zone(bookies_peer_get(bookies, bookie)) == BOOKIES_ZONE_OWN &&
+           !bookies_is_quarantined(bookies, bookie);
 }

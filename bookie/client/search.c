@@ -21,6 +21,7 @@ static unsigned first_from(const struct ledger_search *search, uint64_t slots) {
 bool ledger_search_next(struct ledger_search *search, unsigned *slot) {
     if (search->state != LEDGER_SEARCHING || !search->unasked) return false;
     uint64_t preferred = search->unasked & ~search->avoided;
+    if (preferred & search->near) preferred &= search->near;
     *slot = first_from(search, preferred ? preferred : search->unasked);
     search->unasked &= ~ledger_slot_bit(*slot);
     return true;

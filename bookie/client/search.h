@@ -21,6 +21,7 @@ struct ledger_search {
     struct ledger_shape shape;
     int64_t entry;
     uint64_t unasked, avoided;  // sets of slots
+    uint64_t near;  // slots that are asked first unless they are avoided; set by the caller
     unsigned answers, absent;
     bool recovers;
     enum ledger_search_state state;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "bookie/client/zones.h"
 #include "broker/auth/own_login.h"
 #include "broker/coordinators/transactions/coordinators.h"
 #include "broker/node/node_internal.h"
@@ -74,6 +75,8 @@ static void shard_serve(struct rt_task *task) {
     if (part->err) return part_done(part);
     shard->topics.planted_bugs = node->options.planted_bugs;
     shard->topics.owners = node->owners;
+    bookies_locate(shard->storage.access.bookies, &shard->storage.access.racks.topology,
+                   node->host);
     broker_shard_collect(shard, service.index);
     broker_shadow_access_start(&shard->topics, node->auth);
     broker_halves_watch(&shard->topics, service.index, service.count);

@@ -8,6 +8,7 @@
 // at the same time.
 #include <inttypes.h>
 
+#include "bookie/client/zones.h"
 #include "broker/http/call/call.h"
 #include "broker/http/call/http_server.h"
 #include "broker/http/cluster/accounts.h"
@@ -30,6 +31,7 @@ struct totals {  // of the broker
     struct admin_metric_sums topics;
     uint64_t lost, cached, stalled;
     struct offload_counts offload;
+    struct bookies_traffic traffic;
     struct admin_txn_counts transactions;
     struct admin_group_counts *groups;
 };
@@ -105,6 +107,18 @@ static void spaces_print(struct scrape *scrape, struct space **spaces) {
     }
 }
 
+static void traffic_print(struct scrape *scrape, const char *name, const char *help,
+                          const uint64_t bytes[BOOKIES_ZONES]) {
+    static const char *const zones[] = {[BOOKIES_ZONE_UNKNOWN] = "unknown",
+                                        [BOOKIES_ZONE_OWN] = "own",
+                                        [BOOKIES_ZONE_OTHER] = "other"};
+    header(&scrape->piece, name, help, true);
+    for (unsigned zone = 0; zone < BOOKIES_ZONES; zone++) {
+        rt_buf_print(&scrape->piece, "%s{%s,bookie_zone=\"%s\"} %" PRIu64 "\n", name,
+                     (const char *)scrape->labels.data, zones[zone], bytes[zone]);
+    }
+}
+
 static void broker_print(struct scrape *scrape) {
     const struct admin_metric_sums totals = scrape->totals.topics;
     const struct {
@@ -145,6 +159,10 @@ static void broker_print(struct scrape *scrape) {
            "Entries that no bookie has any more and subscriptions skipped", true);
     sample(&scrape->piece, "geminga_broker_lost_entries_total", &scrape->labels,
            (double)scrape->totals.lost);
+    traffic_print(scrape, "geminga_broker_bookie_sent_bytes_total",
+                  "Bytes sent to bookies, by their zone", scrape->totals.traffic.sent);
+    traffic_print(scrape, "geminga_broker_bookie_received_bytes_total",
+                  "Bytes received from bookies, by their zone", scrape->totals.traffic.received);
     admin_load_metrics_print(&scrape->call, &scrape->piece);
     admin_region_metrics_print(&scrape->call, &scrape->piece);
     admin_offload_print(&scrape->totals.offload, (const char *)scrape->labels.data, &scrape->piece);
@@ -225,6 +243,7 @@ static void topics_begin(struct admin_call *call) {
     scrape->totals.cached += call->site->topics->storage->tails.bytes;
     admin_offload_count(call->site->topics, &scrape->totals.offload);
     admin_txn_count(call->site->topics->coordinators, &scrape->totals.transactions);
+    bookies_traffic_add(call->site->topics->storage->access.bookies, &scrape->totals.traffic);
     admin_groups_count(call->site->topics, &scrape->totals.groups);
     broker_walk_add(call->site->topics, &scrape->walk);
     scrape->walk.next = call->site->topics->items;

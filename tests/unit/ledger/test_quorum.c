@@ -63,6 +63,16 @@ Test(ledger_search, a_search_asks_replicas_in_turn_and_avoided_bookies_last) {
                  "answers after the entry was found change nothing");
 }
 
+Test(ledger_search, a_search_asks_near_replicas_first_unless_they_are_avoided) {
+    struct ledger_search search;
+    unsigned slot;
+    ledger_search_init(&search, &triple, 0, 2, false);
+    search.near = 2 | 4;
+    cr_assert(ledger_search_next(&search, &slot) && slot == 2);
+    cr_assert(ledger_search_next(&search, &slot) && slot == 0);
+    cr_assert(ledger_search_next(&search, &slot) && slot == 1);
+}
+
 static enum ledger_search_state ask(struct ledger_search *search, rt_err answer) {
     unsigned slot;
     cr_assert(ledger_search_next(search, &slot));
