@@ -17,10 +17,11 @@ static rt_err get(struct keeper_view *view, const char *path, json_t **object, s
     return keeper_api_call(view->api, "GET", path, NULL, object, why);
 }
 
-static rt_err list(struct keeper_view *view, const char *kind, json_t **items, struct rt_why *why) {
+static rt_err list(struct keeper_view *view, const char *kind, const char *selector, json_t **items,
+                   struct rt_why *why) {
     char path[KEEPER_PATH_SIZE];
     snprintf(path, sizeof(path), "/api/v1/namespaces/%s/%s?labelSelector=%s",
-             view->options->namespace, kind, view->set.selector);
+             view->options->namespace, kind, selector);
     return get(view, path, items, why);
 }
 
@@ -37,8 +38,8 @@ static rt_err objects_read(struct keeper_view *view, struct rt_why *why) {
     view->sizes = err ? NULL : keeper_sizes_read(set);
     json_decref(set);
     if (!err) err = keeper_count_take(view, why);
-    if (!err) err = list(view, "pods", &view->pods, why);
-    if (!err) err = list(view, "persistentvolumeclaims", &view->claims, why);
+    if (!err) err = list(view, "pods", view->set.selector, &view->pods, why);
+    if (!err) err = list(view, "persistentvolumeclaims", view->set.selector, &view->claims, why);
     if (err) return err;
     keeper_disks_apply(view);
     bool is_whole = keeper_pods_read(view->pods, &view->set, &view->tier) &&
@@ -176,39 +177,61 @@ static rt_err zone_find(struct keeper_view *view, const json_t *pod, char zone[K
     return err;
 }
 
-// Returns the number of a bookie's pod that has a node; KEEPER_NONE: it is no such pod.
-static int placed_number(const struct keeper_view *view, const json_t *pod) {
-    int number = keeper_number_of(&view->set, keeper_text(pod, "metadata", "name", NULL));
-    bool is_placed = keeper_text(pod, "spec", "nodeName", NULL)[0] != '\0';
-    return number != KEEPER_NONE && is_placed && view->bookies[number] ? number : KEEPER_NONE;
+// Writes the name of a pod's server in the record of racks. False: the pod has none.
+typedef bool server_name_fn(const struct keeper_view *view, const char *pod,
+                            char name[KEEPER_PATH_SIZE]);
+
+static bool bookie_name(const struct keeper_view *view, const char *pod,
+                        char name[KEEPER_PATH_SIZE]) {
+    int number = keeper_number_of(&view->set, pod);
+    if (number == KEEPER_NONE || !view->bookies[number]) return false;
+    snprintf(name, KEEPER_PATH_SIZE, "%s", view->bookies[number]);
+    return true;
 }
 
-static uint32_t placement_checksum(const struct keeper_view *view, const json_t *pods) {
+static bool broker_name(const struct keeper_view *view, const char *pod,
+                        char name[KEEPER_PATH_SIZE]) {
+    const char *domain = view->options->broker_domain;
+    snprintf(name, KEEPER_PATH_SIZE, "%s%s%s", pod, domain[0] ? "." : "", domain);
+    return true;
+}
+
+static bool is_placed(const struct keeper_view *view, const json_t *pod, server_name_fn *name_of,
+                      char name[KEEPER_PATH_SIZE]) {
+    return keeper_text(pod, "spec", "nodeName", NULL)[0] &&
+           name_of(view, keeper_text(pod, "metadata", "name", NULL), name);
+}
+
+static rt_err racks_write(struct keeper_view *view, const json_t *list, server_name_fn *name_of,
+                          uint32_t *written, struct rt_why *why) {
+    const json_t *pods = json_object_get(list, "items");
+    char name[KEEPER_PATH_SIZE], zone[KEEPER_NODE_SIZE];
     uint32_t sum = 1;
+    rt_err err = RT_OK;
     for (size_t i = 0; i < json_array_size(pods); i++) {
         const json_t *pod = json_array_get(pods, i);
-        int number = placed_number(view, pod);
-        if (number == KEEPER_NONE) continue;
-        sum = rt_crc32c(sum, rt_bytes_of(view->bookies[number]));
+        if (!is_placed(view, pod, name_of, name)) continue;
+        sum = rt_crc32c(sum, rt_bytes_of(name));
         sum = rt_crc32c(sum, rt_bytes_of(keeper_text(pod, "spec", "nodeName", NULL)));
     }
-    return sum;
+    if (sum == *written) return RT_OK;
+    for (size_t i = 0; i < json_array_size(pods) && !err; i++) {
+        const json_t *pod = json_array_get(pods, i);
+        if (!is_placed(view, pod, name_of, name)) continue;
+        err = zone_find(view, pod, zone, why);
+        if (!err && zone[1]) err = keeper_rack_set(view->ledgers, name, zone, why);
+    }
+    if (!err) *written = sum;
+    return err;
 }
 
 rt_err keeper_racks_write(struct keeper_view *view, struct rt_why *why) {
-    const json_t *pods = json_object_get(view->pods, "items");
-    uint32_t sum = placement_checksum(view, pods);
-    char zone[KEEPER_NODE_SIZE];
-    rt_err err = RT_OK;
-    if (sum == view->racks_written) return RT_OK;
-    for (size_t i = 0; i < json_array_size(pods) && !err; i++) {
-        const json_t *pod = json_array_get(pods, i);
-        int number = placed_number(view, pod);
-        if (number == KEEPER_NONE) continue;
-        err = zone_find(view, pod, zone, why);
-        if (!err && zone[1]) err = keeper_rack_set(view->ledgers, view->bookies[number], zone, why);
-    }
-    if (!err) view->racks_written = sum;
+    json_t *brokers = NULL;
+    rt_err err = racks_write(view, view->pods, bookie_name, &view->racks_written, why);
+    if (err || !view->options->broker_pods[0]) return err;
+    err = list(view, "pods", view->options->broker_pods, &brokers, why);
+    if (!err) err = racks_write(view, brokers, broker_name, &view->broker_racks_written, why);
+    json_decref(brokers);
     return err;
 }
 

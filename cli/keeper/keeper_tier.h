@@ -16,6 +16,8 @@ struct keeper_options {
     char *metadata_address;    // server line of a metadata server, with POD instead of its name
     char *metadata_token;      // file with the token of geminga.adminTokenFile
     char *metadata_secret;     // the secret that this file comes from; "": the token exists
+    char *broker_pods;         // label selector; "": brokers get no racks
+    char *broker_domain;       // a broker's host is POD.DOMAIN
     bool sets_racks;
     uint64_t interval_ms;
     // The number of bookies by the use of their disks; most 0: off.
@@ -40,13 +42,13 @@ struct keeper_view {
     const char *bookies[KEEPER_SERVERS_MAX];  // ids of those with a cookie, in the arena
     struct keeper_drain drain;                // of the bookie that leaves
     uint64_t disks_since_ns;  // another number of bookies is needed since; 0: it is not
-    uint32_t racks_written;   // checksum of the placement that was written last
+    uint32_t racks_written, broker_racks_written;  // checksums of the placements written last
 };
 
 // Reads everything anew. An error: the tier must not be changed now.
 RT_CHECK
 rt_err keeper_view_read(struct keeper_view *view, struct rt_why *why);
-// Writes the zones of nodes as the racks of new and moved bookies.
+// Writes the zones of nodes as the racks of new and moved bookies and brokers.
 RT_CHECK
 rt_err keeper_racks_write(struct keeper_view *view, struct rt_why *why);
 

@@ -17,6 +17,7 @@ from tests.interop.support.servers import free_ports, program, wait_until
 
 SET, CLAIM, WAIT_S = "b", "data", 60
 SETS, CORE = "/apis/apps/v1/namespaces/test/statefulsets/", "/api/v1/namespaces/test/"
+BROKERS = CORE + "pods?labelSelector=component=broker"
 
 
 class Kubernetes:
@@ -38,7 +39,7 @@ class Kubernetes:
             def answer(self):
                 size = int(self.headers.get("Content-Length") or 0)
                 body = json.loads(self.rfile.read(size)) if size else None
-                path = self.path.split("?")[0]
+                path = self.path if self.path == BROKERS else self.path.split("?")[0]
                 with model.lock:
                     before = model.state()
                     if self.headers["Authorization"] != "Bearer secret":
@@ -69,6 +70,8 @@ class Kubernetes:
     def handle(self, method, path, body):
         if path == SETS + SET:
             return self.patch(body) if method == "PATCH" else (200, self.set())
+        if path == BROKERS:
+            return 200, {"items": [self.pod(7, "broker"), {"metadata": {"name": "broker-8"}, "spec": {}}]}
         if path == CORE + "pods":
             return 200, {"items": [self.pod(i) for i in range(self.replicas)]}
         if path == CORE + "persistentvolumeclaims":
@@ -89,8 +92,8 @@ class Kubernetes:
                              "annotations": self.annotations},
                 "spec": {"replicas": self.replicas, "selector": {"matchLabels": {"component": "bookie"}}}}
 
-    def pod(self, number):
-        return {"metadata": {"name": f"{SET}-{number}", "labels": {"topology.kubernetes.io/zone": f"z{number}"}},
+    def pod(self, number, tier=SET):
+        return {"metadata": {"name": f"{tier}-{number}", "labels": {"topology.kubernetes.io/zone": f"z{number}"}},
                 "spec": {"nodeName": f"n{number}"},
                 "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
 
@@ -156,7 +159,8 @@ class KeeperTest(unittest.TestCase):
         with open(self.folder / "log", "ab") as log:
             self.keeper = subprocess.Popen(
                 [program(), "keeper", f"--bookies={SET}", f"--metadataServiceUri={self.cluster.uri}",
-                 f"--apiServer=127.0.0.1:{self.kubernetes.port}", f"--accountDir={self.folder}", "--interval=100"],
+                 f"--apiServer=127.0.0.1:{self.kubernetes.port}", f"--accountDir={self.folder}", "--interval=100",
+                 "--brokerPods=component=broker", "--brokerDomain=test"],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def end_keeper(self):
@@ -192,7 +196,9 @@ class KeeperTest(unittest.TestCase):
         self.reach(2)
         self.assertEqual(self.kubernetes.replicas, 2)
         self.assertNotIn(f"{SET}-2", self.zk("ls", "/ledgers/cookies"))
-        self.assertIn('"rack":"/z1"', self.zk("get", "/bookies"))
+        racks = {name: row["rack"] for name, row in json.loads(self.zk("get", "/bookies"))["default"].items()}
+        self.assertEqual(racks[f"{SET}-1.test:3181"], "/z1")
+        self.assertEqual({name: racks[name] for name in racks if name.startswith("broker")}, {"broker-7.test": "/z7"})
         self.reach(3)
         self.assertIn(f"{SET}-2", self.zk("ls", "/ledgers/cookies"))
 
