@@ -16,6 +16,6 @@ gem_library(gem_proto
         zookeeper/zookeeper_codes.c zookeeper/zookeeper_decode.c zookeeper/zookeeper_encode.c
         zookeeper/zookeeper_layout.c zookeeper/zookeeper_path.c zookeeper/zookeeper_snapshot.c
         zookeeper/zookeeper_state.c zookeeper/zookeeper_txn.c pulsar/standalone_record.c
-        zookeeper/zookeeper_jaas.c zookeeper/zookeeper_sasl.c
+        zookeeper/zookeeper_jaas.c zookeeper/zookeeper_sasl.c zookeeper/zookeeper_limit.c
     DEPENDS gem_runtime)
 gem_position_independent(gem_proto)

@@ -21,6 +21,7 @@
 #include "meta/client/outage.h"
 #include "meta/client/security.h"
 #include "meta/client/servers.h"
+#include "meta/client/size_limit.h"
 #include "meta/client/watches.h"
 
 enum meta_client_phase {
@@ -69,6 +70,7 @@ struct meta_client {
     struct rt_buf scratch;  // holds a request while it is encoded
 
     struct meta_client_outage outage;
+    struct meta_size_limit size_limit;
 
     struct rt_task *closed;  // set: being closed
     bool end_told;

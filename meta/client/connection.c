@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "meta/client/client_internal.h"
+#include "proto/zookeeper/zookeeper_limit.h"
 
 enum {
     PING_MS_MAX = 10000,
@@ -126,6 +127,7 @@ static void on_open(struct rt_conn *conn) {
     struct rt_writer w =
         rt_writer_over(memory + sizeof(uint32_t), sizeof(memory) - sizeof(uint32_t));
     proto_zk_connect_encode(&connect, &w);
+    proto_zk_limit_ask(&w);
     assert(!rt_writer_failed(&w));
     struct rt_writer prefix = rt_writer_over(memory, sizeof(uint32_t));
     rt_write_be32(&prefix, (uint32_t)w.written);
@@ -195,6 +197,7 @@ static void handshake_answered(struct meta_client *client, struct rt_bytes paylo
     bool is_new = client->session_id == 0;
     client->session_id = connected.session_id;
     client->timeout_ms = connected.timeout_ms;
+    meta_size_limit_connected(client, proto_zk_limit_announced(payload));
     memcpy(client->password, connected.password, sizeof(client->password));
     if (client->options.security && client->options.security->sasl_user)
         sasl_start(client);
@@ -258,6 +261,7 @@ static void disconnected(struct meta_client *client, rt_err why) {
     if (lasted_ns >= GOOD_MS * RT_NS_PER_MS) client->attempts = 0;
     client->state = META_CLIENT_DISCONNECTED;
     meta_client_outage_begin(client, why);
+    meta_size_limit_disconnected(client, why);
     meta_client_ops_end(client, &client->sent, RT_ERESET);
     meta_client_dial_after(client, dial_delay_ns(client));
     if (client->options.on_state) client->options.on_state(client, META_CLIENT_DISCONNECTED);

@@ -97,7 +97,7 @@ static void resync_send(struct meta_client *client) {
     struct proto_zk_request request = {.xid = PROTO_ZK_XID_SET_WATCHES};
     request.op.set_watches.relative_zxid = client->last_zxid;
     request.op.opcode =
-        meta_client_watches_resync_next(&client->watches, client->options.request_size_max,
+        meta_client_watches_resync_next(&client->watches, meta_client_request_size_max(client),
                                         &client->request_arena, &request.op.set_watches);
     meta_client_request_now(client, &request);
 }
@@ -107,6 +107,17 @@ static bool may_send(const struct meta_client *client) {
            !rt_conn_is_full(&client->conn);
 }
 
+static rt_err size_check(const struct meta_client *client, const struct meta_client_op *op,
+                         size_t size, size_t size_max) {
+    if (size <= size_max) return RT_OK;
+    rt_log_warn(component,
+                "request is too large for jute.maxbuffer and was not sent owner=%s op=%s size=%zu "
+                "limit=%zu",
+                client->options.owner->name, proto_zk_op_name(op->opcode), size, size_max);
+    return RT_ETOOBIG;
+}
+
+// The server's limit may have become known while an operation was waiting.
 void meta_client_pump(struct meta_client *client) {
     while (may_send(client) && !meta_client_watches_resync_is_over(&client->watches)) {
         resync_send(client);
@@ -114,7 +125,10 @@ void meta_client_pump(struct meta_client *client) {
     while (may_send(client) && !rt_list_is_empty(&client->waiting)) {
         struct meta_client_op *op = op_of(rt_list_pop_front(&client->waiting));
         client->waiting_bytes -= op->frame.size;
-        op_send_frame(client, op, &op->frame);
+        if (size_check(client, op, op->size, meta_client_request_size_max(client)))
+            op_end_later(op, RT_ETOOBIG);
+        else
+            op_send_frame(client, op, &op->frame);
         rt_buf_fini(&op->frame);
     }
 }
@@ -201,6 +215,22 @@ static void watch_prepare(struct meta_client_op *op, struct proto_zk_request *re
     watch_path_copy(op, request->op.path);
 }
 
+static size_t data_size(const struct proto_zk_op *op) {
+    if (is_create(op->opcode)) return op->create.data.size;
+    return op->opcode == PROTO_ZK_OP_SET_DATA ? op->set_data.data.size : 0;
+}
+
+// A reply has more bytes around the data than a request: a write that fits could leave a node that
+// no client can read.
+static rt_err data_check(const struct meta_client *client, const struct meta_client_op *op,
+                         const struct proto_zk_request *request) {
+    size_t size_max = meta_client_data_size_max(client);
+    rt_err err = size_check(client, op, data_size(&request->op), size_max);
+    for (size_t i = 0; !err && i < request->op_count; i++)
+        err = size_check(client, op, data_size(&request->ops[i]), size_max);
+    return err;
+}
+
 // Leaves the encoded request in the scratch buffer.
 static rt_err op_prepare(struct meta_client *client, struct meta_client_op *op,
                          struct proto_zk_request *request) {
@@ -208,8 +238,9 @@ static rt_err op_prepare(struct meta_client *client, struct meta_client_op *op,
     if (!is_for_callers(request->op.opcode)) return RT_EUNSUPPORTED;
     rt_err err = op_localize(client, &request->op);
     if (!err && request->op_count > 0) err = multi_localize(client, request);
+    if (!err) err = data_check(client, op, request);
     if (err) return err;
-    size_t size_max = client->options.request_size_max;
+    size_t size_max = meta_client_request_size_max(client);
     if (op->watch && request->op.path.size + META_CLIENT_RESYNC_OVERHEAD > size_max)
         return RT_ETOOBIG;  // it could not be registered again after a reconnect
     if (op->watch) watch_prepare(op, request);
@@ -219,7 +250,7 @@ static rt_err op_prepare(struct meta_client *client, struct meta_client_op *op,
     }
     encode(client, request);
     op->size = client->scratch.size - PREFIX_SIZE;
-    return op->size > size_max ? RT_ETOOBIG : RT_OK;
+    return size_check(client, op, op->size, size_max);
 }
 
 static rt_err op_send_or_wait(struct meta_client *client, struct meta_client_op *op) {
@@ -323,6 +354,7 @@ static void op_answered(struct meta_client *client, struct meta_client_op *op,
 // Removes the operation at the head and restarts the clock for the next reply, if one is awaited.
 static void sent_take(struct meta_client *client, struct meta_client_op *op) {
     rt_list_remove(&op->link);
+    meta_size_limit_answered(client, op->size);
     bool is_last = rt_list_is_empty(&client->sent);
     client->outage.unheard_ns = is_last ? 0 : rt_loop_now(client->loop);
 }

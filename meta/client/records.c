@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "meta/client/records_internal.h"
+#include "meta/client/size_limit.h"
 
 enum { PAGE_BYTES = 1 << 20 };  // of one page of a list
 
@@ -140,6 +141,12 @@ bool meta_records_are_all_reachable(const struct meta_records *records) {
            (!records->delegate || meta_records_are_reachable(records->delegate, NULL));
 }
 
+size_t meta_records_size_max(const struct meta_records *records, struct rt_bytes path) {
+    if (records->delegate && meta_path_is_within(path, records->delegated_root))
+        records = records->delegate;
+    return meta_client_record_size_max(records->retries.client, path);
+}
+
 static void step_take(struct meta_retry_op *retry) {
     request_of(retry)->step(request_of(retry));
 }
@@ -150,7 +157,11 @@ static void step_answered(struct meta_retry_op *retry, int32_t zk_err,
 }
 
 static void step_ended(struct meta_retry_op *retry, rt_err err) {
-    meta_request_end(request_of(retry), err);
+    struct meta_record_request *request = request_of(retry);
+    if (err != RT_ETOOBIG || !retry->is_uncertain || !request->verify || request->is_too_big)
+        return meta_request_end(request, err);
+    request->is_too_big = true;
+    meta_request_go(request, request->verify);
 }
 
 static const struct meta_retry_kind step_kind = {step_take, step_answered, step_ended};

@@ -17,6 +17,8 @@ static void compare_answered(struct meta_record_request *request, int32_t zk_err
     bool is_create = request->version < 0;
     if (zk_err == PROTO_ZK_ERR_NONODE && is_create) return meta_request_go(request, create_step);
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
+    if (request->is_too_big && reply->body.stat.version <= request->version)
+        return meta_request_end(request, RT_ETOOBIG);
     if (reply->body.stat.version != request->version + 1 ||
         (request->made_zxid && reply->body.stat.czxid != request->made_zxid) ||
         (request->is_ephemeral && !meta_request_owns(request, &reply->body.stat)) ||
@@ -32,6 +34,22 @@ static void compare_step(struct meta_record_request *request) {
     if (!meta_retry_op_has_client(&request->retry)) return;
     meta_client_get(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path), NULL,
                     meta_retry_op_replied);
+}
+
+static void verify_answered(struct meta_record_request *request, int32_t zk_err,
+                            const struct proto_zk_reply *reply) {
+    (void)reply;
+    if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
+    meta_request_go(request, compare_step);
+}
+
+// Callers take RT_ETOOBIG for a change that was not made, but an earlier attempt may have reached a
+// server that accepted it.
+static void verify_step(struct meta_record_request *request) {
+    request->answered = verify_answered;
+    if (!meta_retry_op_has_client(&request->retry)) return;
+    meta_client_sync(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path),
+                     meta_retry_op_replied);
 }
 
 // CREATING: tries the record first. If its parent is missing, creates the parents from the top,
@@ -98,6 +116,7 @@ static void create(struct meta_records *records, struct meta_record_op *op, stru
     struct meta_record_request *request = meta_request_new(records, op, path, done);
     data_keep(request, data);
     request->version = -1;
+    request->verify = verify_step;
     request->is_ephemeral = creation == EPHEMERAL;
     request->needs_parent = creation == CHILD_ONLY;
     meta_request_go(request, create_step);
@@ -186,6 +205,7 @@ void meta_record_change(struct meta_records *records, struct meta_record_op *op,
     request->version = change->version;
     request->made_zxid = change->made_zxid;
     request->change = change->verb == META_RECORD_WRITE ? write_step : delete_step;
+    if (change->verb == META_RECORD_WRITE && change->version >= 0) request->verify = verify_step;
     meta_request_go(request, change->made_zxid ? check_step : request->change);
 }
 

@@ -15,12 +15,15 @@ struct meta_record_request {
     void (*answered)(struct meta_record_request *request, int32_t zk_err,
                      const struct proto_zk_reply *reply);
     void (*change)(struct meta_record_request *request);  // follows the check of `made_zxid`
+    // Follows if a change is refused as too large after an attempt whose reply was lost.
+    void (*verify)(struct meta_record_request *request);
     struct meta_client_watch *watch;
     int32_t version;
     int64_t session, made_zxid;  // of the record that is written or deleted; 0: any
     int32_t creates;             // nodes that its parent has ever had
     unsigned rounds;
     bool is_ephemeral;   // create an ephemeral node
+    bool is_too_big;     // the change cannot be sent again
     bool needs_parent;   // create no parent
     size_t parent_size;  // length of the path of the parent that is being created
     size_t name_room;    // list: capacity of op->names

@@ -2,8 +2,6 @@
 
 #include "runtime/log.h"
 
-enum { LARGE_LOSSES_MAX = 3 };
-
 void meta_retry_queue_init(struct meta_retry_queue *retries, struct meta_client *client) {
     retries->client = client;
     rt_list_init(&retries->parked);
@@ -51,18 +49,6 @@ static bool is_session_over(rt_err err) {
     return err == RT_EACCESS || err == RT_ECLOSED;
 }
 
-// A server whose jute.maxbuffer is smaller than the request closes the connection, which also
-// breaks all other requests in flight. So a large request is not retried for ever.
-static bool is_hopeless(struct meta_retry_op *retry) {
-    if (retry->op.size <= PROTO_ZK_FRAME_SIZE_MAX) return false;
-    if (++retry->large_losses < LARGE_LOSSES_MAX) return false;
-    rt_log_error("metadata",
-                 "gave up a request: every connection it was sent on broke bytes=%zu "
-                 "attempts=%d; is jute.maxbuffer of the metadata servers smaller?",
-                 retry->op.size, LARGE_LOSSES_MAX);
-    return true;
-}
-
 // Requests of an expired session are sent again in the next session.
 void meta_retry_op_replied(struct meta_client_op *op, rt_err err,
                            const struct proto_zk_reply *reply) {
@@ -70,12 +56,9 @@ void meta_retry_op_replied(struct meta_client_op *op, rt_err err,
     if (retry->is_abandoned) {
         retry->kind->ended(retry, RT_ECANCELED);
     } else if (!err || err == RT_EREFUSED) {
-        if (op->size > PROTO_ZK_FRAME_SIZE_MAX) retry->large_losses = 0;
         retry->kind->answered(retry, err ? op->zk_err : PROTO_ZK_ERR_OK, reply);
     } else if (err != RT_ERESET && !is_session_over(err)) {
         retry->kind->ended(retry, err);
-    } else if (err == RT_ERESET && is_hopeless(retry)) {
-        retry->kind->ended(retry, RT_ETOOBIG);
     } else {
         retry->is_uncertain = true;
         if (is_session_over(err) && retry->retries->client == retry->client)

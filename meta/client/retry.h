@@ -34,7 +34,6 @@ struct meta_retry_op {
     struct meta_client_op op;
     struct meta_client *client;  // the client that `op` was sent through
     bool is_uncertain;           // a reply to this step was lost
-    unsigned large_losses;       // consecutive connections that broke during a large request
     bool is_parked;
     bool is_abandoned;  // the caller has cancelled; freed when its request has completed
 };

@@ -93,6 +93,7 @@ struct meta_conn {
     struct rt_list slice_link;
     struct meta_host *host;
     bool is_secure, is_word, has_read_only, is_new_session;
+    bool asks_limit;    // its handshake asks for jute.maxbuffer
     bool is_read_only;  // its session exists only here and may not write (handshake.c)
     enum meta_conn_state state;
     unsigned pauses;

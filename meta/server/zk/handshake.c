@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "proto/zookeeper/zookeeper_limit.h"
 #include "proto/zookeeper/zookeeper_state.h"
 
 enum { SESSION_COUNTER_BITS = 16, SESSION_JUMP_MAX = 1000 };
@@ -41,6 +42,8 @@ static void connected_send(struct meta_conn *conn, const struct proto_zk_connect
     struct rt_writer w = rt_writer_over(frame, sizeof(frame));
     rt_write_be32(&w, 0);
     proto_zk_connected_encode(connected, &w);
+    if (conn->asks_limit)
+        proto_zk_limit_announce(&w, (uint32_t)conn->server->options.frame_size_max);
     assert(!rt_writer_failed(&w));
     struct rt_writer length = rt_writer_over(frame, sizeof(uint32_t));
     rt_write_be32(&length, (uint32_t)(w.written - sizeof(uint32_t)));
@@ -134,6 +137,7 @@ void meta_conn_greet(struct meta_conn *conn, struct rt_bytes payload) {
     }
     meta_conn_certify(conn);
     conn->has_read_only = connect.has_read_only;
+    conn->asks_limit = connect.has_read_only && proto_zk_limit_is_asked(payload);
     conn->timeout_ms = timeout_clamp(server, connect.timeout_ms);
     conn->is_new_session = connect.session_id == 0;
     if (server->is_read_only) {

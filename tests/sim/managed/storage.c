@@ -8,6 +8,7 @@
 #include "bookie/client/archive.h"
 #include "broker/storage/log/intent.h"
 #include "meta/client/records_mount.h"
+#include "meta/client/size_limit.h"
 #include "runtime/digest/crc32c.h"
 
 // There is one storage at a time, so the clients that callers pass are not used.
@@ -559,6 +560,12 @@ void meta_records_unwatch(struct meta_records *records, struct meta_client_watch
 bool meta_records_are_all_reachable(const struct meta_records *records) {
     (void)records;
     return !the->is_away;
+}
+
+size_t meta_records_size_max(const struct meta_records *records, struct rt_bytes path) {
+    (void)records;
+    (void)path;
+    return the->record_size_max ? the->record_size_max : PROTO_ZK_PULSAR_FRAME_SIZE_MAX;
 }
 
 // BOOKIES b0 to b2. Ledgers that cannot be reached are stored on b0 only.

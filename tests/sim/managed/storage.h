@@ -51,9 +51,10 @@ struct storage {
     uint64_t calls;          // number of calls until now
     uint64_t fault_at;       // number of the call that fails; 0: none
     struct storage_fault fault;
-    rt_err refusal;      // ledger_append returns this error; RT_OK: it works
-    uint64_t away_at;    // number of the call with which the metadata service stops; 0: none
-    const char *broken;  // description of a broken rule, or NULL
+    rt_err refusal;          // ledger_append returns this error; RT_OK: it works
+    uint64_t away_at;        // number of the call with which the metadata service stops; 0: none
+    size_t record_size_max;  // larger writes of records end with RT_ETOOBIG; 0: 10 MiB
+    const char *broken;      // description of a broken rule, or NULL
     // Called after each write of the topic's record. May be NULL.
     void (*recorded)(struct storage *storage);
 };

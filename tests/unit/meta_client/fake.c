@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/zookeeper/zookeeper_limit.h"
 #include "tests/unit/meta_client/stage.h"
 
 struct fake_conn {
@@ -200,6 +201,8 @@ static void on_connect(struct fake_conn *conn, struct rt_bytes payload) {
     struct rt_buf buf = {0};
     struct rt_writer w = rt_writer_into(&buf);
     proto_zk_connected_encode(&connected, &w);
+    if (fake->announced_limit && proto_zk_limit_is_asked(payload))
+        proto_zk_limit_announce(&w, fake->announced_limit);
     frame_send(conn, &buf);
     conn->is_attached = true;
     if (fake->attached) fake->attached(conn, true);

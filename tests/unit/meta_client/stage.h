@@ -45,7 +45,8 @@ struct fake {
     unsigned held_count;
     unsigned pings, accepted;
     bool ignores_pings, refuses_auth;
-    bool pauses;  // stops reading after the handshake
+    uint32_t announced_limit;  // in the handshake; 0: none, like Apache ZooKeeper
+    bool pauses;               // stops reading after the handshake
     // Number of setWatches requests and of the paths in them; size of the longest request of any
     // kind.
     unsigned set_watches, set_watches_paths;

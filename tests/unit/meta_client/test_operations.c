@@ -238,11 +238,12 @@ static void set(struct stage *stage, unsigned slot, size_t data_size) {
 // Bytes of a setData request for "/a" besides the data: header, path, length of the data, version.
 enum { SET_OVERHEAD = 8 + 4 + 2 + 4 + 4 };
 
-Test(meta_client_operations, requests_over_the_frame_limit_of_servers_are_refused) {
+Test(meta_client_operations, data_that_no_reply_could_return_is_refused) {
+    enum { DATA_MAX = PROTO_ZK_PULSAR_FRAME_SIZE_MAX - 16 - 4 - 68 };  // header, length, Stat
     struct stage stage;
     start(&stage);
-    set(&stage, 0, PROTO_ZK_PULSAR_FRAME_SIZE_MAX - SET_OVERHEAD);
-    set(&stage, 1, PROTO_ZK_PULSAR_FRAME_SIZE_MAX - SET_OVERHEAD + 1);
+    set(&stage, 0, DATA_MAX);
+    set(&stage, 1, DATA_MAX + 1);
     stage_run(&stage, 100);
     cr_assert_eq(stage.ops[0].err, RT_OK);
     cr_assert_eq(stage.ops[1].err, RT_ETOOBIG);

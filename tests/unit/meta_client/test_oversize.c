@@ -1,7 +1,9 @@
-// Replies that are larger than jute.maxbuffer.
+// Replies and requests that are larger than jute.maxbuffer.
 #include <criterion/criterion.h>
 
 #include "meta/client/records.h"
+#include "meta/client/size_limit.h"
+#include "proto/zookeeper/zookeeper_limit.h"
 #include "tests/unit/meta_client/stage.h"
 
 static void get(struct stage *stage, unsigned slot, const char *path, int watch) {
@@ -53,64 +55,138 @@ Test(meta_client_oversize, event_over_the_limit_breaks_the_connection) {
 
 // REQUESTS
 
-struct large_write {
+enum { SERVER_LIMIT = 16 << 10, VERSION = 1 };
+
+static struct {
     struct stage stage;
     struct meta_records *records;
     struct meta_record_op op;
-    struct rt_task opened, closing, closed;
-    unsigned attempts;
-    bool is_done, is_closed;
+    struct rt_task task, closed;
+    size_t limit;      // of the server
+    size_t size;       // of the next write
+    size_t stored;     // size of a write that the server has carried out without a reply
+    size_t known_max;  // meta_records_size_max() after the last write
+    unsigned hang_ups;
+    bool stores, is_done;  // `stores`: the server carries out the writes on which it hangs up
     rt_err err;
-};
+} w;
 
-// Closes the connection on every setData request, as ZooKeeper does if a request is larger than its
-// limit (1 MiB by default).
-static void hang_up(struct fake_conn *conn, const struct proto_zk_request *request) {
-    struct large_write *write = rt_container_of(fake_of(conn)->stage, struct large_write, stage);
-    if (request->op.opcode != PROTO_ZK_OP_SET_DATA) return;
-    write->attempts++;
-    fake_conn_hang_up(conn);
+static const uint8_t zeros[2 << 20];
+
+// Closes the connection on a request above its limit, as ZooKeeper does.
+static void serve(struct fake_conn *conn, const struct proto_zk_request *request) {
+    const struct proto_zk_op *op = &request->op;
+    if (op->opcode == PROTO_ZK_OP_SET_DATA && op->set_data.data.size > w.limit) {
+        w.hang_ups++;
+        if (w.stores) w.stored = op->set_data.data.size;
+        return fake_conn_hang_up(conn);
+    }
+    const struct proto_zk_reply reply = {.header = {.xid = request->xid, .zxid = ++w.stage.zxid},
+                                         .body = {.path = RT_BYTES_LITERAL("/a"),
+                                                  .data = RT_BYTES(zeros, w.stored),
+                                                  .stat.version = VERSION + (w.stored > 0)}};
+    fake_conn_reply(conn, &reply, op->opcode);
 }
 
 static void write_done(struct meta_record_op *op, rt_err err) {
-    struct large_write *write = rt_container_of(op, struct large_write, op);
-    write->is_done = true;
-    write->err = err;
+    (void)op;
+    w.is_done = true;
+    w.err = err;
+    w.known_max = meta_records_size_max(w.records, RT_BYTES_LITERAL("/a"));
 }
 
 static void write_begin(struct rt_task *task) {
-    static uint8_t data[2 << 20];
-    struct large_write *write = rt_container_of(task, struct large_write, opened);
-    write->records = meta_records_open(write->stage.loop, write->stage.client);
-    meta_record_write(write->records, &write->op, RT_BYTES_LITERAL("/a"),
-                      RT_BYTES(data, sizeof(data)), 1, write_done);
+    (void)task;
+    if (!w.records) w.records = meta_records_open(w.stage.loop, w.stage.client);
+    meta_record_write(w.records, &w.op, RT_BYTES_LITERAL("/a"), RT_BYTES(zeros, w.size), VERSION,
+                      write_done);
+}
+
+static rt_err written(size_t size) {
+    w.size = size;
+    w.is_done = false;
+    rt_task_init(&w.task, write_begin, "test");
+    rt_post(w.stage.loop, &w.task);
+    stage_run(&w.stage, 3000);
+    cr_assert(w.is_done);
+    return w.err;
+}
+
+static void writes_open(size_t limit, bool announces) {
+    stage_init(&w.stage);
+    w.limit = limit;
+    w.stage.fakes[0].serve = serve;
+    w.stage.fakes[0].announced_limit = announces ? (uint32_t)limit : 0;
+    stage_open(&w.stage);
 }
 
 static void records_closed(struct rt_task *task) {
-    rt_container_of(task, struct large_write, closed)->is_closed = true;
+    (void)task;
+    w.records = NULL;
 }
 
-static void write_end(struct rt_task *task) {
-    struct large_write *write = rt_container_of(task, struct large_write, closing);
-    rt_task_init(&write->closed, records_closed, "test");
-    meta_records_close(write->records, &write->closed);
+static void records_close(struct rt_task *task) {
+    (void)task;
+    rt_task_init(&w.closed, records_closed, "test");
+    meta_records_close(w.records, &w.closed);
+}
+
+static void writes_close(void) {
+    rt_task_init(&w.task, records_close, "test");
+    rt_post(w.stage.loop, &w.task);
+    stage_run(&w.stage, 100);
+    cr_assert_null(w.records);
+    stage_fini(&w.stage);
 }
 
 Test(meta_client_oversize, write_that_breaks_three_connections_fails_as_too_big) {
-    struct large_write *write = RT_NEW(struct large_write);
-    stage_init(&write->stage);
-    write->stage.fakes[0].serve = hang_up;
-    stage_open(&write->stage);
-    rt_task_init(&write->opened, write_begin, "test");
-    rt_post(write->stage.loop, &write->opened);
-    stage_run(&write->stage, 10000);
-    cr_assert(write->is_done);
-    cr_assert_eq(write->err, RT_ETOOBIG, "%s", rt_err_name(write->err));
-    cr_assert_eq(write->attempts, 3);
-    rt_task_init(&write->closing, write_end, "test");
-    rt_post(write->stage.loop, &write->closing);
-    stage_run(&write->stage, 100);
-    cr_assert(write->is_closed);
-    stage_fini(&write->stage);
-    rt_free(write);
+    writes_open(PROTO_ZK_FRAME_SIZE_MAX, false);
+    cr_assert_eq(written(sizeof(zeros)), RT_ETOOBIG);
+    cr_assert_eq(w.hang_ups, 3);
+    writes_close();
+}
+
+Test(meta_client_oversize, an_announced_limit_costs_no_connection) {
+    writes_open(SERVER_LIMIT, true);
+    cr_assert_eq(written(SERVER_LIMIT + 1), RT_ETOOBIG);
+    cr_assert_gt(w.known_max, SERVER_LIMIT - 100);
+    cr_assert_eq(written(w.known_max), RT_OK);
+    cr_assert_eq(w.hang_ups, 0);
+    writes_close();
+}
+
+Test(meta_client_oversize, an_inferred_limit_spares_later_writes_and_ends_by_itself) {
+    writes_open(SERVER_LIMIT, false);
+    cr_assert_eq(written(SERVER_LIMIT + 200), RT_ETOOBIG);
+    cr_assert_eq(written(SERVER_LIMIT + 100), RT_ETOOBIG);
+    cr_assert_eq(written(w.known_max), RT_OK);
+    cr_assert_eq(w.hang_ups, 3);
+    stage_run(&w.stage, 60000);
+    cr_assert_eq(written(SERVER_LIMIT + 200), RT_ETOOBIG);
+    cr_assert_eq(w.hang_ups, 4);
+    stage_run(&w.stage, 60000);  // the second pause is twice as long
+    cr_assert_eq(written(SERVER_LIMIT + 200), RT_ETOOBIG);
+    cr_assert_eq(w.hang_ups, 4);
+    w.limit = sizeof(zeros);
+    stage_run(&w.stage, 60000);
+    cr_assert_eq(written(sizeof(zeros)), RT_OK);
+    writes_close();
+}
+
+Test(meta_client_oversize, a_write_that_was_carried_out_is_not_reported_as_too_big) {
+    writes_open(SERVER_LIMIT, false);
+    w.stores = true;
+    cr_assert_eq(written(sizeof(zeros)), RT_OK);
+    cr_assert_eq(w.op.version, VERSION + 1);
+    writes_close();
+}
+
+Test(meta_client_oversize, the_announcement_has_its_golden_bytes_and_is_void_if_truncated) {
+    uint8_t payload[37 + 8] = {0};
+    struct rt_writer writer = rt_writer_over(payload + 37, 8);
+    proto_zk_limit_announce(&writer, SERVER_LIMIT);
+    cr_assert(rt_bytes_equal(RT_BYTES(payload + 37, 8), RT_BYTES_LITERAL("GLM1\0\0\x40\0")));
+    cr_assert_eq(proto_zk_limit_announced(RT_BYTES(payload, sizeof(payload))), SERVER_LIMIT);
+    for (size_t size = 0; size < sizeof(payload); size++)
+        cr_assert_eq(proto_zk_limit_announced(RT_BYTES(payload, size)), 0);
 }
