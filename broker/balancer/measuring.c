@@ -77,7 +77,7 @@ static void usage_known(struct rt_work *work) {
     measuring->before_ns = measuring->now_ns;
     if (!measuring->closed)
         broker_owners_measured(measuring->owners, usage, measuring->names, measuring->stats,
-                               measuring->count);
+                               measuring->count, 0);
     round_end(measuring);
 }
 

@@ -42,6 +42,10 @@ struct broker_service {
     // they are stored.
     bool stores_kafka_form;
 
+    // What listeners have handled outside of topics, such as in queues in memory. It counts as load
+    // of this broker that cannot move. Only `loop` uses it.
+    uint64_t pinned_messages, pinned_bytes;
+
     struct broker_logins *logins;  // checks credentials; only `loop` uses it
 
     struct broker_topics *topics;  // private to broker/service from here

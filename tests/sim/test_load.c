@@ -45,7 +45,7 @@ static unsigned bundle_at(uint32_t low) {
 
 static void measure_act(struct process *broker) {
     struct broker_load_usage usage[BROKER_LOAD_RESOURCES] = {{20, 400}};
-    struct broker_load_stats stats[STAGE_BUNDLES] = {{{0}, 0, 0, 0}};
+    struct broker_load_stats stats[STAGE_BUNDLES] = {{.topics = 0}};
     struct rt_arena arena = {0};
     size_t count = 0;
     const char **names = broker_owners_held(broker->owners, &arena, &count);
@@ -57,7 +57,7 @@ static void measure_act(struct process *broker) {
             .traffic = {.messages_in = load, .bytes_in = 200 * load}, .topics = 6};
         usage[0].used += load / 100;
     }
-    broker_owners_measured(broker->owners, usage, names, stats, count);
+    broker_owners_measured(broker->owners, usage, names, stats, count, 0);
     rt_arena_fini(&arena);
     act.is_done = true;
 }

@@ -221,10 +221,11 @@ void owners_report_later(struct broker_owners *owners) {
 
 void broker_owners_measured(struct broker_owners *owners, const struct broker_load_usage *usage,
                             const char *const *names, const struct broker_load_stats *stats,
-                            size_t count) {
+                            size_t count, double pinned) {
     struct broker_load_totals now = {.usage = broker_load_usage_of(usage, owners->peers.settings),
                                      .at_ns = rt_loop_now(owners->loop)};
     memcpy(owners->usage, usage, sizeof(owners->usage));
+    now.work = owners->pinned = pinned;
     for (size_t i = 0; i < count; i++) {
         struct owned *owned = NULL;
         HASH_FIND_STR(owners->items, names[i], owned);

@@ -96,11 +96,11 @@ const char **broker_owners_held(const struct broker_owners *owners, struct rt_ar
                                 size_t *count);
 
 // The load of this broker was measured: `usage` has BROKER_LOAD_RESOURCES items, and `stats` are
-// those of the bundles `names`. A load report is written if it has changed enough. Only on the
-// owners' loop.
+// those of the bundles `names`. `pinned` is the work per second that is in no bundle. A load report
+// is written if the load has changed enough. Only on the owners' loop.
 void broker_owners_measured(struct broker_owners *owners, const struct broker_load_usage *usage,
                             const char *const *names, const struct broker_load_stats *stats,
-                            size_t count);
+                            size_t count, double pinned);
 
 // With an ownership table: another broker, or this one, has reported its load (LocalBrokerData
 // without `bundles`).

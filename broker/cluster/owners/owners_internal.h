@@ -55,6 +55,7 @@ struct broker_owners {
     struct rt_list open;  // struct broker_ask without an answer
     struct rt_timer report, hand_over;
     struct broker_load_usage usage[BROKER_LOAD_RESOURCES];
+    double pinned;
     struct broker_load_totals reported;  // in the last load report
     uint64_t began_ms;
     bool is_started, is_stopping;

@@ -32,6 +32,7 @@ struct broker_load {
     const char *const *bundles;             // names of the bundles that the broker owns
     const struct broker_load_stats *stats;  // of these bundles
     size_t bundle_count;
+    double pinned;  // work per second that is in no bundle
 };
 
 void broker_registration_sign(const struct broker_registration *registration,

@@ -36,9 +36,27 @@ extern const char *const broker_load_resources[BROKER_LOAD_RESOURCES];  // names
 void broker_load_usage_read(const json_t *report,
                             struct broker_load_usage usage[BROKER_LOAD_RESOURCES]);
 
+// A place between two busy topics at which a bundle can be split.
+struct broker_load_cut {
+    uint32_t at;  // the first hash of the upper part
+    float below;  // the fraction of the bundle's work that the lower part has
+};
+enum { BROKER_LOAD_CUTS = 15 };
+
+// Work is the one measure by which load is spread: a message or a request counts 1, and so does a
+// KiB.
 struct broker_load_stats {  // of a bundle
     struct broker_load_traffic traffic;
     uint64_t topics, producers, consumers;
+    double work;                                    // per second, in the last ten seconds
+    struct broker_load_cut cuts[BROKER_LOAD_CUTS];  // ascending
+    unsigned cut_count;
+};
+
+// The work per second that the load manager reckons with.
+struct broker_load_weight {
+    double now, lasting;  // the second is a mean over about a minute
+    unsigned samples;     // in `lasting`
 };
 
 struct broker_load_member;
@@ -67,6 +85,11 @@ struct broker_load_bundle {
     uint64_t split_ns;       // when it was to be split; 0: never
     bool was_given_up;       // by its broker, which is still there
     uint64_t moved_ns;       // when it moved from one living broker to another; 0: never
+    const struct broker_load_member *holder;  // the broker that it moved to then
+    uint64_t arrived_ns;  // when it came to `at` with a known weight; 0: it did not
+    bool is_expected;     // a part of a bundle that is being split, and in no report yet
+    struct broker_load_weight weight;
+    double topics;  // as `weight`, it outlasts the first reports after a move
     struct broker_load_stats stats;
     struct broker_load_mean recent, usual;
     double share;                        // of the load of the cluster; valid within one plan
@@ -82,6 +105,7 @@ struct broker_load_has {
     double rate, share;
     unsigned bundles, siblings;
     bool is_settled;  // no move to this broker would help
+    bool is_empty;    // before the plan it had next to no load
 };
 
 // Number of namespaces of one anti-affinity group, valid within one decision (rules.h).
@@ -98,6 +122,9 @@ struct broker_load_member {  // a registered broker
     uint64_t topics;
     struct broker_load_traffic traffic;
     uint64_t reported_ms;  // lastUpdate, by the clock of the broker
+    uint64_t joined_ns;    // when its first report came; it gets no bundles before this time
+    unsigned retries;      // how often `joined_ns` was put off because a move to it had failed
+    struct broker_load_weight pinned;  // work that is in no bundle and cannot move
     struct broker_load_has has;
     struct broker_load_apart apart;
     bool is_reserved;  // primary in an isolation policy; valid for this version of the rules
@@ -147,7 +174,7 @@ double broker_load_usage(const struct broker_load_member *member,
 
 // The load that a broker has reported, to decide when the next report is due.
 struct broker_load_totals {
-    double messages, bytes, bundles, usage;
+    double messages, bytes, bundles, usage, topics, work;
     uint64_t at_ns;
 };
 void broker_load_totals_add(struct broker_load_totals *totals,

@@ -23,6 +23,7 @@ struct broker_load_settings {
     bool spreads_namespaces;  // loadBalancerDistributeBundlesEvenlyEnabled
     uint64_t shedding_ns;     // loadBalancerSheddingIntervalMinutes
     uint64_t hold_ns;         // loadBalancerSheddingGracePeriodMinutes
+    bool holds_yield;         // to brokers that are new or empty
     uint64_t unload_ms;       // namespaceBundleUnloadingTimeoutMs
     double weights[BROKER_LOAD_RESOURCES];
     double overloaded;     // loadBalancerBrokerOverloadedThresholdPercentage

@@ -28,7 +28,7 @@ static json_t *report_of(const struct broker_registration *registration) {
     static const char *const bundles[] = {"t/n/0x00000000_0xffffffff"};
     const struct broker_load_usage usage[BROKER_LOAD_RESOURCES] = {{50, 200}};
     const struct broker_load_stats stats = {.traffic = {.messages_in = 3}, .topics = 2};
-    const struct broker_load load = {"4.0", 1, 2, usage, bundles, &stats, 1};
+    const struct broker_load load = {"4.0", 1, 2, usage, bundles, &stats, 1, 0};
     struct rt_buf record = {0};
     json_t *value = NULL;
     broker_registration_report(registration, &load, &record);
