@@ -2,78 +2,9 @@
 
 #include <inttypes.h>
 
-#include "broker/forms/form.h"
 #include "broker/topic/entry_properties.h"
 #include "broker/topic/keys.h"
 #include "proto/protobuf/item_inline.h"
-
-static void number_take(const struct proto_pb_item *item, struct broker_entry_facts *facts) {
-    switch (item->number) {
-    case PROTO_METADATA_SEQUENCE_ID: facts->sequence = item->value; break;
-    case PROTO_METADATA_PUBLISH_TIME: facts->publish_ms = item->value; break;
-    case PROTO_METADATA_PARTITION_KEY_IS_BASE64: facts->is_base64 = item->value != 0; break;
-    case PROTO_METADATA_DELIVER_AT_TIME: facts->deliver_at_ms = (int64_t)item->value; break;
-    case PROTO_METADATA_MARKER_TYPE:
-        facts->is_marker = true;
-        facts->marker = (uint32_t)item->value;
-        break;
-    case PROTO_METADATA_TXN_LEAST:
-        facts->has_txn = true;
-        facts->txn.least = item->value;
-        break;
-    case PROTO_METADATA_TXN_MOST: facts->txn.most = item->value; break;
-    case PROTO_METADATA_CHUNK_ID: facts->is_chunk = true; break;
-    case PROTO_METADATA_NUM_MESSAGES:
-        facts->is_batch = true;
-        facts->messages = item->value > 0 && item->value <= INT32_MAX ? (uint32_t)item->value : 1;
-        break;
-    default: break;
-    }
-}
-
-static void bytes_take(const struct proto_pb_item *item, struct broker_entry_facts *facts) {
-    switch (item->number) {
-    case PROTO_METADATA_PRODUCER_NAME: facts->producer = item->bytes; break;
-    case PROTO_METADATA_REPLICATED_FROM: facts->is_replicated = true; break;
-    case BROKER_FORM_MARK_FIELD: facts->has_form_mark = true; break;
-    case PROTO_METADATA_PARTITION_KEY:
-        facts->has_partition_key = true;
-        facts->partition_key = item->bytes;
-        break;
-    case PROTO_METADATA_ORDERING_KEY:
-        facts->has_ordering_key = true;
-        facts->ordering_key = item->bytes;
-        break;
-    default: break;
-    }
-}
-
-// The broker's time takes precedence over the client's, whose clock may be wrong.
-static void broker_time_take(struct rt_bytes metadata, struct broker_entry_facts *facts) {
-    enum { BROKER_TIMESTAMP = 1 };
-    struct proto_pb_item item;
-    struct rt_reader r = rt_reader_over(metadata);
-    while (proto_pb_next(&r, &item)) {
-        if (item.number == BROKER_TIMESTAMP && item.value) facts->publish_ms = item.value;
-    }
-}
-
-rt_err broker_entry_facts(struct rt_bytes entry, struct broker_entry_facts *facts) {
-    struct proto_pb_item item;
-    *facts = (struct broker_entry_facts){.messages = 1};
-    rt_err err = proto_pulsar_entry_decode(entry, &facts->parts);
-    if (err) return err;
-    struct rt_reader r = rt_reader_over(facts->parts.metadata);
-    while (proto_pb_next_inline(&r, &item)) {
-        if (item.wire == PROTO_PB_VARINT) number_take(&item, facts);
-        if (item.wire == PROTO_PB_LENGTH) bytes_take(&item, facts);
-    }
-    facts->needs_conversion = facts->is_batch && broker_form_needs_conversion(&facts->parts);
-    // Brokers of Apache before 3.0.6 also send the transaction's id in the source cluster.
-    if (facts->is_replicated) facts->has_txn = false;
-    if (facts->parts.broker_metadata.size) broker_time_take(facts->parts.broker_metadata, facts);
-    return rt_reader_failed(&r) ? RT_EPROTO : RT_OK;
-}
 
 // THE SOURCE OF A REPLICATED ENTRY: the property __MSG_PROP_REPL_SOURCE_POSITION, "ledger:entry"
 

@@ -1,33 +1,9 @@
-// What a broker needs to know about an entry, read from its metadata without decoding all of it.
-// See docs/protocols/pulsar-wire-behaviour.md, 8.1. Pure.
+// Where a replicated entry comes from, and the hash of an entry's key. Pure.
 #ifndef GEMINGA_BROKER_TOPIC_ENTRY_H
 #define GEMINGA_BROKER_TOPIC_ENTRY_H
 
-#include "broker/messaging.h"
+#include "broker/forms/entry_facts.h"
 #include "proto/pulsar/managed_ledger.h"
-#include "proto/pulsar/pulsar.h"
-
-struct broker_entry_facts {
-    uint32_t messages;  // number of messages; 1 unless it is a batch
-    bool is_batch, is_marker, is_chunk;
-    bool needs_conversion;  // its payload is not in Pulsar's form (broker/forms)
-    bool has_form_mark;     // it was converted to Pulsar's form before it was stored
-    bool is_replicated;     // names the cluster that it came from
-    bool has_txn;           // belongs to a transaction here, or is its commit or abort marker
-    uint32_t marker;        // marker type, if is_marker
-    struct broker_txn_id txn;
-    uint64_t publish_ms;    // broker entry metadata's time if present, else the producer's
-    int64_t deliver_at_ms;  // 0: not delayed
-    struct rt_bytes ordering_key, partition_key, producer;
-    uint64_t sequence;
-    bool has_ordering_key, has_partition_key, is_base64;  // is_base64: of the partition key
-    struct proto_pulsar_entry parts;
-    bool is_intact;  // set by the caller that has verified the checksum of the entry
-    struct broker_sequenced *sequenced;  // set by the caller of a publish; see producer.h
-};
-// Returns RT_EPROTO if the entry cannot be decoded.
-RT_CHECK
-rt_err broker_entry_facts(struct rt_bytes entry, struct broker_entry_facts *facts);
 
 // For an entry that another cluster has replicated: its position in the source topic. `metadata` is
 // that of the message. Returns false if the replicator did not name it, as older ones do.

@@ -2,11 +2,13 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "broker/storage/log/cursor_internal.h"
 #include "broker/storage/log/managed_internal.h"
 
 #define CREATED RT_BYTES_LITERAL("geminga.created")
+#define TIMES RT_BYTES_LITERAL("geminga.times")  // "EARLIEST,LATEST"
 
 enum { DIGITS_MAX = 18, CLOCK_MARGIN_MS = 5 * 60 * 1000 };
 
@@ -40,12 +42,39 @@ static int id_compare(const void *key, const void *item) {
     return (id > other) - (id < other);
 }
 
-uint64_t managed_ledger_date(const struct proto_ml_ledger *item) {
+static struct rt_bytes property_of(const struct proto_ml_ledger *item, struct rt_bytes key) {
     for (size_t i = 0; i < item->property_count; i++) {
-        if (rt_bytes_equal(item->properties[i].key, CREATED))
-            return date_read(item->properties[i].value);
+        if (rt_bytes_equal(item->properties[i].key, key)) return item->properties[i].value;
     }
-    return 0;
+    return (struct rt_bytes){0};
+}
+
+uint64_t managed_ledger_date(const struct proto_ml_ledger *item) {
+    return date_read(property_of(item, CREATED));
+}
+
+void managed_ledger_times_note(struct rt_arena *arena, struct proto_ml_ledger *item,
+                               uint64_t earliest_ms, uint64_t latest_ms) {
+    if (!earliest_ms || property_of(item, TIMES).size) return;
+    size_t count = item->property_count;
+    struct proto_ml_property *all = rt_arena_zero(arena, count + 1, sizeof(*all));
+    for (size_t i = 0; i < count; i++) all[i] = item->properties[i];
+    all[count].key = TIMES;
+    all[count].value =
+        rt_bytes_of(rt_arena_print(arena, "%" PRIu64 ",%" PRIu64, earliest_ms, latest_ms));
+    item->properties = all;
+    item->property_count = count + 1;
+}
+
+bool managed_ledger_times(const struct proto_ml_ledger *item, uint64_t *earliest_ms,
+                          uint64_t *latest_ms) {
+    struct rt_bytes text = property_of(item, TIMES);
+    const uint8_t *comma = text.size ? memchr(text.data, ',', text.size) : NULL;
+    if (!comma) return false;
+    size_t size = (size_t)(comma - text.data);
+    *earliest_ms = date_read(RT_BYTES(text.data, size));
+    *latest_ms = date_read(rt_bytes_skip(text, size + 1));
+    return *earliest_ms && *earliest_ms <= *latest_ms;
 }
 
 uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id) {

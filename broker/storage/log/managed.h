@@ -196,6 +196,9 @@ struct managed_read {
     unsigned count_max;
     size_t size_max;  // 0: no limit
     bool is_shared;   // other readers need the same entries soon: reads ahead and caches
+    // For searches; may be NULL. Sees what the record or an index says about the entries around
+    // `first`, before they are fetched. If it returns true, the read succeeds with no entries.
+    bool (*suffices)(struct managed_read *read, const struct managed_outline *outline);
     struct managed_entry *entries;  // results; valid until managed_read_fini
     unsigned count;
     uint64_t gone;
@@ -219,7 +222,7 @@ struct managed_read {
 };
 // Whether the entry is in memory, among the newest ones.
 bool managed_ledger_is_at_hand(const struct managed_ledger *ledger, uint64_t ordinal);
-// The caller has set the first four members of `read`.
+// The caller has set the first five members of `read`.
 void managed_ledger_read(struct managed_ledger *ledger, struct managed_read *read,
                          managed_read_done_fn *done);
 void managed_read_fini(struct managed_read *read);  // releases the payloads

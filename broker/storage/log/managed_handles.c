@@ -49,7 +49,8 @@ struct managed_handle *managed_handle_find(const struct managed_ledger *ledger, 
 void managed_handle_cancel(struct managed_handle *handle) {
     const struct managed_source_kind *kind = handle->kind;
     if (handle->source && kind->cancel_reads) kind->cancel_reads(handle->source);
-    if (!rt_list_is_empty(&handle->waiting) && kind->cancel_open) kind->cancel_open(&handle->open);
+    bool is_opening = !rt_list_is_empty(&handle->waiting) || handle->ahead_bytes;
+    if (is_opening && kind->cancel_open) kind->cancel_open(&handle->open);
 }
 
 void managed_handles_forget(struct managed_ledger *ledger, int64_t id) {

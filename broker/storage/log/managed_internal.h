@@ -52,6 +52,7 @@ struct managed_handle {
     bool is_gone;     // not to be used for new reads; freed with its last user
     bool has_served;  // a read from it has succeeded
     bool is_probed, are_bookies_back;  // managed_probe.c
+    size_t ahead_bytes;                // are read ahead when it is open
     struct managed_source_open open;
     struct rt_list waiting;  // reads
 };

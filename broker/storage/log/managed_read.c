@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/log/managed_internal.h"
 #include "broker/storage/log/thinning.h"
 
@@ -24,6 +25,7 @@ static void read_finish(struct rt_task *task) {
 
 static void read_begin(struct managed_read *read);
 static void read_end_later(struct managed_read *read, rt_err err);
+static void next_read_ahead(struct managed_handle *handle);
 
 static void read_restart(struct managed_read *read) {
     rt_charge_end(&read->charge);
@@ -102,14 +104,17 @@ static void ledger_entries_take(struct managed_read *read) {
     read->ledger->largest_read_bytes = largest;
 }
 
-static struct proto_ml_ledger ledger_of(const struct managed_read *read) {
-    const struct managed_ledger *ledger = read->ledger;
+static struct proto_ml_ledger ledger_at(const struct managed_ledger *ledger, uint64_t ordinal) {
     const struct proto_ml_info *info = managed_ledger_stored(ledger);
-    int64_t id = broker_position_of(&ledger->ledger_list, read->first).ledger;
+    int64_t id = broker_position_of(&ledger->ledger_list, ordinal).ledger;
     for (size_t i = 0; i < info->ledger_count; i++) {
         if (info->ledgers[i].ledger == id) return info->ledgers[i];
     }
     return (struct proto_ml_ledger){.ledger = id};
+}
+
+static struct proto_ml_ledger ledger_of(const struct managed_read *read) {
+    return ledger_at(read->ledger, read->first);
 }
 
 // Chooses the next source after one has failed. Returns false if there is none. is_lost: the source
@@ -188,6 +193,7 @@ static void on_read(struct ledger_read *ledger_read, rt_err err) {
     }
     if (err && read->doubt) err = read->doubt;
     handle->has_served |= !err;
+    next_read_ahead(handle);
     if (!err && read->is_shared) managed_read_cache_put(read);
     waiting_reads_resume(read, err);
     // After the waiting reads have taken their entries from the cache.
@@ -243,6 +249,14 @@ static void read_send(struct managed_read *read) {
         return read_end_gone(read, broker_ledger_list_first(&read->ledger->ledger_list));
     }
     uint64_t skipped = read->first - span->before - 1, left = span->entries - skipped;
+    struct managed_source *source = read->handle->source;
+    struct managed_outline outline;
+    bool is_outlined = read->suffices && source->kind->outline &&
+                       source->kind->outline(source, (int64_t)skipped, &outline);
+    if (is_outlined && outline.behind < left && read->suffices(read, &outline)) {
+        managed_handle_release(read->handle);
+        return read_end_later(read, RT_OK);
+    }
     unsigned count = read->count_max;
     const struct proto_ml_ledger item = ledger_of(read);
     size_t size = size_allowed(read), entry = entry_bytes_guess(read, &item);
@@ -256,7 +270,7 @@ static void read_send(struct managed_read *read) {
                                       .size_max = size,
                                       .takes_unconfirmed = read->ledger->shadow != NULL};
     if (uses_window(read)) managed_window_enter(&read->ledger->reading, window_bytes(read));
-    read->handle->source->kind->read(read->handle->source, &read->read, on_read);
+    (is_outlined ? source->kind->search : source->kind->read)(source, &read->read, on_read);
 }
 
 static void queued_reads_send(struct managed_window_user *user) {
@@ -286,15 +300,23 @@ static void source_open_failed(struct managed_read *read, int64_t id, rt_err err
                              : broker_ledger_list_first(&read->ledger->ledger_list));
 }
 
+static void read_ahead(struct managed_handle *handle, size_t bytes) {
+    handle->kind->read_ahead(handle->source, bytes);
+    next_read_ahead(handle);
+}
+
 static void on_opened(struct managed_source_open *open, rt_err err) {
     struct managed_handle *handle = rt_container_of(open, struct managed_handle, open);
     struct managed_ledger *ledger = handle->owner;
+    size_t ahead_bytes = handle->ahead_bytes;
     struct rt_list waiting;
     rt_list_init(&waiting);
+    handle->ahead_bytes = 0;
     rt_list_splice(&waiting, &handle->waiting);
     handle->source = open->source;
     handle->is_gone |= err != RT_OK;
     if (ledger->has_left_tiered || handle->are_bookies_back) managed_handle_cancel(handle);
+    if (ahead_bytes && !handle->is_gone) read_ahead(handle, ahead_bytes);
     while (!rt_list_is_empty(&waiting)) {
         struct managed_read *read = read_of(rt_list_pop_front(&waiting));
         if (!err)
@@ -314,9 +336,55 @@ static bool prefers_bookies(const struct managed_ledger *ledger) {
            managed_now_ms(ledger) - ledger->tiered_down_ms < TIERED_PAUSE_MS;
 }
 
+static void handle_open(struct managed_handle *handle, const struct proto_ml_ledger *item) {
+    const struct managed_ledger *ledger = handle->owner;
+    handle->open = (struct managed_source_open){.context = ledger->context,
+                                                .ledger = item,
+                                                .name = managed_ledger_stored_name(ledger),
+                                                .password = ledger->options.recipe.password,
+                                                .offload = ledger->options.offload,
+                                                .follows = ledger->shadow != NULL,
+                                                .done = on_opened};
+    handle->kind->open(&handle->open);
+}
+
+// Lets the read-ahead of a reader go on in the next ledger, so that it does not wait there.
+static void next_read_ahead(struct managed_handle *handle) {
+    struct managed_ledger *ledger = handle->owner;
+    size_t bytes = handle->source->next_bytes;
+    handle->source->next_bytes = 0;
+    if (!bytes || ledger->has_left_tiered || ledger->pauses_tiered) return;
+    const struct broker_ledger_span *span =
+        broker_ledger_list_find(&ledger->ledger_list, handle->id);
+    if (!span || span->before + span->entries >= broker_ledger_list_last(&ledger->ledger_list))
+        return;
+    const struct proto_ml_ledger item = ledger_at(ledger, span->before + span->entries + 1);
+    const struct managed_source_kind *kind =
+        managed_source_next(ledger->context, &item, NULL, prefers_bookies(ledger));
+    if (!kind->read_ahead) return;
+    struct managed_handle *next = managed_handle_find(ledger, item.ledger, kind);
+    if (next && next->source) return read_ahead(next, bytes);
+    bool is_new = !next;
+    if (is_new) next = managed_handle_add(ledger, item.ledger, kind);
+    next->ahead_bytes = bytes;
+    if (is_new) handle_open(next, &item);
+}
+
+static bool row_suffices(struct managed_read *read, const struct proto_ml_ledger *item) {
+    struct managed_outline outline = {.offsets = -1, .offset = -1};
+    if (!read->suffices || !managed_ledger_times(item, &outline.earliest_ms, &outline.latest_ms))
+        return false;
+    const struct broker_ledger_span *span =
+        broker_ledger_list_find(&read->ledger->ledger_list, item->ledger);
+    outline.before = read->first - span->before - 1;
+    outline.behind = span->entries - outline.before - 1;
+    return read->suffices(read, &outline);
+}
+
 static void from_ledger(struct managed_read *read) {
     struct managed_ledger *ledger = read->ledger;
     struct proto_ml_ledger item = ledger_of(read);
+    if (row_suffices(read, &item)) return read_end_later(read, RT_OK);
     if (!read->source)
         read->source = managed_source_next(ledger->context, &item, NULL, prefers_bookies(ledger));
     if (ledger->has_left_tiered && read->source != &managed_bookies)
@@ -333,15 +401,7 @@ static void from_ledger(struct managed_read *read) {
         managed_probe_bookies(handle, broker_position_of(&ledger->ledger_list, read->first).entry);
     if (handle->source) return read_start(read);
     rt_list_push_back(&handle->waiting, &read->link);
-    if (!is_new) return;
-    handle->open = (struct managed_source_open){.context = ledger->context,
-                                                .ledger = &item,
-                                                .name = managed_ledger_stored_name(ledger),
-                                                .password = ledger->options.recipe.password,
-                                                .offload = ledger->options.offload,
-                                                .follows = ledger->shadow != NULL,
-                                                .done = on_opened};
-    read->source->open(&handle->open);
+    if (is_new) handle_open(handle, &item);
 }
 
 void managed_ledger_pause_tiered(struct managed_ledger *ledger, bool is_paused) {
@@ -425,6 +485,7 @@ void managed_ledger_read(struct managed_ledger *ledger, struct managed_read *rea
                                   .count_max = read->count_max,
                                   .size_max = read->size_max,
                                   .is_shared = read->is_shared,
+                                  .suffices = read->suffices,
                                   .ledger = ledger,
                                   .done = done};
     rt_list_init(&read->fetch);

@@ -20,6 +20,19 @@ struct offload_settings;  // broker/storage/offload/settings.h
 // A ledger that is open for reading. Each row embeds it in its own state.
 struct managed_source {
     const struct managed_source_kind *kind;
+    // Set by `read` and `read_ahead`, cleared by their caller: a reader nears the end, and will
+    // want this many bytes of the next ledger.
+    size_t next_bytes;
+};
+
+// What is known about consecutive entries of a ledger without reading them.
+struct managed_outline {
+    uint64_t before, behind;  // number of entries on each side of the one that was asked for
+    // Their publish times lie in this range. 0 to UINT64_MAX: one has no time.
+    uint64_t earliest_ms, latest_ms;
+    int64_t offsets;  // how many offsets they take (broker/parts/offsets); -1: not known
+    // From the stamps of the first and the last entry. `offset` is -1 if they have no stamps.
+    int64_t offset, first_timestamp_bound, timestamp_bound;
 };
 
 struct managed_source_open;
@@ -57,6 +70,15 @@ struct managed_source_kind {
     // NULL: use `read`.
     void (*check)(struct managed_source *source, struct ledger_read *read,
                   ledger_read_done_fn *done);
+    // Returns whether the ledger has an outline around the entry. NULL: it never has.
+    bool (*outline)(const struct managed_source *source, int64_t entry,
+                    struct managed_outline *outline);
+    // As `read`, for a search among the entries of an outline. All of them are fetched at once, and
+    // the read ends with them.
+    void (*search)(struct managed_source *source, struct ledger_read *read,
+                   ledger_read_done_fn *done);
+    // Begins to fetch this many bytes from the start of the ledger. NULL: it does not pay.
+    void (*read_ahead)(struct managed_source *source, size_t bytes);
     // Whether RT_ENOTFOUND from `read` means that the entry will never exist. NULL: always.
     bool (*is_closed)(const struct managed_source *source);
     void (*release)(struct managed_source *source);  // no read is in flight
