@@ -230,7 +230,7 @@ struct broker_config {
     char *client_tls_versions, *client_tls_ciphers;
 
     int64_t ensemble, write_quorum, ack_quorum;
-    int64_t ledger_entries_max, ledger_mb_max;
+    int64_t ledger_entries_max, ledger_mb_max, page_ledgers;
     uint64_t ledger_age_min_min, ledger_age_max_min;
     int record_codec, cursor_codec;  // enum proto_ml_compression
     uint64_t record_codec_min, cursor_codec_min;

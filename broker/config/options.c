@@ -415,6 +415,9 @@ static const struct rt_option options[] = {
          "Minimum age of a ledger before a topic begins a new one because of entries or size."),
     TIME("managedLedgerMaxLedgerRolloverTimeMinutes", ledger_age_max_min, "240", MINUTE, FIXED,
          "Age at which a topic begins a new ledger in any case."),
+    INT("managedLedgerPageLedgers", page_ledgers, "1024", 0, 8192, FIXED,
+        "A topic with more than twice this many ledgers lists the oldest in pages of this many, "
+        "which Apache's brokers cannot read. 0: no further pages are made."),
     CHOICE("managedLedgerInfoCompressionType", record_codec, "NONE", codecs, FIXED,
            "Compression of the metadata of topics."),
     {OPTION("managedLedgerInfoCompressionThresholdInBytes", record_codec_min, RT_OPTION_SIZE,

@@ -51,6 +51,7 @@ static void topics_configure(struct broker_shard *shard) {
     shard->topics.ack_batching = config->transactions.ack_log;
     logs->forces_recovery = config->ledger_force_recovery;
     logs->entries_max = (uint64_t)config->ledger_entries_max;
+    logs->page_ledgers = (size_t)config->page_ledgers;
     logs->bytes_max = (uint64_t)config->ledger_mb_max << 20;
     logs->age_min_ms = config->ledger_age_min_min * 60000;
     logs->age_max_ms = config->ledger_age_max_min * 60000;

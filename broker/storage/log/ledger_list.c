@@ -17,12 +17,25 @@ static void capacity_grow(struct broker_ledger_list *ledger_list) {
     if (ledger_list->first > ledger_list->count) {  // more than half of it was trimmed
         memmove(ledger_list->items, ledger_list->items + ledger_list->first,
                 ledger_list->count * sizeof(*ledger_list->items));
+        ledger_list->moved += ledger_list->first;
         ledger_list->first = 0;
         return;
     }
     ledger_list->capacity = ledger_list->capacity ? 2 * ledger_list->capacity : CAPACITY_FIRST;
     ledger_list->items =
         rt_realloc(ledger_list->items, ledger_list->capacity * sizeof(*ledger_list->items));
+}
+
+void broker_ledger_list_begin(struct broker_ledger_list *ledger_list,
+                              struct broker_span_filler *filler) {
+    assert(!ledger_list->items);
+    // Memory that is never touched costs nothing.
+    size_t capacity = filler->count + filler->count / 8 + CAPACITY_FIRST;
+    *ledger_list =
+        (struct broker_ledger_list){.items = rt_alloc_zero(capacity, sizeof(*ledger_list->items)),
+                                    .count = filler->count,
+                                    .capacity = capacity,
+                                    .filler = filler};
 }
 
 void broker_ledger_list_append(struct broker_ledger_list *ledger_list, int64_t ledger,
@@ -48,8 +61,7 @@ void broker_ledger_list_trim(struct broker_ledger_list *ledger_list, size_t coun
 }
 
 void broker_ledger_list_drop_empty(struct broker_ledger_list *ledger_list) {
-    if (!ledger_list->count ||
-        ledger_list->items[ledger_list->first + ledger_list->count - 1].entries)
+    if (!ledger_list->count || broker_ledger_list_at(ledger_list, ledger_list->count - 1)->entries)
         return;
     if (ledger_list->count == 1) ledger_list->trimmed = broker_ledger_list_last(ledger_list);
     ledger_list->count--;
@@ -58,7 +70,12 @@ void broker_ledger_list_drop_empty(struct broker_ledger_list *ledger_list) {
 const struct broker_ledger_span *broker_ledger_list_at(const struct broker_ledger_list *ledger_list,
                                                        size_t index) {
     assert(index < ledger_list->count);
-    return &ledger_list->items[ledger_list->first + index];
+    const struct broker_ledger_span *span = &ledger_list->items[ledger_list->first + index];
+    struct broker_span_filler *filler = ledger_list->filler;
+    size_t number = ledger_list->moved + ledger_list->first + index;
+    if (!span->entries && filler && number < filler->count)
+        filler->fill(filler, number, ledger_list->items, ledger_list->moved);
+    return span;
 }
 
 uint64_t broker_ledger_list_first(const struct broker_ledger_list *ledger_list) {

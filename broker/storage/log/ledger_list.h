@@ -19,14 +19,28 @@ struct broker_ledger_span {
     uint64_t entries;
 };
 
+// Provides the first spans of a very long list when they are first looked at.
+struct broker_span_filler {
+    // Writes the spans around the one that was appended as number `index`, counted from 0.
+    // items[0] is number `moved`.
+    void (*fill)(struct broker_span_filler *filler, size_t index, struct broker_ledger_span *items,
+                 size_t moved);
+    size_t count;  // of these spans; each has entries
+};
+
 struct broker_ledger_list {
     struct broker_ledger_span *items;  // the list begins at index `first`
     size_t first, count, capacity;
     uint64_t trimmed;  // ordinal of the last entry that was ever written, if all ledgers are gone
+    struct broker_span_filler *filler;  // NULL: none
+    size_t moved;                       // trimmed spans that have left `items`
 };
 
 void broker_ledger_list_fini(struct broker_ledger_list *ledger_list);
 
+// Gives a new list the spans of the filler, which it borrows.
+void broker_ledger_list_begin(struct broker_ledger_list *ledger_list,
+                              struct broker_span_filler *filler);
 // Adds a new last ledger. Ledger ids must ascend.
 void broker_ledger_list_append(struct broker_ledger_list *ledger_list, int64_t ledger,
                                uint64_t entries);

@@ -85,7 +85,8 @@ struct managed_options {
     size_t pending_bytes_max;  // [64 MiB] appended and not yet stored
     // managedLedgerInfoCompressionType and managedCursorInfoCompressionType, with their thresholds.
     struct broker_record_codec record, cursor_record;
-    bool creates;  // create the topic if it does not exist
+    size_t page_ledgers;  // [0: none are made] ledgers in a page (pages/README.md)
+    bool creates;         // create the topic if it does not exist
     // Name of the source topic if this is a partition of a shadow topic, valid until the topic is
     // open. Pulsar's brokers store it in the record of the partitioned topic only. NULL: none, or
     // the topic's own record has it.
@@ -126,7 +127,7 @@ void managed_ledger_close(struct managed_ledger *ledger, struct rt_task *closed)
 
 const char *managed_ledger_name(const struct managed_ledger *ledger);
 const struct broker_ledger_list *managed_ledger_spans(const struct managed_ledger *ledger);
-// Valid during this turn.
+// Valid during this turn. It lacks the oldest ledgers if these are in pages (pages/rows.h).
 const struct proto_ml_info *managed_ledger_info(const struct managed_ledger *ledger);
 // Returns the value of a property of the topic. Empty: it has none.
 struct rt_bytes managed_ledger_property(const struct managed_ledger *ledger, const char *key);

@@ -4,10 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/storage/log/pages/pages.h"
+
 // Properties of our own. Pulsar's brokers keep and ignore them.
 static const char folder_id_key[] = "gemingaFolderId", operators_key[] = "gemingaBrokerEndpoint";
 static const char in_host_key[] = "gemingaBucketInHost";
-static const char lender_key[] = "gemingaSourceInstance", ledger_key[] = "gemingaSourceLedger";
+static const char lender_key[] = "gemingaSourceInstance", ledger_key[] = BROKER_PLACE_LEDGER_KEY;
 
 static bool is_folder(const char *driver) {
     return strcasecmp(driver, "filesystem") == 0;

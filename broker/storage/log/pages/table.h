@@ -1,0 +1,33 @@
+// Tables: what positions, ordinals and dates need to know of the ledgers in pages. Pure.
+//
+// A table has a BLOCK for each of its pages, and a block a LINE for each ledger (README.md).
+#ifndef GEMINGA_BROKER_STORAGE_LOG_PAGES_TABLE_H
+#define GEMINGA_BROKER_STORAGE_LOG_PAGES_TABLE_H
+
+#include "proto/pulsar/managed_ledger.h"
+
+struct broker_table_line {
+    int64_t ledger;
+    uint64_t entries;
+    uint64_t date_ms;  // ledger_dates.h; 0: none
+};
+
+struct broker_table_block {
+    int64_t last_ledger;  // identifies the page
+    struct rt_bytes lines;
+};
+
+struct broker_table_block broker_block_make(const struct proto_ml_ledger *rows, size_t count,
+                                            struct rt_arena *arena);
+// Decodes the lines from `first_ledger` on, and returns their number, which is at most count_max.
+size_t broker_block_decode(const struct broker_table_block *block, int64_t first_ledger,
+                           struct broker_table_line *lines, size_t count_max);
+
+struct rt_bytes broker_table_encode(const struct broker_table_block *blocks, size_t count,
+                                    struct rt_arena *arena);
+// Returns a reader for broker_table_next, which has failed if the table is damaged.
+struct rt_reader broker_table_open(struct rt_bytes stored);
+// Returns false at the end.
+bool broker_table_next(struct rt_reader *r, struct broker_table_block *block);
+
+#endif
