@@ -173,7 +173,8 @@ static void parts_add(struct client_producer *producer, uint32_t count) {
 static void partitions_ask(struct client_retried_request *retried,
                            struct proto_pulsar_command *command) {
     struct client_producer *producer = rt_container_of(retried, struct client_producer, retried);
-    client_partitions_request(retried, producer->topic, producer->part_count == 0, command);
+    const bool creates = producer->part_count == 0 && !producer->options.expects_topic;
+    client_partitions_request(retried, producer->topic, creates, command);
 }
 
 static void parts_open(struct client_producer *producer) {
