@@ -94,8 +94,8 @@ grafanaDashboard:
 keeper:
   enabled: false
   component: keeper
-  # Set the rack of each bookie to the zone of its node, so that copies of a message are in different zones. This needs the
-  # right to read nodes.
+  # Set the rack of each bookie and broker to the zone of its node, so that copies of a message are in different zones, and
+  # brokers read from their own. This needs the right to read nodes.
   racksFromZones: true
   # With maxReplicas, the number of bookies follows the use of their disks (in percent), not bookkeeper.replicaCount: at least
   # minReplicas stay below diskUsageHigh, and one leaves when all are below diskUsageLow. Each change needs the disks to be
@@ -265,13 +265,15 @@ broker:
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   ports: {http: 8080, pulsar: 6650, https: 8443, pulsarssl: 6651}
-  # Programs that use nng: the port for REQ sockets, and for PUSH and SUB unless 0. With TLS if the brokers have it
-  nng: {enabled: false, port: 5555, pushPort: 0, subPort: 0}
+  # Programs that use nng: the port for REQ sockets, and for PUSH and SUB unless 0. With TLS if the brokers have it.
+  # Its Service is like proxy.service, with the nodePorts nng, nng-push and nng-sub.
+  nng: {enabled: false, port: 5555, pushPort: 0, subPort: 0, service: {}}
   # RabbitMQ's clients. amqps replaces amqp if the brokers have TLS. Add the port management, such as 15672, for RabbitMQ's HTTP API.
+  # It has TLS if the brokers have it, unless managementTls, such as 15671, names a port for that.
   amqp:
     enabled: false
     ports: {amqp: 5672, amqps: 5671}
-  # MQTT devices. Add the ports ws and wss for WebSocket. mqtts and wss replace the other two if the brokers have TLS
+  # MQTT devices. Add the port ws for WebSocket. mqtts and wss (8084) replace the other two if the brokers have TLS
   mqtt:
     enabled: false
     ports: {mqtt: 1883, mqtts: 8883}
@@ -288,6 +290,9 @@ broker:
       # The name by which clients reach a broker. Here and in the annotations, {index} is its number
       host: ""
       annotations: {}
+      # The Service over all brokers, for bootstrap.servers. It has the annotations above, with "bootstrap" as {index}, and these.
+      # With 0, Kubernetes chooses its port on the nodes.
+      bootstrap: {nodePort: 0, annotations: {}}
   resources:
     requests: {memory: 512Mi, cpu: 0.2}
   probe:
@@ -313,6 +318,8 @@ broker:
   extraVolumes: []
   extraVolumeMounts: []
   extraEnvs: []
+  # As proxy.service. LoadBalancer or NodePort lets MQTT and AMQP clients in from outside. nodePorts has the names of the
+  # Service's ports: mqtt, mqtts, ws, wss, amqp, amqps, amqp-management, management-tls.
   service: {annotations: {}}
   service_account: {annotations: {}}
   pdb: {usePolicy: true, maxUnavailable: 1}

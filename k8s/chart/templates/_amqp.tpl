@@ -9,6 +9,23 @@
 {{- end }}
 {{- end }}
 
+{{/*
+The ports of RabbitMQ's management API by their keys in broker.conf, in YAML. With TLS, the port management has it, unless
+managementTls names a second port. The two are then like amqp and amqps.
+*/}}
+{{- define "geminga.amqpManagementPorts" -}}
+{{- $ports := .Values.broker.amqp.ports | default dict }}
+{{- $hasTls := include "geminga.offersTls" (list . "broker") }}
+{{- if and $hasTls $ports.managementTls }}
+geminga.amqpAdminPortTls: {name: management-tls, number: {{ $ports.managementTls }}}
+{{- if and $ports.management (include "geminga.offersPlain" (list . "broker")) }}
+amqpAdminPort: {name: amqp-management, number: {{ $ports.management }}}
+{{- end }}
+{{- else if $ports.management }}
+{{ ternary "geminga.amqpAdminPortTls" "amqpAdminPort" (eq $hasTls "yes") }}: {name: amqp-management, number: {{ $ports.management }}}
+{{- end }}
+{{- end }}
+
 {{- define "geminga.amqpSettings" -}}
 {{- if (.Values.broker.amqp).enabled }}
 {{- $urls := list }}
@@ -16,8 +33,8 @@
 {{- $urls = append $urls (printf "%s://:%d" .name (int .port)) }}
 {{- end }}
 amqpListeners: {{ join "," $urls }}
-{{- with (.Values.broker.amqp.ports).management }}
-{{ ternary "geminga.amqpAdminPortTls" "amqpAdminPort" (not (empty $.Values.secure)) }}: {{ . }}
+{{- range $key, $port := include "geminga.amqpManagementPorts" . | fromYaml }}
+{{ $key }}: {{ $port.number }}
 {{- end }}
 {{- end }}
 {{- end }}

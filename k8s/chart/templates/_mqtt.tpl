@@ -1,9 +1,10 @@
 {{/*
 The MQTT ports of a tier, as a list in YAML. Takes a list of the root, a key below tls and the values with the ports. The ports
-without TLS are closed from the stage "standard" on.
+without TLS are closed from the stage "standard" on, so ws brings wss with it.
 */}}
 {{- define "geminga.mqttPorts" -}}
 {{- $ports := last . }}
+{{- if $ports.ws }}{{ $ports = merge (dict) $ports (dict "wss" 8084) }}{{ end }}
 {{- $names := list }}
 {{- if include "geminga.offersPlain" (initial .) }}{{ $names = list "mqtt" "ws" }}{{ end }}
 {{- if include "geminga.offersTls" (initial .) }}{{ $names = concat $names (list "mqtts" "wss") }}{{ end }}

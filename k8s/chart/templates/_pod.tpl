@@ -89,10 +89,11 @@ affinity:
     {{- toYaml . | nindent 4 }}
 {{- end }}
 {{- if $repels }}
+{{- $topology := .tier.affinity.anti_affinity_topology_key | default "kubernetes.io/hostname" }}
   podAntiAffinity:
-    {{- if eq .tier.affinity.type "requiredDuringSchedulingIgnoredDuringExecution" }}
+    {{- if eq (toString .tier.affinity.type) "requiredDuringSchedulingIgnoredDuringExecution" }}
     requiredDuringSchedulingIgnoredDuringExecution:
-      - topologyKey: {{ .tier.affinity.anti_affinity_topology_key }}
+      - topologyKey: {{ $topology }}
         labelSelector:
           matchLabels:
             {{- include "geminga.selector" . | nindent 12 }}
@@ -100,7 +101,7 @@ affinity:
     preferredDuringSchedulingIgnoredDuringExecution:
       - weight: 100
         podAffinityTerm:
-          topologyKey: {{ .tier.affinity.anti_affinity_topology_key }}
+          topologyKey: {{ $topology }}
           labelSelector:
             matchLabels:
               {{- include "geminga.selector" . | nindent 14 }}
@@ -204,7 +205,7 @@ kind: PodDisruptionBudget
 metadata:
   {{- include "geminga.metadata" . | nindent 2 }}
 spec:
-  maxUnavailable: {{ .tier.pdb.maxUnavailable }}
+  maxUnavailable: {{ dig "maxUnavailable" 1 .tier.pdb }}
   selector:
     matchLabels:
       {{- include "geminga.selector" . | nindent 6 }}

@@ -14,8 +14,8 @@
 {{- end }}
 {{- if (.Values.broker.amqp).enabled }}
 {{- include "geminga.amqpPorts" . }}
-{{- with (.Values.broker.amqp.ports).management }}
-- {name: amqp-management, port: {{ . }}}
+{{- range $key, $port := include "geminga.amqpManagementPorts" . | fromYaml }}
+- {name: {{ $port.name }}, port: {{ $port.number }}}
 {{- end }}
 {{- end }}
 {{- if (.Values.broker.kafka).enabled }}
@@ -41,6 +41,10 @@
 {{- $_ := mergeOverwrite $own (dict "authenticateMetricsEndpoint" true "tlsHostnameVerificationEnabled" true "geminga.firstUsersFile" "/administrator/first-users.json") }}
 {{- $_ := set $own "webServicePort" "" }}
 {{- end }}
+{{- /* Proxies only forward WebSockets. */}}
+{{- range list "webSocketServiceEnabled" "PULSAR_PREFIX_webSocketServiceEnabled" }}
+{{- if and $.Values.components.proxy (eq (get ($.Values.proxy.configData | default dict) . | toString) "true") }}{{ $_ := set $own "webSocketServiceEnabled" true }}{{ end }}
+{{- end }}
 {{- with include "geminga.configurationStoreUrl" . }}{{ $_ := set $own "configurationMetadataStoreUrl" . }}{{ end }}
 {{- if ($tier.nng).enabled }}
 {{- $scheme := ternary "tls+tcp" "tcp" (eq (include "geminga.offersTls" (list . "broker")) "yes") }}
@@ -62,22 +66,13 @@ data:
     {{- include "geminga.settings" (dict "own" $own "tier" $tier) | nindent 4 }}
 ---
 # The brokers that serve clients
-apiVersion: v1
-kind: Service
-metadata:
-  {{- include "geminga.metadata" $call | nindent 2 }}
-  {{- with $tier.service.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  {{- with $tier.service.clusterIP }}
-  clusterIP: {{ . }}
-  {{- end }}
-  selector:
-    {{- include "geminga.selector" $call | nindent 4 }}
-  ports:
-    {{- include "geminga.brokerPorts" . | nindent 4 }}
+{{- $ports := list }}
+{{- /* With TLS, the port http is for probes and metrics, and must not take tokens from outside. */}}
+{{- $hidesHttp := and (include "geminga.leadsInside" $tier.service) (not (include "geminga.offersPlain" (list . "broker"))) }}
+{{- range include "geminga.brokerPorts" . | fromYamlArray }}
+{{- if not (and $hidesHttp (eq .name "http")) }}{{ $ports = append $ports . }}{{ end }}
+{{- end }}
+{{ include "geminga.service" (dict "root" . "tier" $tier "service" $tier.service "ports" $ports) }}
 ---
 # Names of all brokers, to which clients are sent
 apiVersion: v1

@@ -81,6 +81,11 @@ data:
 {{- range $services }}{{ $names = concat $names (list . (printf "%s.%s" . (include "geminga.namespace" $)) (printf "%s.%s" . $domain)) }}{{ end }}
 {{- $names = concat $names ($given.dnsNames | default list) ($served.dnsNames | default list) | uniq }}
 {{- $addresses := concat ($given.ipAddresses | default list) ($served.ipAddresses | default list) | uniq }}
+{{- if eq $key "broker" }}
+{{- range include "geminga.kafkaOutsideHosts" $ | fromYamlArray }}
+{{- if regexMatch "^[0-9.]+$" . }}{{ $addresses = append $addresses . | uniq }}{{ else }}{{ $names = append $names . | uniq }}{{ end }}
+{{- end }}
+{{- end }}
 ---
 {{- if not $hasManager }}
 {{- /* A certificate is made anew when its names change, and by the first upgrade of each year. */}}

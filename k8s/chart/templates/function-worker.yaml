@@ -77,6 +77,10 @@ spec:
   serviceName: {{ $name }}-headless
   replicas: {{ $tier.replicaCount }}
   podManagementPolicy: {{ $tier.podManagementPolicy | default "Parallel" }}
+  {{- with $tier.updateStrategy }}
+  updateStrategy:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "geminga.selector" $call | nindent 6 }}

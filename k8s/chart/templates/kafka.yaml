@@ -21,12 +21,36 @@ kafkaProtocolMap: INSIDE:{{ $protocol }},OUTSIDE:{{ $protocol }}
 {{- end }}
 {{- end }}
 
+{{/* The number of brokers that have a Service of their own */}}
+{{- define "geminga.kafkaOutsideCount" -}}
+{{- with .Values.broker }}{{ ternary .autoscaling.maxReplicas .replicaCount (not (empty .autoscaling.enabled)) }}{{ end -}}
+{{- end }}
+
+{{/* The names or IPv4 addresses by which clients outside reach the brokers, as a list in YAML */}}
+{{- define "geminga.kafkaOutsideHosts" -}}
+{{- if include "geminga.kafkaOutsideAddress" . }}
+{{- $host := .Values.broker.kafka.outside.host }}
+{{- range until (include "geminga.kafkaOutsideCount" . | atoi) }}
+- {{ replace "{index}" (toString .) $host | quote }}
+{{- end }}
+{{- if regexMatch "[A-Za-z]" (replace "{index}" "" $host) }}
+- {{ replace "{index}" "bootstrap" $host | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- if and .Values.components.broker (include "geminga.kafkaOutsideAddress" .) }}
 {{- $tier := .Values.broker }}
 {{- $outside := $tier.kafka.outside }}
 {{- $call := dict "root" . "tier" $tier }}
 {{- $name := include "geminga.tierName" $call }}
-{{- range $index := until (int (ternary $tier.autoscaling.maxReplicas $tier.replicaCount (not (empty $tier.autoscaling.enabled)))) }}
+{{- /* The annotations of the brokers' Services may keep their load balancers private, so this one has them, too. */}}
+{{- $inherited := $outside.annotations | default dict | toJson | replace "{index}" "bootstrap" | fromJson }}
+{{- $annotations := include "geminga.overlay" (list $inherited ($outside.bootstrap).annotations) | fromYaml }}
+{{- $service := dict "type" $outside.type "annotations" $annotations "nodePorts" (dict "kafka" ($outside.bootstrap).nodePort) }}
+# The first address for clients outside: any broker that is ready
+{{ include "geminga.service" (merge (dict "name" (printf "%s-kafka-bootstrap" $name) "service" $service "ports" (list (dict "name" "kafka" "port" $outside.port))) $call) }}
+{{- range $index := until (include "geminga.kafkaOutsideCount" . | atoi) }}
 ---
 apiVersion: v1
 kind: Service

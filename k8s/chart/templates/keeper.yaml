@@ -9,6 +9,7 @@
 {{- $ports := .Values.zookeeper.ports }}
 {{- $tls := list . "toolset" }}
 {{- $hasTls := include "geminga.metadataClientEnv" $tls }}
+{{- $placesBrokers := and $tier.racksFromZones .Values.components.broker }}
 {{ include "geminga.companions" $call }}
 ---
 # The metadata servers accept changes of their members with this token. In rendered manifests, the keeper makes it.
@@ -106,9 +107,15 @@ spec:
             - --diskUsageDelay={{ .stabilizationSeconds }}
             {{- end }}
             - --bookieHttpPort={{ .Values.bookkeeper.ports.http }}
-          {{- with $hasTls }}
+          {{- if or $hasTls $placesBrokers }}
           env:
-            {{- . | trim | nindent 12 }}
+            {{- $hasTls | trim | nindent 12 }}
+            {{- /* The keeper of 0.3 would refuse these as flags. */}}
+            {{- if $placesBrokers }}
+            {{- $brokers := dict "root" . "tier" .Values.broker }}
+            - {name: GEMINGA_BROKER_PODS, value: {{ include "geminga.selector" $brokers | replace ": " "=" | replace "\n" "," | quote }}}
+            - {name: GEMINGA_BROKER_DOMAIN, value: {{ include "geminga.tierName" $brokers }}-headless.{{ include "geminga.domain" . }}}
+            {{- end }}
           {{- end }}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}

@@ -35,33 +35,7 @@ data:
   mqtt-front.conf: |
     {{- include "geminga.settings" $call | nindent 4 }}
 ---
-apiVersion: v1
-kind: Service
-metadata:
-  {{- include "geminga.metadata" $call | nindent 2 }}
-  {{- with $tier.service.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  {{- range $key := list "type" "clusterIP" "loadBalancerIP" "loadBalancerClass" "loadBalancerSourceRanges" "externalTrafficPolicy" }}
-  {{- with index $tier.service $key }}
-  {{ $key }}: {{ toJson . }}
-  {{- end }}
-  {{- end }}
-  selector:
-    {{- include "geminga.selector" $call | nindent 4 }}
-  ports:
-    {{- range $ports }}
-    - name: {{ .name }}
-      port: {{ .port }}
-      targetPort: {{ .name }}
-      {{- if ne ($tier.service.type | default "ClusterIP") "ClusterIP" }}
-      {{- with index ($tier.service.nodePorts | default dict) .name }}
-      nodePort: {{ int . }}
-      {{- end }}
-      {{- end }}
-    {{- end }}
+{{ include "geminga.service" (dict "root" . "tier" $tier "service" $tier.service "ports" $ports "byName" true) }}
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -36,33 +36,12 @@ data:
   proxy.conf: |
     {{- include "geminga.settings" (dict "own" $own "tier" $tier) | nindent 4 }}
 ---
-apiVersion: v1
-kind: Service
-metadata:
-  {{- include "geminga.metadata" $call | nindent 2 }}
-  {{- with $tier.service.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  {{- range $key := list "type" "clusterIP" "loadBalancerIP" "loadBalancerClass" "loadBalancerSourceRanges" "externalTrafficPolicy" }}
-  {{- with index $tier.service $key }}
-  {{ $key }}: {{ toJson . }}
-  {{- end }}
-  {{- end }}
-  selector:
-    {{- include "geminga.selector" (dict "root" . "tier" (ternary .Values.broker $tier (eq (include "geminga.awaitsProxies" .) "yes"))) | nindent 4 }}
-  ports:
-    {{- range $port := concat (ternary (list "http" "pulsar") list (eq $hasPlain "yes")) (ternary (list "https" "pulsarssl") list (eq $hasTls "yes")) }}
-    - name: {{ $port }}
-      port: {{ index $tier.ports $port }}
-      targetPort: {{ $port }}
-      {{- if ne ($tier.service.type | default "ClusterIP") "ClusterIP" }}
-      {{- with index ($tier.service.nodePorts | default dict) $port }}
-      nodePort: {{ int . }}
-      {{- end }}
-      {{- end }}
-    {{- end }}
+{{- $ports := list }}
+{{- range concat (ternary (list "http" "pulsar") list (eq $hasPlain "yes")) (ternary (list "https" "pulsarssl") list (eq $hasTls "yes")) }}
+{{- $ports = append $ports (dict "name" . "port" (get $tier.ports .)) }}
+{{- end }}
+{{- $selected := ternary .Values.broker $tier (eq (include "geminga.awaitsProxies" .) "yes") }}
+{{ include "geminga.service" (dict "root" . "tier" $tier "service" $tier.service "ports" $ports "byName" true "selected" $selected) }}
 {{- with $tier.ingress }}
 {{- if .enabled }}
 ---

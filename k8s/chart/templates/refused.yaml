@@ -107,6 +107,11 @@ anything is changed. Misspelt values are found by values.schema.json.
 {{- if or $v.tcpPrefix $v.tlsPrefix }}
 {{- $why = append $why "tcpPrefix, tlsPrefix: ports have fixed names. Remove them; current versions of Istio detect the protocol." }}
 {{- end }}
+{{- range $key, $service := dict "broker" $v.broker.service "broker.nng" ($v.broker.nng).service "proxy" $v.proxy.service "mqtt_front" $v.mqtt_front.service }}
+{{- if and (include "geminga.leadsInside" $service) (eq (toString $service.clusterIP) "None") }}
+{{- $why = append $why (printf "%s.service.type=%s needs an address in the cluster. Remove clusterIP=None, and delete the Service if it exists." $key $service.type) }}
+{{- end }}
+{{- end }}
 
 {{- /* STORAGE AND METADATA */}}
 {{- if $v.zookeeper.volumes.useSeparateDiskForTxlog }}

@@ -1,8 +1,14 @@
 {{- /* A volume with storageClass gets a class of its own, with the given provisioner and parameters. */}}
-{{- range $component := list "zookeeper" "bookkeeper" }}
+{{- range $component, $keys := dict "zookeeper" (list "data") "bookkeeper" (list "journal" "ledgers" "index" "common") }}
 {{- $tier := index $.Values $component }}
-{{- range $key, $volume := $tier.volumes }}
-{{- if and (kindIs "map" $volume) $volume.storageClass (not $volume.storageClassName) }}
+{{- $volumes := list }}
+{{- range $key := $keys }}
+{{- $given := get $tier.volumes $key | default dict }}
+{{- $volumes = append $volumes $given }}
+{{- if and (has $key (list "journal" "ledgers")) $given.useMultiVolumes }}{{ $volumes = concat $volumes ($given.multiVolumes | default list) }}{{ end }}
+{{- end }}
+{{- range $volume := $volumes }}
+{{- if and $volume.storageClass (not $volume.storageClassName) }}
 {{- $call := dict "root" $ "tier" $tier }}
 ---
 apiVersion: storage.k8s.io/v1
