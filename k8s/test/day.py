@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """A day in production: an upgrade, scaling and losses under the clients of four protocols, with TLS and tokens.
 
-'k8s/test/run day' prepares the images and starts this. The day fails if a confirmed message is lost or damaged, if a
-backlog has one twice or out of order, if a client does not go on, if a server crashes, or if resources stay in use.
+'k8s/test/run day' prepares the images and starts this. The day fails if a confirmed message is lost, damaged, stored
+twice or out of order, if a send fails, if a client reports an error or pauses for longer than UNDER_LOAD permits, if a
+new broker stays empty, if a server crashes, or if resources stay in use.
 """
 from __future__ import annotations
 
@@ -18,8 +19,9 @@ from pathlib import Path
 
 import day_store
 import day_usage
+import scaling
 from day_clients import ROUTES
-from day_journal import AUTHORITY, FOLDER, LANES, READERS, Counts, count, longest_pause, numbers, token
+from day_journal import AUTHORITY, FOLDER, LANES, READERS, Counts, count, count_since, longest_pause, numbers, token
 from examples import SETTINGS, define_kinds, make_certificates
 from features import former_chart
 from release import (
@@ -42,9 +44,15 @@ CLIENTS = ("exec", sys.executable, str(HERE / "day_clients.py"))
 FORMER_ROUTES = ("pulsar", "pulsar-proxy")
 FORMER_TOPICS = 10
 OUTAGE_S = 70  # longer than a ledger stays open (values/day.yaml)
+MOST_BROKERS = 5
+TRAFFIC_MIN = 5  # messages a second; a broker's own topics have fewer
 REST_S = 100  # ledgers are closed, trimmed and collected
 LOST_NODE = "3"
+PLANNED_PAUSE_S = 15
+# Kubernetes finds the loss of a node after 12 s, and a client may just have begun to wait 10 s for a pod of that node.
+LOST_NODE_PAUSE_S = 30
 running: dict[tuple[str, str], subprocess.Popen[bytes]] = {}  # by route and job
+faults: list[str] = []  # The day goes on after these, and fails at its end.
 
 
 # CLIENTS
@@ -76,8 +84,11 @@ def stop(*jobs: str) -> None:
 
 
 def wait_for_number(route: str, event: str, lane: int, number: int) -> None:
-    wait_until(f"{route}, lane {lane}: a new message ({event})",
-               lambda: max(numbers(route, event, lane), default=-1) >= number)
+    def has_come() -> bool:
+        expect(f"errors in {FOLDER}/{route}.*.log", count_since(route, "error", 0), 0)
+        return max(numbers(route, event, lane), default=-1) >= number
+
+    wait_until(f"{route}, lane {lane}: a new message ({event})", has_come)
 
 
 def check_flow() -> None:
@@ -99,20 +110,20 @@ def read_everything() -> None:
         stop(*READERS)
     finally:
         faulty = report_counts()
-    expect("readers with faults", faulty, [])
+    faults.extend(f"{reader}: see the table" for reader in faulty)
     for route in routes():
         cluster(*CLIENTS, route, "trim")
 
 
 def report_counts() -> list[str]:
-    """Returns the readers with faults. A live reader loses connections, and may then get messages again or late."""
+    """Returns the readers with faults. After a lost connection or a move, a reader may get its last messages again."""
     faulty = []
     print(f"{'':21}", *(f"{name:>10}" for name in asdict(Counts())))
     for reader in READERS:
         for route in routes():
             counts = count(route, reader)
             print(f"{route:13}{reader:8}", *(f"{number:10}" for number in asdict(counts).values()), flush=True)
-            if counts.lost or counts.damaged or (reader == "backlog" and (counts.twice or counts.disordered)):
+            if counts.lost or counts.damaged or counts.disordered or counts.twice or counts.stale:
                 faulty.append(f"{route} {reader}")
     return faulty
 
@@ -141,21 +152,41 @@ def wait_for_all_tiers() -> None:
         kubectl("rollout", "status", tier, "--timeout", TIMEOUT)
 
 
-def change(*values: str) -> None:
+def change(*values: str, **objects: object) -> None:
     """As the manual does it. So the values of the chart 0.2, with its defaults, stay all day."""
-    cluster("helm", "upgrade", "pulsar", CHART, "--reuse-values", *(f"--set={value}" for value in values))
+    cluster("helm", "upgrade", "pulsar", CHART, "--reuse-values", *(f"--set={value}" for value in values),
+            *(f"--set-json={name}={json.dumps(value)}" for name, value in objects.items()))
     make_certificates("default", FOLDER)
     wait_for_all_tiers()
 
 
 def resize(storage: int, brokers: int, fronts: int, recovery: int) -> None:
-    change(f"zookeeper.replicaCount={storage}", f"bookkeeper.replicaCount={storage}", f"broker.replicaCount={brokers}",
-           f"proxy.replicaCount={fronts}", f"mqtt_front.replicaCount={fronts}", f"autorecovery.replicaCount={recovery}")
+    """The load is steady, so the autoscaler gets a target that takes it to its upper or lower limit."""
+    scaling.serve_metrics()
+    grows = brokers == MOST_BROKERS
+    autoscaler = scaling.autoscaler(3, brokers, 1) if grows else scaling.autoscaler(brokers, MOST_BROKERS, 2000)
+    change(f"zookeeper.replicaCount={storage}", f"bookkeeper.replicaCount={storage}", f"proxy.replicaCount={fronts}",
+           f"mqtt_front.replicaCount={fronts}", f"autorecovery.replicaCount={recovery}",
+           broker={"autoscaling": autoscaler})
+    if grows:
+        wait_for_pods("broker", brokers)
+        faults.extend(f"{broker} has stayed empty" for broker, rate in scaling.traffic_after_growth().items()
+                      if rate < TRAFFIC_MIN)
     for tier in ("bookie", "zookeeper"):
         wait_for_keeper(tier, storage)
     for tier, pods in (("broker", brokers), ("proxy", fronts), ("recovery", recovery)):
         wait_for_pods(tier, pods)
     expect("MQTT fronts", field("deployment/pulsar-mqtt-front", ".status.readyReplicas"), str(fronts))
+
+
+def check_zones() -> None:
+    """Each message has replicas in two zones, so a broker that knows its zone counts bytes for another one."""
+    sent = [scaling.counters(address, "geminga_broker_bookie_sent_bytes_total")
+            for address in scaling.brokers().values()]
+    for zone, holds in (("own", any), ("other", all)):
+        if not holds(any(count and f'bookie_zone="{zone}"' in labels for labels, count in counts.items())
+                     for counts in sent):
+            faults.append(f'no bytes for bookie_zone="{zone}": {sent}')
 
 
 def check_no_crash() -> None:
@@ -203,7 +234,8 @@ def upgrade() -> None:
 def listeners() -> None:
     """Kafka, MQTT with fronts, AMQP and the keeper are turned on, and the other clients begin"""
     change("broker.kafka.enabled=true", "broker.mqtt.enabled=true", "broker.amqp.enabled=true", "keeper.enabled=true",
-           "components.mqtt_front=true", "tls.mqtt_front.enabled=true", "mqtt_front.resources.requests.cpu=50m")
+           "components.mqtt_front=true", "tls.mqtt_front.enabled=true", "mqtt_front.resources.requests.cpu=50m",
+           broker={"configData": {"geminga.orphanSweepIntervalSeconds": "30"}})  # not in day.yaml: 0.2 lacks the key
     expect("the pods behind pulsar-proxy", field("service/pulsar-proxy", ".spec.selector.component"), "proxy")
     prepare(ROUTES)
 
@@ -218,10 +250,9 @@ def before() -> None:
 
 
 def grow() -> None:
-    """5 metadata servers, bookies and brokers, 3 proxies and MQTT fronts, 2 pods of auto-recovery"""
-    resize(storage=5, brokers=5, fronts=3, recovery=2)
-    for namespace in ("public/default", "pulsar/system"):  # the load is too low to move topics to the new servers
-        admin("namespaces", "unload", namespace)
+    """5 brokers by the autoscaler, which all get traffic; 5 metadata servers and bookies, more pods of other tiers"""
+    resize(storage=5, brokers=MOST_BROKERS, fronts=3, recovery=2)
+    check_zones()
 
 
 def shrink() -> None:
@@ -299,22 +330,40 @@ def former() -> None:
 
 PHASES = {phase.__name__: phase for phase in
           (install, upgrade, listeners, before, grow, shrink, node, volume, store, read, after, former)}
-UNDER_LOAD = (upgrade, listeners, grow, shrink, node, volume, store)
+# The longest pause of a phase, in seconds
+UNDER_LOAD = dict.fromkeys((upgrade, listeners, grow, shrink, volume, store), PLANNED_PAUSE_S)
+UNDER_LOAD[node] = LOST_NODE_PAUSE_S
+STOP_BROKERS = (listeners, shrink, node)
+
+
+def judge(phase: Callable[[], None], started: float) -> None:
+    for route in routes():
+        errors, failed, cut = (count_since(route, event, started) for event in ("error", "failed", "cut"))
+        found = [f"{errors} errors"] * bool(errors) + [f"{failed} failed sends"] * bool(failed)
+        if cut and phase not in STOP_BROKERS:
+            found.append(f"{cut} lost connections")
+        if phase in UNDER_LOAD:
+            pauses = [longest_pause(route, event, started) for event in ("confirmed", "live")]
+            print(f"  {route:13} longest pause of publishers {pauses[0]:4.1f} s, of readers {pauses[1]:4.1f} s; "
+                  f"{failed} failed sends" + f", {cut} lost connections" * bool(cut))
+            if max(pauses) > UNDER_LOAD[phase]:
+                found.append(f"a pause of {max(pauses):.0f} s")
+        faults.extend(f"{phase.__name__}, {route}: {text}" for text in found)
 
 
 def run(phase: Callable[[], None]) -> None:
-    started, pauses = time.time(), ""
     if phase in UNDER_LOAD:
         check_flow()
+    started = time.time()
     phase()
     if phase in UNDER_LOAD:
         check_flow()
-        pauses = "; longest pauses: " + ", ".join(f"{name} {longest_pause(name, started):.0f} s" for name in routes())
     check_no_crash()
-    print(f"{phase.__name__}: {time.time() - started:.0f} s{pauses}", flush=True)
+    print(f"{phase.__name__}: {time.time() - started:.0f} s", flush=True)
+    judge(phase, started)
 
 
-def main() -> None:
+def main() -> int:
     listed = "\n".join(f"  {name:10} {phase.__doc__}" for name, phase in PHASES.items())
     parser = argparse.ArgumentParser(prog="k8s/test/run day", epilog=f"phases:\n{listed}",
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -333,10 +382,12 @@ def main() -> None:
         for name in options.phases or PHASES:
             run(PHASES[name])
     finally:
+        print(*(f"fault: {text}" for text in faults), sep="\n", flush=True)
         if not options.keep:
             cluster("down")
         stop("publish", *READERS)
+    return 1 if faults else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -3,8 +3,9 @@
 
     day_clients.py ROUTE prepare|trim|publish|live|backlog
 
-The last three run until the end of stdin. A publisher waits for each confirmation, and never repeats a message itself:
-only its library does, with deduplication, idempotence or QoS 2. After an error, a client is made anew.
+The last three run until the end of stdin. The libraries have their default timeouts. A publisher sends some messages,
+waits for their answers, and never repeats one itself: only its library does, with deduplication, idempotence or QoS 2.
+A client is never made anew, except that pika leaves it to the application to replace a lost connection.
 """
 from __future__ import annotations
 
@@ -13,6 +14,7 @@ import ssl
 import sys
 import threading
 import time
+import traceback
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from functools import partial
@@ -24,16 +26,33 @@ import pika
 import pulsar
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
-from day_journal import AUTHORITY, LANES, READERS, note, note_read, numbers, payload, token
+from day_journal import (
+    AUTHORITY,
+    FIRST,
+    LANES,
+    NO_MESSAGE,
+    READERS,
+    REDELIVERED,
+    note,
+    note_read,
+    numbers,
+    payload,
+    token,
+)
 from paho.mqtt.enums import CallbackAPIVersion
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
+from pika.exceptions import AMQPHeartbeatTimeout, ConnectionClosedByBroker, NackError, StreamLostError
 
-PAUSE_S = 0.3  # between two messages of a lane
-PATIENCE_S = 120  # for a confirmation
-HEARTBEAT_S = 15
+PAUSE_S = 0.3  # between two bursts of a lane
+BURST = 10
+PATIENCE_S = 120  # of the preparation
 SESSION_S = 86400
-Handler = Callable[[bytes], object]
+CONNECTION_FORCED = 320
+Done = Callable[[bool], None]  # whether the message was confirmed
+Send = Callable[[bytes, Done], object]
+Wait = Callable[[float], object]  # lets the library work for some seconds
+Handler = Callable[[bytes, str], None]  # payload, and the mark of note_read
 ended = threading.Event()
 
 
@@ -63,10 +82,14 @@ class Pulsar(Route):
                 self.subscribe(client, reader).close()
 
     @contextmanager
-    def publisher(self, lane: int) -> Iterator[Handler]:
+    def publisher(self, lane: int) -> Iterator[tuple[Send, Wait]]:
         with self.connect() as client:
-            yield client.create_producer(f"{self.name}-{lane}", initial_sequence_id=1,
-                                         send_timeout_millis=PATIENCE_S * 1000).send
+            producer = client.create_producer(f"{self.name}-{lane}")
+
+            def send(data: bytes, done: Done) -> None:
+                producer.send_async(data, lambda result, _: done(result == pulsar.Result.Ok))
+
+            yield send, time.sleep
 
     def read(self, reader: str, handle: Handler) -> None:
         with self.connect() as client, closing(self.subscribe(client, reader)) as consumer:
@@ -75,7 +98,8 @@ class Pulsar(Route):
                     message = consumer.receive(timeout_millis=1000)
                 except pulsar.Timeout:
                     continue
-                handle(message.data())
+                at = message.message_id()
+                handle(message.data(), f"{at.ledger_id()}:{at.entry_id()}")
                 consumer.acknowledge(message)
 
 
@@ -98,18 +122,13 @@ class Kafka(Route):
             deletion.result()
 
     @contextmanager
-    def publisher(self, lane: int) -> Iterator[Handler]:
-        producer = kafka.Producer({**self.settings(), "enable.idempotence": True,
-                                   "message.timeout.ms": PATIENCE_S * 1000})
+    def publisher(self, lane: int) -> Iterator[tuple[Send, Wait]]:
+        producer = kafka.Producer({**self.settings(), "enable.idempotence": True})
 
-        def send(data: bytes) -> None:
-            errors = []
-            producer.produce(self.name, data, partition=lane, on_delivery=lambda error, _: errors.append(error))
-            producer.flush()
-            if errors != [None]:
-                raise RuntimeError(errors)
+        def send(data: bytes, done: Done) -> None:
+            producer.produce(self.name, data, partition=lane, on_delivery=lambda error, _: done(error is None))
 
-        yield send
+        yield send, producer.poll
 
     def read(self, reader: str, handle: Handler) -> None:
         settings = {**self.settings(), "group.id": reader, "auto.offset.reset": "earliest"}
@@ -118,9 +137,9 @@ class Kafka(Route):
             while not ended.is_set():
                 if (message := consumer.poll(1)) is None:
                     continue
-                if message.error():
+                if message.error() is not None:
                     raise RuntimeError(message.error())
-                handle(message.value() or b"")
+                handle(message.value() or b"", str(message.offset()))
 
 
 class Mqtt(Route):
@@ -131,13 +150,12 @@ class Mqtt(Route):
         client = mqtt.Client(CallbackAPIVersion.VERSION2, f"{self.name}-{device}", protocol=mqtt.MQTTv5)
         client.tls_set(str(AUTHORITY))
         client.username_pw_set("application", token())
-        client.reconnect_delay_set(1, 4)
         client.on_disconnect = lambda _client, _data, _flags, reason, _properties: log(f"{device}: {reason}")
         for name, callback in callbacks.items():
             setattr(client, name, callback)
         properties = Properties(PacketTypes.CONNECT)
         properties.SessionExpiryInterval = SESSION_S
-        client.connect(self.host, 8883, HEARTBEAT_S, clean_start=clean_start, properties=properties)
+        client.connect(self.host, 8883, clean_start=clean_start, properties=properties)
         client.loop_start()
         try:
             yield client
@@ -154,19 +172,28 @@ class Mqtt(Route):
                     raise RuntimeError(reason)
 
     @contextmanager
-    def publisher(self, lane: int) -> Iterator[Handler]:
+    def publisher(self, lane: int) -> Iterator[tuple[Send, Wait]]:
         answers: queue.Queue[Any] = queue.Queue()
-        with self.connect(str(lane), mqtt.MQTT_CLEAN_START_FIRST_ONLY,
-                          on_publish=lambda _client, _data, _id, reason, _: answers.put(reason)) as client:
-            def send(data: bytes) -> None:
-                client.publish(f"{self.name}/{lane}", data, qos=2)
-                if (reason := answers.get(timeout=PATIENCE_S)).is_failure:
-                    raise RuntimeError(reason)
+        waiting: dict[int, Done] = {}  # by the id of the packet
 
-            yield send
+        def send(data: bytes, done: Done) -> None:
+            waiting[client.publish(f"{self.name}/{lane}", data, qos=2).mid] = done
+
+        def wait(seconds: float) -> None:
+            time.sleep(seconds)
+            while not answers.empty():
+                packet, reason = answers.get()
+                waiting.pop(packet)(not reason.is_failure)
+
+        with self.connect(str(lane), mqtt.MQTT_CLEAN_START_FIRST_ONLY,
+                          on_publish=lambda _client, _data, packet, reason, _: answers.put((packet, reason))) as client:
+            yield send, wait
 
     def read(self, reader: str, handle: Handler) -> None:
-        with self.connect(reader, on_message=lambda _client, _data, message: handle(message.payload)):
+        def on_message(_client: Any, _data: Any, message: Any) -> None:
+            handle(message.payload, REDELIVERED if message.dup else FIRST)
+
+        with self.connect(reader, on_message=on_message):
             ended.wait()
 
 
@@ -177,7 +204,7 @@ class Amqp(Route):
         tls = pika.SSLOptions(ssl.create_default_context(cafile=AUTHORITY), self.host)
         return pika.BlockingConnection(pika.ConnectionParameters(
             self.host, 5671, credentials=pika.PlainCredentials("application", token()), ssl_options=tls,
-            heartbeat=HEARTBEAT_S, blocked_connection_timeout=PATIENCE_S))
+            connection_attempts=PATIENCE_S))
 
     def prepare(self) -> None:
         with self.connect() as connection:
@@ -189,16 +216,22 @@ class Amqp(Route):
                     channel.queue_bind(f"{reader}-{lane}", self.name, str(lane))
 
     @contextmanager
-    def publisher(self, lane: int) -> Iterator[Handler]:
+    def publisher(self, lane: int) -> Iterator[tuple[Send, Wait]]:
+        def send(data: bytes, done: Done) -> None:
+            try:
+                channel.basic_publish(self.name, str(lane), data, pika.BasicProperties(delivery_mode=2), mandatory=True)
+            except NackError:
+                return done(False)
+            done(True)
+
         with self.connect() as connection:
             channel = connection.channel()
             channel.confirm_delivery()
-            yield partial(channel.basic_publish, self.name, str(lane), properties=pika.BasicProperties(delivery_mode=2),
-                          mandatory=True)
+            yield send, connection.sleep
 
     def read(self, reader: str, handle: Handler) -> None:
         def on_message(channel: Any, delivery: Any, _: Any, body: bytes) -> None:
-            handle(body)
+            handle(body, REDELIVERED if delivery.redelivered else FIRST)
             channel.basic_ack(delivery.delivery_tag)
 
         with self.connect() as connection:
@@ -220,22 +253,41 @@ def log(text: str) -> None:
 
 
 def publish(route: Pulsar | Kafka | Mqtt | Amqp, lane: int) -> None:
-    number = len(numbers(route.name, "sent", lane))
-    with route.publisher(lane) as send:
-        while not ended.wait(PAUSE_S):
-            note(route.name, "sent", lane, number)
-            send(payload(route.name, lane, number))
-            note(route.name, "confirmed", lane, number)
-            number += 1
+    waiting: set[int] = set()
+
+    def done(number: int, is_confirmed: bool) -> None:
+        note(route.name, "confirmed" if is_confirmed else "failed", lane, number)
+        waiting.remove(number)
+
+    first = len(numbers(route.name, "sent", lane))
+    with route.publisher(lane) as (send, wait):
+        while not ended.is_set():
+            for number in range(first, first + BURST):
+                note(route.name, "sent", lane, number)
+                waiting.add(number)
+                send(payload(route.name, lane, number), partial(done, number))
+            first += BURST
+            due = time.monotonic() + PAUSE_S
+            while (left := due - time.monotonic()) > 0 or waiting:
+                wait(max(left, PAUSE_S / 3))
 
 
-def repeat(work: Callable[[], None]) -> None:
+def is_lost_connection(error: Exception) -> bool:
+    if isinstance(error, ConnectionClosedByBroker):
+        return error.reply_code == CONNECTION_FORCED
+    return isinstance(error, StreamLostError | AMQPHeartbeatTimeout)
+
+
+def serve(name: str, lane: int, work: Callable[[], None]) -> None:
     while not ended.is_set():
         try:
             work()
         except Exception as error:  # each library has its own kinds
+            if not is_lost_connection(error):
+                log(traceback.format_exc())
+                return note(name, "error", lane, NO_MESSAGE)
             log(repr(error))
-            ended.wait(1)
+            note(name, "cut", lane, NO_MESSAGE)
 
 
 def main() -> None:
@@ -243,12 +295,12 @@ def main() -> None:
     protocol, host = ROUTES[name]
     route = protocol(name, host)
     if job == "publish":
-        works = [partial(publish, route, lane) for lane in LANES]
+        works = {lane: partial(publish, route, lane) for lane in LANES}
     elif job in READERS:
-        works = [partial(route.read, job, partial(note_read, name, job))]
+        works = {0: partial(route.read, job, partial(note_read, name, job))}
     else:
         return {"prepare": route.prepare, "trim": route.trim}[job]()
-    threads = [threading.Thread(target=repeat, args=(work,)) for work in works]
+    threads = [threading.Thread(target=serve, args=(name, lane, work)) for lane, work in works.items()]
     for thread in threads:
         thread.start()
     sys.stdin.read()

@@ -22,8 +22,11 @@ TOPICS = "/managed-ledgers/"
 LEDGER = re.compile(r"/ledgers/\d+/\d+/L\d+")
 # The names of these records have a session or a sequence number.
 NUMBERED = re.compile(r"(/pulsar/migration-coordinator/participants|/ledgers/underreplication/auditorelection)/.*")
-# The first drain of a bookie and the first re-replication create these folders. They have to be empty again.
-CREATED_ONCE = Counter(f"/ledgers/underreplication/{name}" for name in ("drainlock", "drains", "ledgers", "locks"))
+# The first drain of a bookie, re-replication, report of damage or deletion of an object creates these folders. They
+# have to be empty again.
+CREATED_ONCE = Counter([
+    *(f"/ledgers/underreplication/{name}" for name in ("drainlock", "drains", "ledgers", "locks", "damage")),
+    "/admin/offload-deletions", *(f"/admin/offload-deletions/{digit:x}" for digit in range(16))])
 # How many ledgers one owner may have at rest. An MQTT shard gets one each time that it is loaded, and deletes them
 # when it has eight (broker/listeners/mqtt/log/passes.c).
 LEDGERS_MAX = {"topic": 1, "cursor": 1, "compaction": 1, "MQTT shard": 7, "no owner": 0}

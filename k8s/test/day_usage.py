@@ -16,6 +16,7 @@ from day_journal import FOLDER
 from release import field, kubectl
 
 SERVERS = "component in (zookeeper,bookie,recovery,broker,proxy,mqtt-front,keeper)"
+SERVICES = ("pulsar-broker", "pulsar-zookeeper", "objects")
 # Four MQTT shards have had messages, and each keeps up to 2 MiB of its log at rest.
 MQTT_LOGS_MIB = 4 * 2
 # Limits for a server at rest. Only its connections to other servers need buffers.
@@ -36,8 +37,9 @@ GROWTH_MAX = {
 CONNECTIONS_MAX = {
     2181: 2,  # a bookie that has repaired itself has a second session
     2888: 1,
-    3181: 2,  # BookKeeper's protocols v2 and v3
-    6651: 4,  # topic policies, calls to state machines, MQTT and AMQP
+    3181: 4,  # BookKeeper's protocols v2 and v3, the test whether a bookie reads in batches, and a broker's probes
+    6651: 6,  # topic policies and their events, calls to state machines, MQTT, AMQP and probes
+    9000: 1,  # a broker renews its claim on the bucket every minute
 }
 Usage = dict[str, Any]
 
@@ -46,7 +48,7 @@ def measure(moment: str) -> Usage:
     """Also writes MOMENT.json, which has each server, record and ledger."""
     pods = json.loads(kubectl("get", "pods", "-l", SERVERS, "-o", "json"))["items"]
     usage = {"servers": {pod["metadata"]["name"]: day_servers.measure(pod) for pod in pods},
-             "services": [field(f"service/pulsar-{tier}", ".spec.clusterIP") for tier in ("broker", "zookeeper")],
+             "services": [field(f"service/{name}", ".spec.clusterIP") for name in SERVICES],
              "records": day_records.read(), "objects": sorted(day_store.objects())}
     (FOLDER / f"{moment}.json").write_text(json.dumps(usage, indent=1))
     return usage

@@ -96,9 +96,12 @@ def make_certificates(namespace: str, folder: Path) -> Path:
     if is_first:
         make_secret(namespace, authority, ca_crt=folder / "ca.pem")
     for certificate in json.loads(kubectl("get", "certificates", "-n", namespace, "-o", "json"))["items"]:
-        name, hosts = certificate["spec"]["secretName"], certificate["spec"].get("dnsNames")
+        spec = certificate["spec"]
+        name = spec["secretName"]
+        hosts = [f"{kind}:{host}" for kind, key in (("DNS", "dnsNames"), ("IP", "ipAddresses"))
+                 for host in spec.get(key, ())]
         if hosts and not (folder / f"{name}.pem").exists():
-            made.vouch(name, name, ",".join(f"DNS:{host}" for host in hosts))
+            made.vouch(name, name, ",".join(hosts))
             make_secret(namespace, name, tls_crt=folder / f"{name}.pem", tls_key=folder / f"{name}.key")
     return folder / "ca.pem"
 

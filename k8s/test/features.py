@@ -7,6 +7,7 @@ from __future__ import annotations
 import base64
 import json
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Iterator
@@ -50,9 +51,16 @@ def former_chart(folder: Path) -> Path:
     return folder / "k8s/chart"
 
 
+def node_port(service: str, port: str, namespace: str) -> str:
+    return field(f"service/pulsar-{service}", f".spec.ports[?(@.name=='{port}')].nodePort", namespace)
+
+
+def node_address() -> str:
+    return field("node/n1", ".status.addresses[0].address")
+
+
 def node_port_url(scheme: str, port: str, namespace: str = "default") -> str:
-    number = field("service/pulsar-proxy", f".spec.ports[?(@.name=='{port}')].nodePort", namespace)
-    return f"{scheme}://{field('node/n1', '.status.addresses[0].address')}:{number}"
+    return f"{scheme}://{node_address()}:{node_port('proxy', port, namespace)}"
 
 
 def broker_url(namespace: str) -> str:
@@ -288,6 +296,29 @@ def secure(_: Release) -> None:
         expect("the secrets stay", secrets() == first_secrets != "", True)
 
 
+def outside(_: Release) -> None:
+    """Each listener with TLS and a token, for clients that reach only ports of a node"""
+    define_kinds()
+    ways_in = {"proxy": ("pulsarssl", "https"), "broker-kafka-bootstrap": ("kafka",), "broker-nng": ("nng",),
+               "broker": ("mqtts", "wss", "amqps", "amqp-management"), "mqtt-front": ("mqtts", "wss")}
+    with new_namespace("outside") as namespace, tempfile.TemporaryDirectory() as folder:
+        host = node_address()
+        values = ["broker.replicaCount=2", "proxy.autoscaling.enabled=false", f"broker.kafka.outside.host={host}",
+                  "components.mqtt_front=true", "mqtt_front.replicaCount=1", "mqtt_front.service.type=NodePort",
+                  "mqtt_front.ports.ws=8083", "tls.mqtt_front.enabled=true",
+                  *(f"tls.{key}.ipAddresses[0]={host}" for key in ("proxy", "mqtt_front")),
+                  *(f"{key}.resources.requests.cpu=10m" for key in ("zookeeper", "bookkeeper", "broker", "mqtt_front"))]
+        words = [*ONE_NODE, "-f", str(EXAMPLES / "tls-and-tokens.yaml"), "-f", str(EXAMPLES / "outside-clients.yaml"),
+                 "--set", ",".join(values)]
+        helm_upgrade(namespace, *words)
+        authority = make_certificates(namespace, Path(folder))
+        expect("a warning", "WARNING: these values" in helm_upgrade(namespace, *words, *WAIT), False)
+        expect("the port of plain HTTP on the nodes", node_port("broker", "http", namespace), "")
+        token = base64.b64decode(field("secret/pulsar-token-admin", ".data.TOKEN", namespace)).decode()
+        ports = [f"{port}={node_port(service, port, namespace)}" for service in ways_in for port in ways_in[service]]
+        cluster("outside", sys.executable, str(HERE / "outside_clients.py"), host, str(authority), token, *ports)
+
+
 def store(_: Release) -> None:
     """A release keeps its tenants in the metadata servers of another one"""
     with new_namespace("store") as shared, new_namespace("cluster") as namespace:
@@ -316,4 +347,4 @@ def former(_: Release) -> None:
                 run_in_toolset(namespace, "geminga", "produce", "t", "-m", "hello", "--url", "pulsar://pulsar-proxy:6650")
 
 
-SCENARIOS = (proxies, rollback, limits, encrypt, functions, rendered, accounts, secure, store, former)
+SCENARIOS = (proxies, rollback, limits, encrypt, functions, rendered, accounts, secure, outside, store, former)

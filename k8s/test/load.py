@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""Keeps a cluster under load with Pulsar's own client, and finds messages that are lost, stored twice or out of order.
+"""Keeps a cluster under load, and finds messages that are lost, stored twice or out of order.
 
-    load.py URL TOPICS MESSAGES_PER_SECOND
+    load.py pulsar://HOST:PORT TOPICS MESSAGES_PER_SECOND
+    load.py kafka://HOST:PORT PARTITIONS MESSAGES_PER_SECOND
 
+The clients are Pulsar's own and librdkafka, with their default timeouts.
 Each line on stdin ends a phase: the figures of the phase since the line before are printed as one JSON object. At the
 end of stdin the program stops sending, waits until all messages have arrived, and prints the figures of the whole run.
 The brokers have to deduplicate (brokerDeduplicationEnabled=true), since clients send again after a lost connection.
@@ -14,17 +16,21 @@ import struct
 import sys
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
+import confluent_kafka as kafka
 import pulsar
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.cimpl import NewTopic
 
 HEAD = struct.Struct(">IQ")  # topic, number of the message
 FILLER = b"x" * 200
 TURN_S = 0.01
-# After a broker has died, the client tries again after pauses that double: at about 13, 26 and 51 seconds.
-SEND_TIMEOUT_MS = 60000
 PATIENCE_S = 90
 FAULTS_MAX = 10
+Done = Callable[[bool], None]  # whether the message was confirmed
+Arrived = Callable[[bytes, str], None]  # payload, position
 
 
 class Figures:
@@ -56,12 +62,62 @@ class Figures:
         return {"sent": len(waits), "failed": failed, "p99_ms": p99, "longest_ms": longest, "faults": self.fault_count}
 
 
+class Pulsar:
+    def __init__(self, url: str, count: int) -> None:
+        self.client = pulsar.Client(url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        names = [f"persistent://public/default/load-{i}-{time.time_ns()}" for i in range(count)]
+        self.producers = [self.client.create_producer(name, max_pending_messages=100000, block_if_queue_full=True)
+                          for name in names]
+        self.consumer = self.client.subscribe(names, "check", initial_position=pulsar.InitialPosition.Earliest)
+
+    def send(self, index: int, data: bytes, done: Done) -> None:
+        self.producers[index].send_async(data, lambda result, _: done(result == pulsar.Result.Ok))
+
+    def poll(self, arrived: Arrived) -> None:
+        try:
+            message = self.consumer.receive(timeout_millis=200)
+        except pulsar.Timeout:
+            return
+        position = message.message_id()
+        arrived(message.data(), f"{position.ledger_id()}:{position.entry_id()}")
+        self.consumer.acknowledge(message)
+
+    def close(self) -> None:
+        self.client.close()
+
+
+class Kafka:
+    """One topic, whose partitions count as topics here"""
+
+    def __init__(self, url: str, count: int) -> None:
+        settings = {"bootstrap.servers": url.removeprefix("kafka://"), "log_level": 2}
+        self.name, admin = f"load-{time.time_ns()}", AdminClient(settings)
+        admin.create_topics([NewTopic(self.name, count)])[self.name].result()
+        self.producer = kafka.Producer({**settings, "enable.idempotence": True})
+        self.consumer = kafka.Consumer({**settings, "group.id": self.name, "auto.offset.reset": "earliest"})
+        self.consumer.subscribe([self.name])
+
+    def send(self, index: int, data: bytes, done: Done) -> None:
+        self.producer.produce(self.name, data, partition=index, on_delivery=lambda error, _: done(error is None))
+
+    def poll(self, arrived: Arrived) -> None:
+        self.producer.poll(0)
+        for message in self.consumer.consume(1000, 0.05):
+            if message.error() is not None:
+                raise RuntimeError(message.error())
+            arrived(message.value() or b"", str(message.offset()))
+
+    def close(self) -> None:
+        self.consumer.close()
+
+
 class Topic:
     """Numbers of one topic: what was sent and what arrived. Each message has to arrive in the order of sending."""
 
-    def __init__(self, figures: Figures, index: int, producer: pulsar.Producer) -> None:
-        self.figures, self.index, self.producer = figures, index, producer
+    def __init__(self, figures: Figures, index: int, client: Pulsar | Kafka) -> None:
+        self.figures, self.index, self.client = figures, index, client
         self.next_number = 0
+        self.answered = 0
         self.unsure: set[int] = set()  # failed sends, which may be stored or not
         self.arrived: dict[int, str] = {}  # position by number
         self.newest = -1
@@ -70,15 +126,16 @@ class Topic:
         number, started = self.next_number, time.monotonic()
         self.next_number += 1
 
-        def done(result: pulsar.Result, _: Any) -> None:
+        def done(is_confirmed: bool) -> None:
             with self.figures.lock:
-                if result == pulsar.Result.Ok:
+                self.answered += 1
+                if is_confirmed:
                     self.figures.waits.append(time.monotonic() - started)
                 else:
                     self.figures.failed += 1
                     self.unsure.add(number)
 
-        self.producer.send_async(HEAD.pack(self.index, number) + FILLER, done)
+        self.client.send(self.index, HEAD.pack(self.index, number) + FILLER, done)
 
     def arrive(self, number: int, position: str) -> None:
         if number in self.arrived:
@@ -94,16 +151,13 @@ class Topic:
         return [n for n in range(self.next_number) if n not in self.arrived and n not in self.unsure]
 
 
-def receive(consumer: pulsar.Consumer, topics: list[Topic], ended: threading.Event) -> None:
+def receive(client: Pulsar | Kafka, topics: list[Topic], ended: threading.Event) -> None:
+    def arrived(data: bytes, position: str) -> None:
+        index, number = HEAD.unpack_from(data)
+        topics[index].arrive(number, position)
+
     while not ended.is_set():
-        try:
-            message = consumer.receive(timeout_millis=200)
-        except pulsar.Timeout:
-            continue
-        index, number = HEAD.unpack_from(message.data())
-        position = message.message_id()
-        topics[index].arrive(number, f"{position.ledger_id()}:{position.entry_id()}")
-        consumer.acknowledge(message)
+        client.poll(arrived)
 
 
 def send(topics: list[Topic], rate: float, ended: threading.Event) -> None:
@@ -117,21 +171,20 @@ def send(topics: list[Topic], rate: float, ended: threading.Event) -> None:
 
 def main() -> int:
     url, topic_count, rate = sys.argv[1], int(sys.argv[2]), float(sys.argv[3])
-    logger = pulsar.ConsoleLogger(pulsar.LoggerLevel.Error)
-    client = pulsar.Client(url, operation_timeout_seconds=60, logger=logger)
+    client = (Kafka if url.startswith("kafka:") else Pulsar)(url, topic_count)
     figures = Figures()
-    names = [f"persistent://public/default/load-{i}-{time.time_ns()}" for i in range(topic_count)]
-    # Without an initial_sequence_id above 0, the client numbers from 0 again if it loses its connection before the
-    # first receipt. The broker then drops the new messages as duplicates.
-    producers = [client.create_producer(name, max_pending_messages=100000, block_if_queue_full=True,
-                                        initial_sequence_id=1, send_timeout_millis=SEND_TIMEOUT_MS) for name in names]
-    topics = [Topic(figures, i, producer) for i, producer in enumerate(producers)]
-    consumer = client.subscribe(names, "check", initial_position=pulsar.InitialPosition.Earliest)
+    topics = [Topic(figures, i, client) for i in range(topic_count)]
     sending_ends, receiving_ends = threading.Event(), threading.Event()
     sender = threading.Thread(target=send, args=(topics, rate, sending_ends))
-    receiver = threading.Thread(target=receive, args=(consumer, topics, receiving_ends))
-    sender.start()
+    receiver = threading.Thread(target=receive, args=(client, topics, receiving_ends))
     receiver.start()
+    # Pulsar's client numbers from 0 again if it loses its connection before the first receipt. The broker would then
+    # drop the new messages as duplicates.
+    for topic in topics:
+        topic.send()
+    while not all(topic.answered for topic in topics):
+        time.sleep(TURN_S)
+    sender.start()
     print(json.dumps({"ready": True}), flush=True)
     for _ in sys.stdin:
         print(json.dumps(figures.end_phase()), flush=True)
@@ -139,7 +192,7 @@ def main() -> int:
     sending_ends.set()
     sender.join()
     limit = time.monotonic() + PATIENCE_S
-    while any(topic.missing() for topic in topics) and time.monotonic() < limit:
+    while time.monotonic() < limit and any(topic.missing() or topic.answered < topic.next_number for topic in topics):
         time.sleep(0.2)
     receiving_ends.set()
     receiver.join()
@@ -147,6 +200,8 @@ def main() -> int:
     for topic in topics:
         if missing := topic.missing():
             figures.fault(f"topic {topic.index}: {len(missing)} messages are missing, the first is {missing[0]}")
+        if topic.answered < topic.next_number:
+            figures.fault(f"topic {topic.index}: {topic.next_number - topic.answered} sends have no answer")
     print(json.dumps({**figures.total, "faults": figures.fault_count, "texts": figures.faults}), flush=True)
     client.close()
     return 1 if figures.fault_count else 0

@@ -20,6 +20,7 @@ from typing import Any
 
 import examples as example_files
 import features
+import scaling
 from copies import Copies
 from release import (
     CLUSTER,
@@ -28,7 +29,7 @@ from release import (
     Release,
     backlog,
     cluster,
-    in_toolset,
+    expect,
     kubectl,
     metric_of,
     resize,
@@ -37,15 +38,15 @@ from release import (
     wait_until,
 )
 
-BUSY = "geminga perf produce busy -t 20 -r 0 -s 100 --disable-batching".split()
-MEASURING_S = 5  # k8s/test/metrics.py measures that often
+PULSAR, KAFKA = "pulsar://pulsar-broker:6650", "kafka://pulsar-broker:9092"
+PEAK = (24, 2000)  # partitions, records a second
+FEWEST_BROKERS, MOST_BROKERS = 2, 6
 
 
 class Load:
     """load.py in the network of the cluster"""
 
-    def __init__(self, topics: int, rate: int) -> None:
-        url = "pulsar://pulsar-broker:6650"
+    def __init__(self, topics: int, rate: int, url: str = PULSAR) -> None:
         command = [CLUSTER, "exec", sys.executable, str(HERE / "load.py"), url, str(topics), str(rate)]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.read()
@@ -81,27 +82,26 @@ def brokers(release: Release) -> None:
 
 
 def autoscaling(release: Release) -> None:
-    """Brokers by their use of processors: a third one as load grows, which gets topics, and two again"""
-    if "True" not in cluster("kubectl", "get", "apiservice", "v1beta1.metrics.k8s.io", check=False):
-        cluster("metrics")
-    quiet = cpu_of_brokers()
-    with more_load():
-        busy = cpu_of_brokers()
-    # What brokers use depends on the computer. Two of them are enough for half of the difference.
-    target = {"type": "AverageValue", "averageValue": f"{(quiet + busy) // 4}m"}
-    metric = {"type": "Resource", "resource": {"name": "cpu", "target": target}}
-    soon = {"stabilizationWindowSeconds": 15, "policies": [{"type": "Pods", "value": 1, "periodSeconds": 15}]}
-    release.json["broker.autoscaling"] = {"enabled": True, "minReplicas": 2, "maxReplicas": 3, "metrics": [metric],
-                                          "behavior": {"scaleDown": soon}}
-    release.upgrade()
-    wait_for_pods("broker", 2)
-    with more_load():
-        wait_for_pods("broker", 3)
-        new = "pulsar-broker-2.pulsar-broker-headless:8080"
-        wait_until("the new broker has topics", lambda: metric_of(new, "pulsar_broker_topics_count") > 0)
-    wait_for_pods("broker", 2)
-    release.json["broker.autoscaling"] = {"enabled": False}
-    release.upgrade()
+    """Two peaks of Kafka's records: the autoscaler goes from 2 to 6 brokers and back, and the traffic spreads"""
+    scaling.serve_metrics()
+    with features.changed(release, broker__kafka__enabled="true", broker__replicaCount=FEWEST_BROKERS):
+        with judged_load(PULSAR, topics=20, rate=50):
+            with judged_load(KAFKA, *PEAK):
+                # What brokers use depends on the computer. The peak asks for more brokers than there may be.
+                millicores = scaling.cpu_of_brokers() // (MOST_BROKERS + 1)
+                release.json["broker.autoscaling"] = scaling.autoscaler(FEWEST_BROKERS, MOST_BROKERS, millicores)
+                release.upgrade(waits=False)
+                peaks = [traffic_of_peak()]
+            wait_for_pods("broker", FEWEST_BROKERS)
+            with judged_load(KAFKA, *PEAK):
+                peaks.append(traffic_of_peak())
+            wait_for_pods("broker", FEWEST_BROKERS)
+        del release.json["broker.autoscaling"]
+    for rates in peaks:
+        mean = sum(rates) / MOST_BROKERS
+        # A broker with one partition has a quarter of the mean. The other topics and system topics bring less.
+        if len(rates) != MOST_BROKERS or max(rates) > 1.5 * mean or min(rates) <= mean / 8:
+            raise RuntimeError(f"the traffic has not spread: {rates}")
 
 
 def upgrade(release: Release) -> None:
@@ -260,9 +260,9 @@ def examples(_: Release) -> None:
 
 SCENARIOS: dict[str, Callable[[Release], None]] = {
     scenario.__name__: scenario for scenario in
-    (brokers, autoscaling, bookies, metadata, node, drain, upgrade, keeper, shrink, volumes, loss, replace, rights,
-     kinds, examples, *features.SCENARIOS, reinstall)}
-WITHOUT_LOAD = {"reinstall"}  # they run last
+    (brokers, bookies, metadata, node, drain, upgrade, keeper, shrink, volumes, loss, replace, rights,
+     kinds, examples, *features.SCENARIOS, autoscaling, reinstall)}
+WITHOUT_LOAD = {"autoscaling", "reinstall"}  # They run last, after the common load has ended.
 
 
 def delete_claims(bookie: int) -> None:
@@ -280,25 +280,19 @@ def check_restored(bookie: int) -> None:
 
 
 @contextmanager
-def more_load() -> Iterator[None]:
-    """As many messages as one producer for each of 20 topics can send"""
-    producers = subprocess.Popen([CLUSTER, *in_toolset(*BUSY)], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
-                                 stderr=subprocess.DEVNULL)
+def judged_load(url: str, topics: int, rate: int) -> Iterator[None]:
+    load = Load(topics, rate, url)
     try:
         yield
     finally:
-        cluster(*in_toolset("killall", "geminga"), check=False)
-        producers.wait()
+        seen = load.stop()
+    print(f"{url}: {seen['sent']} sent, {seen['failed']} failed, longest wait {seen['longest_ms']} ms", flush=True)
+    expect(f"failed sends and faults at {url}", (seen["failed"], seen["texts"]), (0, []))
 
 
-def cpu_of_brokers() -> int:
-    """The mean of three measurements, in thousandths of a processor"""
-    total = 0
-    time.sleep(MEASURING_S)
-    for _ in range(3):
-        time.sleep(MEASURING_S)
-        total += sum(int(cpu) for cpu in re.findall(r" (\d+)m ", kubectl("top", "pods", "-l", "component=broker")))
-    return total // 3
+def traffic_of_peak() -> list[int]:
+    wait_for_pods("broker", MOST_BROKERS)
+    return list(scaling.traffic_after_growth().values())
 
 
 def install(release: Release, nodes: int, images: Path) -> None:
