@@ -6,7 +6,7 @@
 #ifndef GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
 #define GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
 
-#include "proto/pulsar/pulsar.h"
+#include "broker/forms/entry_facts.h"
 
 enum { BROKER_OFFSET_STAMP_SIZE_MAX = 27 };
 
@@ -26,5 +26,11 @@ void broker_offset_stamp_write(const struct broker_offset_stamp *stamp, struct r
 // Appends a copy of an entry that has no stamp, with the stamp.
 void broker_offset_stamp_insert(const struct broker_offset_stamp *stamp, struct rt_bytes entry,
                                 struct rt_buf *out);
+
+// Returns how many offsets an entry takes. `stamp` is NULL if it has none.
+static inline uint32_t broker_offsets_taken(const struct broker_entry_facts *facts,
+                                            const struct broker_offset_stamp *stamp) {
+    return facts->is_marker && (!stamp || stamp->takes_none) ? 0 : facts->messages;
+}
 
 #endif

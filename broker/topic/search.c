@@ -30,10 +30,24 @@ static void pass_by(struct broker_search *search, uint64_t at, rt_err err) {
     step(search);
 }
 
+// Decides only about the probed entry. So the search takes the same way as one that reads each
+// entry, and has the same result if the times do not ascend.
+static bool time_suffices(struct managed_read *read, const struct managed_outline *outline) {
+    struct broker_search *search = rt_container_of(read, struct broker_search, read);
+    if (outline->latest_ms < search->time_ms)
+        search->low = read->first;
+    else if (outline->earliest_ms >= search->time_ms)
+        search->high = read->first;
+    else
+        return false;
+    return true;
+}
+
 static void on_read(struct managed_read *read, rt_err err) {
     struct broker_search *search = rt_container_of(read, struct broker_search, read);
     struct broker_entry_facts facts;
     uint64_t at = read->first;
+    if (!err && !read->count) return step(search);
     bool is_trimmed = at <= broker_ledger_list_first(managed_ledger_spans(search->topic->log));
     if (!err) err = broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts);
     managed_read_fini(read);
@@ -50,7 +64,8 @@ static void on_read(struct managed_read *read, rt_err err) {
 }
 
 static void probe(struct broker_search *search, uint64_t ordinal) {
-    search->read = (struct managed_read){.first = ordinal, .count_max = 1};
+    search->read =
+        (struct managed_read){.first = ordinal, .count_max = 1, .suffices = time_suffices};
     managed_ledger_read(search->topic->log, &search->read, on_read);
 }
 
@@ -110,6 +125,13 @@ static void older_finish(struct rt_task *task) {
     broker_topic_drop(topic);
 }
 
+static bool older_suffices(struct managed_read *read, const struct managed_outline *outline) {
+    struct broker_search *search = rt_container_of(read, struct broker_search, read);
+    if (outline->latest_ms >= search->time_ms) return false;
+    search->ordinal = search->low = read->first + outline->behind;
+    return true;
+}
+
 static void older_step(struct broker_search *search, bool is_over) {
     struct broker_topic *topic = search->topic;
     bool is_enough = search->enough && search->ordinal - search->from >= search->enough;
@@ -121,8 +143,10 @@ static void older_step(struct broker_search *search, bool is_over) {
     }
     unsigned count =
         search->enough && search->enough < OLDER_COUNT ? (unsigned)search->enough : OLDER_COUNT;
-    search->read = (struct managed_read){
-        .first = search->low + 1, .count_max = count, .size_max = OLDER_BYTES};
+    search->read = (struct managed_read){.first = search->low + 1,
+                                         .count_max = count,
+                                         .size_max = OLDER_BYTES,
+                                         .suffices = older_suffices};
     managed_ledger_read(topic->log, &search->read, on_older);
 }
 

@@ -50,6 +50,7 @@ gem_fuzz_target(meta_peer_wire SOURCES fuzz_meta_peer_wire.c
     DEPENDS gem_meta_replica gem_proto gem_runtime)
 gem_fuzz_target(offload SOURCES fuzz_offload.c
     DEPENDS gem_broker_offload gem_proto gem_runtime)
+gem_fuzz_target(offload_fine SOURCES broker/fuzz_offload_fine.c DEPENDS gem_broker_offload gem_proto gem_runtime)
 gem_fuzz_target(trace_records SOURCES broker/fuzz_trace_records.c ${PROJECT_SOURCE_DIR}/broker/http/trace/trace_ids.c
     DEPENDS gem_broker_parts gem_proto gem_runtime)
 gem_fuzz_target(tenant_report SOURCES broker/fuzz_tenant_report.c DEPENDS gem_broker_service gem_runtime)

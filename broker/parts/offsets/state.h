@@ -84,12 +84,6 @@ static inline bool broker_offsets_lack_start(const struct broker_offsets *self) 
            broker_ledger_list_first(broker_offsets_spans(self));
 }
 
-// Returns how many offsets an entry takes. `stamp` is NULL if it has none.
-static inline uint32_t broker_offsets_taken(const struct broker_entry_facts *facts,
-                                            const struct broker_offset_stamp *stamp) {
-    return facts->is_marker && (!stamp || stamp->takes_none) ? 0 : facts->messages;
-}
-
 // Returns the ordinal in front of the oldest open transaction, or else of the last known entry.
 static inline uint64_t broker_offsets_last_stable(const struct broker_offsets *self) {
     uint64_t readable = broker_topic_last_readable(self->part.topic);

@@ -102,22 +102,61 @@ static void step_end(struct broker_walk_read *step, rt_err err) {
     walk->done(walk, err);
 }
 
+static bool is_early(const struct broker_offset_walk *walk, int64_t timestamp_bound) {
+    return walk->timestamp_min && walk->place.compacted_ledger == IN_LOG &&
+           timestamp_bound < walk->timestamp_min;
+}
+
+// Narrows the search if all entries of the outline lie on one side of the wanted one.
+static bool probe_suffices(struct managed_read *read, const struct managed_outline *outline) {
+    struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
+    struct broker_offset_walk *walk = step->walk;
+    if (outline->offset < 0) return false;
+    const struct broker_offset_point begin = {read->first - outline->before - 1, outline->offset};
+    const struct broker_offset_point end = {read->first + outline->behind,
+                                            outline->offset + outline->offsets};
+    if (is_early(walk, outline->timestamp_bound) || end.offset <= walk->from.offset) {
+        if (end.ordinal > step->segment.end.ordinal) return false;
+        walk->place.point = end;
+        return true;
+    }
+    if (is_early(walk, outline->first_timestamp_bound) || begin.offset < walk->from.offset ||
+        begin.ordinal < walk->place.point.ordinal)
+        return false;
+    walk->high = begin;
+    if (begin.offset == walk->from.offset) walk->place.point = begin;
+    return true;
+}
+
+// Passes counted entries of which none is wanted.
+static bool count_suffices(struct managed_read *read, const struct managed_outline *outline) {
+    struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
+    struct broker_offset_walk *walk = step->walk;
+    if (outline->before || outline->offset >= 0 || outline->offsets < 0) return false;
+    const struct broker_offset_point end = {read->first + outline->behind,
+                                            walk->place.point.offset + outline->offsets};
+    if (end.ordinal > step->segment.end.ordinal ||
+        (end.offset > walk->from.offset && end.ordinal > walk->from.ordinal))
+        return false;
+    walk->place.point = end;
+    return true;
+}
+
 // An entry without a usable stamp counts as wanted: a walk that begins too early is only slower.
 static void on_probed(struct managed_read *read, rt_err err) {
     struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
     struct broker_offset_walk *walk = step->walk;
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
+    if (!err && !read->count) return step_end(step, RT_OK);
     if (err && err != RT_ECORRUPT && err != RT_ENOTFOUND) return step_end(step, err);
     if (err || broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts) ||
         !broker_offset_stamp_read(&facts.parts, &stamp)) {
         walk->high.ordinal = read->first - 1;
         return step_end(step, RT_OK);
     }
-    bool is_early = walk->timestamp_min && walk->place.compacted_ledger == IN_LOG &&
-                    stamp.timestamp_bound < walk->timestamp_min;
     int64_t end = stamp.offset + broker_offsets_taken(&facts, &stamp);
-    if (is_early || end <= walk->from.offset) {
+    if (is_early(walk, stamp.timestamp_bound) || end <= walk->from.offset) {
         walk->place.point = (struct broker_offset_point){read->first, end};
     } else {
         walk->high = (struct broker_offset_point){read->first - 1, stamp.offset};
@@ -289,6 +328,8 @@ static void read_start(struct broker_walk_read *step, uint64_t last, size_t size
         step->read.count_max = count_estimate(walk, step->read.size_max, left);
         step->read.is_shared = walk->is_shared;
     }
+    if (walk->place.compacted_ledger == IN_LOG && (probe || skips))
+        step->read.suffices = probe ? probe_suffices : count_suffices;
     bool is_started = broker_walk_place_read(walk->topic, &walk->place, &step->read,
                                              probe ? on_probed : on_entries);
     assert(is_started);

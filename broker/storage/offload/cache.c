@@ -1,19 +1,25 @@
 #include "broker/storage/offload/cache.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
 // A store that hangs must leave requests for other stores, and memory for producers.
 enum { STORE_REQUESTS_MAX = OFFLOAD_REQUESTS_MAX / 2, STORE_BYTES_MAX = 16 << 20 };
 
+enum chunk_state { CHUNK_WAITING, CHUNK_LOADING, CHUNK_COMPLETE, CHUNK_FAILED };
+
 struct offload_chunk {
     struct offload_object *object;
-    uint64_t number;
+    uint64_t offset;
+    size_t size;
+    enum chunk_state state;
     struct rt_slice data;
-    struct rt_list link;   // of cache->chunks or cache->waiting
-    struct rt_list holds;  // ranges that wait for it
-    unsigned users;        // ranges that hold it
-    bool is_loading, is_complete;
+    struct rt_list link;            // of cache->chunks, cache->waiting or cache->ahead
+    struct rt_list holds;           // ranges that wait for it
+    unsigned users;                 // ranges that hold it
+    struct offload_keeper *keeper;  // may be NULL
+    struct rt_list kept;            // of keeper->chunks
     struct object_get get;
 };
 
@@ -28,15 +34,80 @@ void offload_cache_init(struct offload_cache *cache, size_t bytes_max) {
     *cache = (struct offload_cache){.bytes_max = bytes_max};
     rt_list_init(&cache->chunks);
     rt_list_init(&cache->waiting);
+    rt_list_init(&cache->ahead);
+    rt_list_init(&cache->streams);
 }
 
 // CHUNKS
 
-static void chunk_free(struct offload_chunk *chunk) {
+static uint64_t chunk_end(const struct offload_chunk *chunk) {
+    return chunk->offset + chunk->size;
+}
+
+// Returns the index of the first chunk that ends behind the offset, or their number.
+static size_t chunk_find(const struct offload_object *object, uint64_t offset) {
+    size_t low = 0, high = object->chunk_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (chunk_end(object->chunks[middle]) > offset)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return low;
+}
+
+// Returns the chunk that has the offset. If that is NULL, `*size` is cut to the room for a new one.
+static struct offload_chunk *chunk_at(const struct offload_object *object, uint64_t offset,
+                                      size_t *size) {
+    size_t at = chunk_find(object, offset);
+    uint64_t next = at < object->chunk_count ? object->chunks[at]->offset : object->size;
+    assert(offset < object->size);
+    if (next <= offset) return object->chunks[at];
+    if (*size > object->chunk_size) *size = object->chunk_size;
+    if (*size > next - offset) *size = (size_t)(next - offset);
+    return NULL;
+}
+
+static struct offload_chunk *chunk_new(struct offload_object *object, uint64_t offset,
+                                       size_t size) {
+    struct offload_chunk *chunk = RT_NEW(struct offload_chunk);
+    size_t at = chunk_find(object, offset);
+    *chunk = (struct offload_chunk){.object = object, .offset = offset, .size = size};
+    rt_list_init(&chunk->holds);
+    rt_list_push_back(&object->cache->ahead, &chunk->link);
+    if (object->chunk_count == object->chunk_capacity) {
+        object->chunk_capacity = 2 * object->chunk_capacity + 4;
+        object->chunks =
+            rt_realloc(object->chunks, object->chunk_capacity * sizeof(struct offload_chunk *));
+    }
+    memmove(object->chunks + at + 1, object->chunks + at,
+            (object->chunk_count++ - at) * sizeof(struct offload_chunk *));
+    object->chunks[at] = chunk;
+    return chunk;
+}
+
+static void chunk_unlist(const struct offload_chunk *chunk) {
     struct offload_object *object = chunk->object;
-    if (object->chunks[chunk->number] == chunk) object->chunks[chunk->number] = NULL;
+    size_t at = chunk_find(object, chunk->offset);
+    assert(object->chunks[at] == chunk);
+    memmove(object->chunks + at, object->chunks + at + 1,
+            (--object->chunk_count - at) * sizeof(struct offload_chunk *));
+}
+
+static void chunk_unkeep(struct offload_chunk *chunk) {
+    chunk->keeper->bytes -= rt_slab_charge_size(chunk->size);
+    chunk->object->cache->kept_bytes -= rt_slab_charge_size(chunk->size);
+    chunk->keeper = NULL;
+    rt_list_remove(&chunk->kept);
+}
+
+static void chunk_free(struct offload_chunk *chunk) {
+    assert(!chunk->users && !chunk->keeper);
+    if (chunk->state != CHUNK_FAILED) chunk_unlist(chunk);
+    if (chunk->state == CHUNK_COMPLETE)
+        chunk->object->cache->bytes -= rt_slab_charge_size(chunk->size);
     rt_list_remove(&chunk->link);
-    if (chunk->is_complete) object->cache->bytes -= chunk->data.size;
     rt_slice_drop(&chunk->data);
     rt_free(chunk);
 }
@@ -46,12 +117,11 @@ static void cache_limit(struct offload_cache *cache) {
         chunk_free(rt_container_of(cache->chunks.next, struct offload_chunk, link));
 }
 
-// Keeps or frees a chunk that no range holds and no request loads.
+// Caches or frees a chunk that nothing holds and no request loads.
 static void chunk_settle(struct offload_chunk *chunk) {
     struct offload_cache *cache = chunk->object->cache;
-    if (chunk->users || chunk->is_loading) return;
-    if (!chunk->is_complete || chunk->object->closed) return chunk_free(chunk);
-    rt_list_remove(&chunk->link);
+    if (chunk->users || chunk->keeper || chunk->state == CHUNK_LOADING) return;
+    if (chunk->state != CHUNK_COMPLETE || chunk->object->closed) return chunk_free(chunk);
     rt_list_push_back(&cache->chunks, &chunk->link);
     cache_limit(cache);
 }
@@ -85,9 +155,7 @@ static void requests_start(struct offload_cache *cache);
 
 static rt_err chunk_check(const struct offload_chunk *chunk, struct object_get *get) {
     const struct offload_object *object = chunk->object;
-    uint64_t left = object->size - get->offset;
-    if (get->object_size == object->size && get->data.size == (left < get->size ? left : get->size))
-        return RT_OK;
+    if (get->object_size == object->size && get->data.size == chunk->size) return RT_OK;
     return rt_why_set(&get->why, RT_ECORRUPT, "%s has %" PRIu64 " bytes instead of %" PRIu64,
                       object->key, get->object_size, object->size);
 }
@@ -97,15 +165,16 @@ static void on_loaded(struct object_get *get, rt_err err) {
     struct offload_object *object = chunk->object;
     struct offload_cache *cache = object->cache;
     if (!err) err = chunk_check(chunk, get);
-    chunk->is_loading = false;
-    chunk->is_complete = !err;
+    chunk->state = err ? CHUNK_FAILED : CHUNK_COMPLETE;
     if (err) {
         rt_slice_drop(&get->data);
-        object->chunks[chunk->number] = NULL;  // the next read tries again
+        chunk_unlist(chunk);  // the next read tries again
+        if (chunk->keeper) chunk_unkeep(chunk);
     } else {
         chunk->data = get->data;
-        cache->bytes += get->data.size;
-        cache->read_bytes += get->data.size;
+        cache->bytes += rt_slab_charge_size(chunk->size);
+        cache->read_bytes += chunk->size;
+        cache_limit(cache);
     }
     object->loading--;
     unsigned at = 0;
@@ -133,14 +202,14 @@ static bool store_is_busy(const struct offload_cache *cache, const struct object
     for (unsigned i = 0; i < cache->loading; i++) {
         const struct offload_object *object = cache->requests[i]->object;
         count += object->store == store;
-        if (object->store == store) bytes += object->chunk_size;
+        if (object->store == store) bytes += cache->requests[i]->size;
     }
     return count == STORE_REQUESTS_MAX || bytes >= STORE_BYTES_MAX;
 }
 
-static void requests_start(struct offload_cache *cache) {
+static void queue_serve(struct offload_cache *cache, struct rt_list *queue) {
     const struct object_store *busy = NULL;
-    rt_list_each_safe (node, &cache->waiting) {
+    rt_list_each_safe (node, queue) {
         struct offload_chunk *chunk = rt_container_of(node, struct offload_chunk, link);
         struct offload_object *object = chunk->object;
         if (cache->loading == OFFLOAD_REQUESTS_MAX) return;
@@ -151,41 +220,29 @@ static void requests_start(struct offload_cache *cache) {
         rt_list_remove(node);
         cache->requests[cache->loading++] = chunk;
         object->loading++;
-        chunk->get = (struct object_get){.key = object->key,
-                                         .offset = chunk->number * object->chunk_size,
-                                         .size = object->chunk_size,
-                                         .done = on_loaded};
+        chunk->state = CHUNK_LOADING;
+        chunk->get = (struct object_get){
+            .key = object->key, .offset = chunk->offset, .size = chunk->size, .done = on_loaded};
         object_get(object->store, &chunk->get);
     }
 }
 
-static struct offload_chunk *chunk_get(struct offload_object *object, uint64_t number) {
-    struct offload_chunk *chunk = object->chunks[number];
-    if (chunk) return chunk;
-    chunk = RT_NEW(struct offload_chunk);
-    chunk->object = object;
-    chunk->number = number;
-    chunk->is_loading = true;
-    rt_list_init(&chunk->holds);
-    object->chunks[number] = chunk;
-    rt_list_push_back(&object->cache->waiting, &chunk->link);
-    return chunk;
+static void requests_start(struct offload_cache *cache) {
+    queue_serve(cache, &cache->waiting);
+    queue_serve(cache, &cache->ahead);
 }
 
 // OBJECTS
 
 void offload_object_open(struct offload_object *object) {
-    uint64_t count = object->size / object->chunk_size + 1;
-    object->chunks = rt_alloc_zero((size_t)count, sizeof(struct offload_chunk *));
-    object->loading = 0;
+    object->chunks = NULL;
+    object->chunk_count = object->chunk_capacity = object->loading = 0;
     object->closed = NULL;
 }
 
 void offload_object_close(struct offload_object *object, struct rt_task *closed) {
-    uint64_t count = object->size / object->chunk_size + 1;
-    for (uint64_t i = 0; i < count; i++) {
-        struct offload_chunk *chunk = object->chunks[i];
-        if (chunk && (chunk->is_complete || rt_list_is_linked(&chunk->link))) chunk_free(chunk);
+    for (size_t i = object->chunk_count; i-- > 0;) {
+        if (object->chunks[i]->state != CHUNK_LOADING) chunk_free(object->chunks[i]);
     }
     object->closed = closed;
     object_maybe_closed(object);
@@ -195,11 +252,11 @@ void offload_object_close(struct offload_object *object, struct rt_task *closed)
 // missing.
 static bool range_copy(const struct offload_object *object, uint64_t offset, size_t size,
                        uint8_t *bytes) {
-    while (size > 0) {
-        const struct offload_chunk *chunk = object->chunks[offset / object->chunk_size];
-        size_t at = (size_t)(offset % object->chunk_size);
-        if (!chunk || !chunk->is_complete || at >= chunk->data.size) return false;
-        size_t part = chunk->data.size - at < size ? chunk->data.size - at : size;
+    for (size_t i = chunk_find(object, offset); size > 0; i++) {
+        const struct offload_chunk *chunk = i < object->chunk_count ? object->chunks[i] : NULL;
+        if (!chunk || chunk->state != CHUNK_COMPLETE || chunk->offset > offset) return false;
+        size_t at = (size_t)(offset - chunk->offset);
+        size_t part = chunk->size - at < size ? chunk->size - at : size;
         if (bytes) {
             memcpy(bytes, chunk->data.data + at, part);
             bytes += part;
@@ -218,12 +275,11 @@ bool offload_object_peek(struct offload_object *object, uint64_t offset, size_t 
 bool offload_object_has(struct offload_object *object, uint64_t offset, size_t size,
                         struct rt_slice *bytes) {
     if (!range_copy(object, offset, size, NULL)) return false;
-    const struct offload_chunk *chunk = object->chunks[offset / object->chunk_size];
-    size_t at = (size_t)(offset % object->chunk_size);
-    if (size == 0) {
+    const struct offload_chunk *chunk = size ? object->chunks[chunk_find(object, offset)] : NULL;
+    if (!chunk) {
         *bytes = rt_slice_static(RT_BYTES(NULL, 0));
-    } else if (at + size <= chunk->data.size) {
-        *bytes = rt_slice_sub(chunk->data, at, size);
+    } else if (offset + size <= chunk_end(chunk)) {
+        *bytes = rt_slice_sub(chunk->data, (size_t)(offset - chunk->offset), size);
     } else {
         struct rt_loop *loop = rt_loop_current();
         struct rt_slab *slab =
@@ -235,23 +291,36 @@ bool offload_object_has(struct offload_object *object, uint64_t offset, size_t s
     return true;
 }
 
+// Adds the chunks that the range lacks, and returns how many it has.
+static unsigned range_cover(const struct offload_range *range) {
+    unsigned count = 0;
+    for (uint64_t at = range->offset, end = at + range->size; at < end; count++) {
+        size_t size = (size_t)(end - at);
+        const struct offload_chunk *chunk = chunk_at(range->object, at, &size);
+        at = chunk_end(chunk ? chunk : chunk_new(range->object, at, size));
+    }
+    return count;
+}
+
 void offload_object_read(struct offload_range *range) {
     struct offload_object *object = range->object;
-    uint64_t first = range->offset / object->chunk_size,
-             last = (range->offset + range->size - 1) / object->chunk_size;
-    range->hold_count = (unsigned)(last - first + 1);
+    range->hold_count = range_cover(range);
+    size_t first = chunk_find(object, range->offset);
     range->holds = rt_alloc_zero(range->hold_count, sizeof(struct offload_hold));
     range->missing = 0;
     range->err = RT_OK;
     for (unsigned i = 0; i < range->hold_count; i++) {
-        struct offload_chunk *chunk = chunk_get(object, first + i);
+        struct offload_chunk *chunk = object->chunks[first + i];
         struct offload_hold *hold = &range->holds[i];
         hold->range = range;
         hold->chunk = chunk;
         rt_list_init(&hold->link);
-        if (chunk->is_complete && !chunk->users) rt_list_remove(&chunk->link);
-        chunk->users++;
-        if (chunk->is_complete) continue;
+        if (!chunk->users++) {
+            rt_list_remove(&chunk->link);
+            if (chunk->state == CHUNK_WAITING)
+                rt_list_push_back(&object->cache->waiting, &chunk->link);
+        }
+        if (chunk->state == CHUNK_COMPLETE) continue;
         rt_list_push_back(&chunk->holds, &hold->link);
         range->missing++;
     }
@@ -270,9 +339,38 @@ void offload_range_cancel(struct offload_range *range) {
     rt_defer(rt_loop_current(), &range->task);
 }
 
-void offload_object_ahead(struct offload_object *object, uint64_t offset, unsigned chunks) {
-    uint64_t number = offset / object->chunk_size;
-    for (unsigned i = 0; i < chunks && (number + i) * object->chunk_size < object->size; i++)
-        (void)chunk_get(object, number + i);
-    requests_start(object->cache);
+// KEEPERS
+
+void offload_keeper_init(struct offload_keeper *keeper, struct offload_object *object) {
+    *keeper = (struct offload_keeper){.object = object};
+    rt_list_init(&keeper->chunks);
+}
+
+bool offload_keeper_extend(struct offload_keeper *keeper, uint64_t *offset, size_t size) {
+    struct offload_cache *cache = keeper->object->cache;
+    struct offload_chunk *chunk = chunk_at(keeper->object, *offset, &size);
+    if (!chunk || !chunk->keeper) {
+        size_t charge = rt_slab_charge_size(chunk ? chunk->size : size);
+        if (!rt_share_admits(cache->bytes_max / 4 * 3, cache->kept_bytes, keeper->bytes, charge))
+            return false;
+        if (!chunk) chunk = chunk_new(keeper->object, *offset, size);
+        if (chunk->state == CHUNK_COMPLETE) rt_list_remove(&chunk->link);
+        chunk->keeper = keeper;
+        rt_list_push_back(&keeper->chunks, &chunk->kept);
+        keeper->bytes += charge;
+        cache->kept_bytes += charge;
+        if (chunk->state == CHUNK_WAITING) requests_start(cache);
+    }
+    *offset = chunk_end(chunk);
+    return true;
+}
+
+void offload_keeper_release(struct offload_keeper *keeper, uint64_t offset) {
+    while (!rt_list_is_empty(&keeper->chunks)) {
+        struct offload_chunk *chunk =
+            rt_container_of(keeper->chunks.next, struct offload_chunk, kept);
+        if (chunk_end(chunk) > offset) return;
+        chunk_unkeep(chunk);
+        chunk_settle(chunk);
+    }
 }

@@ -1,6 +1,9 @@
-// Reads from objects through a cache of chunks: ranges of fixed size that begin at a multiple of
-// it. Reads of the same chunk share one request. The cache has a limit of its own, and so has the
+// Reads from objects through a cache of chunks: ranges that do not overlap, each of one request.
+// Reads of the same chunk share that request. The cache has a limit of its own, and so has the
 // number of requests at a time, so reading old messages takes no memory from new ones.
+//
+// A KEEPER holds chunks that will be read soon, so that they are not evicted before. Keepers share
+// three quarters of the cache, and those that want more than there is get equal parts.
 //
 // Loop: that of the storage.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CACHE_H
@@ -11,15 +14,18 @@
 struct offload_chunk;
 
 enum { OFFLOAD_REQUESTS_MAX = 32 };
+enum { OFFLOAD_REQUEST_MIN = 64 << 10 };  // a smaller one takes as long
 
 struct offload_cache {
     size_t bytes_max;
-    uint64_t read_bytes;    // from stores, since the start
-    size_t bytes;           // private from here
-    struct rt_list chunks;  // complete ones without users, least recently used first
+    uint64_t read_bytes;     // from stores, since the start
+    struct rt_list streams;  // of read_ahead.c, least recently used first
+    size_t bytes;            // private from here; of complete chunks
+    size_t kept_bytes;       // of chunks that keepers hold, complete or not
+    struct rt_list chunks;   // complete ones that nothing holds, least recently used first
     struct offload_chunk *requests[OFFLOAD_REQUESTS_MAX];  // the first `loading` are under way
     unsigned loading;
-    struct rt_list waiting;  // chunks whose request has to wait
+    struct rt_list waiting, ahead;  // chunks whose request has to wait: of ranges; of keepers only
 };
 void offload_cache_init(struct offload_cache *cache, size_t bytes_max);
 
@@ -29,14 +35,16 @@ struct offload_object {
     struct object_store *store;
     const char *key;
     uint64_t size;
-    size_t chunk_size;
-    struct offload_chunk **chunks;  // private: by number; NULL: not in memory
+    size_t chunk_size;              // at most
+    struct offload_chunk **chunks;  // private from here; by offset
+    size_t chunk_count, chunk_capacity;
     unsigned loading;
     struct rt_task *closed;
 };
 // The caller has set the first five members; store and key outlive the object.
 void offload_object_open(struct offload_object *object);
-// No read is waiting or being completed. `closed` is called later, when no request is in flight.
+// No read is waiting or being completed, and no keeper holds a chunk. `closed` is called later,
+// when no request is in flight.
 void offload_object_close(struct offload_object *object, struct rt_task *closed);
 
 // A range of an object.
@@ -61,9 +69,19 @@ bool offload_object_peek(struct offload_object *object, uint64_t offset, size_t 
                          uint8_t *bytes);
 // Reads the range into memory, where it stays at least until `done` returns.
 void offload_object_read(struct offload_range *range);
-// Ends a range that waits for the store with RT_ECANCELED, later. Its requests go on alone.
+// Ends a range that waits for the store with RT_ECANCELED, later. Requests in flight go on alone.
 void offload_range_cancel(struct offload_range *range);
-// Begins to read the chunks that follow an offset, which will be needed soon.
-void offload_object_ahead(struct offload_object *object, uint64_t offset, unsigned chunks);
+
+struct offload_keeper {
+    struct offload_object *object;
+    struct rt_list chunks;  // private; by offset
+    size_t bytes;
+};
+void offload_keeper_init(struct offload_keeper *keeper, struct offload_object *object);
+// Holds the chunk at `*offset`, unless another keeper does, and moves `*offset` behind it. If there
+// is none, one of at most `size` bytes is fetched. Returns false if the keeper's share is full.
+bool offload_keeper_extend(struct offload_keeper *keeper, uint64_t *offset, size_t size);
+// Leaves the chunks that end at or before the offset to the cache.
+void offload_keeper_release(struct offload_keeper *keeper, uint64_t offset);
 
 #endif

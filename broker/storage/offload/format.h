@@ -25,6 +25,12 @@ struct offload_block {
     uint64_t offset;  // of its header in the data object
 };
 
+// The place of an entry's header in the data object. Offset 0: none.
+struct offload_place {
+    int64_t entry;
+    uint64_t offset;
+};
+
 // THE INDEX
 
 struct offload_index {

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/offload/routes.h"
@@ -132,6 +133,8 @@ static bool attempt_complete(struct managed_op *op, struct managed_draft *draft)
     if (run->is_gone) return false;
     item->offload.complete = item->offload.has_complete = item->offload.has_time_ms = true;
     item->offload.time_ms = now_ms(run->context);
+    const struct offload_fine_writer *fine = &run->attempt->upload.fine;
+    managed_ledger_times_note(draft->arena, item, fine->earliest_ms, fine->latest_ms);
     return true;
 }
 

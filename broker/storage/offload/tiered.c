@@ -7,6 +7,9 @@
                                                     .open = offload_tiered_open,                 \
                                                     .read = offload_tiered_read,                 \
                                                     .check = offload_tiered_check,               \
+                                                    .outline = offload_tiered_outline,           \
+                                                    .search = offload_tiered_search,             \
+                                                    .read_ahead = offload_tiered_read_ahead,     \
                                                     .release = offload_tiered_release,           \
                                                     .cancel_open = offload_tiered_cancel_open,   \
                                                     .cancel_reads = offload_tiered_cancel_reads, \

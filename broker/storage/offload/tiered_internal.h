@@ -3,16 +3,8 @@
 #define GEMINGA_BROKER_STORAGE_OFFLOAD_TIERED_INTERNAL_H
 
 #include "broker/storage/log/source.h"
-#include "broker/storage/offload/format.h"
+#include "broker/storage/offload/read_ahead.h"
 #include "broker/storage/offload/routes.h"
-
-enum { OFFLOAD_PLACES = 16 };
-
-// The place of an entry in the data object. Offset 0: none.
-struct offload_place {
-    int64_t entry;
-    uint64_t offset;
-};
 
 struct tiered {
     struct managed_source source;
@@ -23,12 +15,11 @@ struct tiered {
     struct rt_arena arena;
     struct rt_buf index_bytes;
     struct offload_index index;
+    struct offload_fine_index fine;
     struct offload_object object;
-    // Where recent reads have ended; most reads go on there.
-    struct offload_place places[OFFLOAD_PLACES];
-    unsigned next_place;
-    struct offload_place *starts;  // by chunk: the first entry that was seen there
-    unsigned ahead;                // number of chunks that are read ahead
+    struct offload_streams streams;
+    // Only without a fine index. For each `chunk_size` bytes: the first entry that was seen there.
+    struct offload_place *starts;
     struct object_get get;
     struct tiered_search *search;  // while it is opened
     struct rt_list readings;       // that have not ended
@@ -46,6 +37,11 @@ void offload_tiered_read(struct managed_source *source, struct ledger_read *read
                          ledger_read_done_fn *done);
 void offload_tiered_check(struct managed_source *source, struct ledger_read *read,
                           ledger_read_done_fn *done);
+bool offload_tiered_outline(const struct managed_source *source, int64_t entry,
+                            struct managed_outline *outline);
+void offload_tiered_search(struct managed_source *source, struct ledger_read *read,
+                           ledger_read_done_fn *done);
+void offload_tiered_read_ahead(struct managed_source *source, size_t bytes);
 void offload_tiered_cancel_reads(struct managed_source *source);
 
 // tiered_erase.c

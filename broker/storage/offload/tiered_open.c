@@ -97,6 +97,17 @@ static void route_failed(struct tiered *tiered, rt_err err) {
     search_drop(search);
 }
 
+// Without a fine index the ledger is read as Pulsar's are: as correctly, at a higher cost.
+static void fine_index_take(struct tiered *tiered) {
+    const struct offload_object *object = &tiered->object;
+    rt_err err = offload_fine_decode(&tiered->index, &tiered->arena, &tiered->fine);
+    if (err == RT_ECORRUPT && rt_log_allows(&tiered->storage->log, "offload"))
+        rt_log_warn("offload", "a damaged fine index is ignored key=%s", tiered->keys.index);
+    if (!tiered->fine.row_count)
+        tiered->starts =
+            rt_alloc_zero((size_t)(object->size / object->chunk_size + 1), sizeof(*tiered->starts));
+}
+
 static void route_succeeded(struct tiered *tiered) {
     struct tiered_search *search = tiered->search;
     struct offload_object *object = &tiered->object;
@@ -107,8 +118,8 @@ static void route_succeeded(struct tiered *tiered) {
         object->key = tiered->keys.data;
         object->size = tiered->index.data_size;
         offload_object_open(object);
-        tiered->starts =
-            rt_alloc_zero((size_t)(object->size / object->chunk_size + 1), sizeof(*tiered->starts));
+        offload_streams_init(&tiered->streams, object);
+        fine_index_take(tiered);
         result_give(search, tiered, RT_OK);
     } else {
         tiered_free(tiered);
@@ -237,6 +248,7 @@ static void on_object_closed(struct rt_task *task) {
 static void release_run(struct rt_task *task) {
     struct tiered *tiered = rt_container_of(task, struct tiered, task);
     rt_task_init(&tiered->task, on_object_closed, "offload.closed");
+    offload_streams_fini(&tiered->streams);
     offload_object_close(&tiered->object, &tiered->task);
 }
 

@@ -1,50 +1,110 @@
-// Reads entries of an offloaded ledger. The data object has no index of single entries, so a read
-// begins at the last place that is known before its first entry, and goes from header to header.
+// Reads entries of an offloaded ledger. A read begins at the last place that is known before its
+// first entry, and goes from header to header.
 #include <inttypes.h>
 
 #include "broker/storage/offload/tiered_internal.h"
 #include "proto/pulsar/pulsar.h"
 
-enum { AHEAD_MAX = 8 };
+// Without a fine index, this much of the way to an entry is fetched at once.
+enum { WAY_BYTES_MAX = 8 << 20 };
 
 struct reading {
     struct tiered *tiered;
     struct rt_list link;  // of tiered->readings
     struct ledger_read *read;
     ledger_read_done_fn *done;
-    struct offload_place at;  // the next entry
-    size_t size;              // of the entries that were found
+    struct offload_place at;     // the next entry
+    struct offload_place begin;  // the first entry that was found
+    size_t size;                 // of the entries that were found
     unsigned capacity;
+    const struct offload_row *row;  // of a search; otherwise NULL
+    bool has_waited;
     struct offload_range range;
     struct rt_task task;
 };
 
-// PLACES. The index has one for each block; others are learned from reads.
+// PLACES. Pulsar's index has one for each block. Others are in the fine index, or learned from
+// reads.
+
+static struct offload_place entry_at(int64_t entry) {
+    return (struct offload_place){entry, UINT64_MAX};
+}
 
 static void place_note(struct tiered *tiered, struct offload_place place) {
+    if (!tiered->starts) return;
     struct offload_place *start = &tiered->starts[place.offset / tiered->object.chunk_size];
     if (!start->offset || place.offset < start->offset) *start = place;
 }
 
-static struct offload_place place_find(struct tiered *tiered, int64_t entry) {
+static struct offload_place place_in_block(const struct tiered *tiered, int64_t entry) {
     const struct offload_index *index = &tiered->index;
     const struct offload_block *block = offload_index_find(index, entry);
     const uint64_t chunk_size = tiered->object.chunk_size;
     bool is_last = block + 1 == index->blocks + index->block_count;
     uint64_t end = is_last ? index->data_size : block[1].offset;
     struct offload_place place = {block->first_entry, block->offset + index->block_header_size};
-    for (unsigned i = 0; i < OFFLOAD_PLACES; i++) {
-        if (!tiered->places[i].offset || tiered->places[i].entry != entry) continue;
-        if (tiered->ahead < AHEAD_MAX) tiered->ahead = 2 * tiered->ahead + 1;
-        return tiered->places[i];
-    }
-    tiered->ahead = 1;
     for (uint64_t i = (end - 1) / chunk_size + 1; i-- > place.offset / chunk_size;) {
         const struct offload_place *start = &tiered->starts[i];
         if (start->offset > place.offset && start->offset < end && start->entry <= entry)
             return *start;
     }
     return place;
+}
+
+static struct offload_place place_find(const struct tiered *tiered, int64_t entry) {
+    struct offload_place place = tiered->fine.row_count
+                                     ? offload_fine_mark(&tiered->fine, entry_at(entry)).begin
+                                     : place_in_block(tiered, entry);
+    return offload_streams_nearer(&tiered->streams, place, entry);
+}
+
+// WHAT A READ FETCHES by itself: the entries that it asks for, in one request
+
+static int64_t last_wanted(const struct reading *self) {
+    int64_t last =
+        self->row ? self->row->extent.end.entry - 1 : self->tiered->index.ledger.last_entry;
+    const struct ledger_read *read = self->read;
+    return last - read->first < read->count_max ? last : read->first + read->count_max - 1;
+}
+
+static uint64_t size_limit(const struct reading *self) {
+    const struct ledger_read *read = self->read;
+    uint64_t size = read->size_max + (uint64_t)read->count_max * OFFLOAD_ENTRY_HEADER_SIZE;
+    uint64_t chunk_size = self->tiered->object.chunk_size;
+    return read->size_max && read->size_max < chunk_size && size < chunk_size ? size : chunk_size;
+}
+
+// Ends at a mark. More than was asked for is fetched only to fill a small request, since the rest
+// may be evicted before the next read.
+static uint64_t size_by_marks(const struct reading *self, uint64_t offset) {
+    const struct offload_fine_index *fine = &self->tiered->fine;
+    const struct offload_place limit = {last_wanted(self), offset + size_limit(self)};
+    const struct offload_extent last = offload_fine_mark(fine, limit);
+    bool is_whole =
+        last.end.entry <= limit.entry + 1 || last.end.offset <= offset + OFFLOAD_REQUEST_MIN;
+    uint64_t end =
+        is_whole && last.end.offset <= limit.offset ? last.end.offset : last.begin.offset;
+    uint64_t end_min = offload_fine_mark(fine, entry_at(self->read->first)).end.offset;
+    if (end < end_min) end = end_min;
+    return end > offset ? end - offset : 0;
+}
+
+static uint64_t size_by_mean(const struct reading *self, struct offload_place from) {
+    const struct tiered *tiered = self->tiered;
+    uint64_t mean = tiered->object.size / ((uint64_t)tiered->index.ledger.last_entry + 1);
+    uint64_t way = (uint64_t)(self->read->first - from.entry) * mean;
+    uint64_t size = (uint64_t)(last_wanted(self) - self->read->first + 1) * mean;
+    if (size > size_limit(self)) size = size_limit(self);
+    if (size < OFFLOAD_REQUEST_MIN) size = OFFLOAD_REQUEST_MIN;
+    return way < WAY_BYTES_MAX ? way + size : WAY_BYTES_MAX;
+}
+
+// `from` does not lie behind the first entry of the read.
+static size_t size_wanted(const struct reading *self, struct offload_place from) {
+    uint64_t left = self->tiered->object.size - from.offset;
+    uint64_t size =
+        self->tiered->fine.row_count ? size_by_marks(self, from.offset) : size_by_mean(self, from);
+    return (size_t)(size < left ? size : left);
 }
 
 // ENDING
@@ -66,9 +126,10 @@ static void reading_end(struct reading *self, rt_err err) {
                         "an offloaded entry cannot be read ledger=%" PRId64 " entry=%" PRId64
                         " err=%s: %s",
                         tiered->ledger, self->at.entry, rt_err_name(err), self->range.why.text);
-    } else if (read->count) {
-        tiered->places[tiered->next_place++ % OFFLOAD_PLACES] = self->at;
-        offload_object_ahead(&tiered->object, self->at.offset, tiered->ahead);
+    } else if (read->count && !self->row && !tiered->is_canceled) {
+        tiered->source.next_bytes =
+            offload_streams_note(&tiered->streams, (struct offload_extent){self->begin, self->at},
+                                 size_wanted(self, self->begin), self->has_waited);
     }
     rt_free(self);
     done(read, err);
@@ -90,17 +151,21 @@ static void on_range(struct offload_range *range, rt_err err) {
     reading_run(self);
 }
 
-// Reads the range into memory, unless there are entries to return already.
+// Reads at least `size` bytes into memory, unless there are entries to return already.
 static void range_need(struct reading *self, uint64_t size) {
     struct tiered *tiered = self->tiered;
     if (self->read->count) return reading_end(self, RT_OK);
     if (tiered->is_canceled) return reading_end(self, RT_ECANCELED);
+    uint64_t begin = self->at.offset, end = begin + size_wanted(self, self->at);
+    if (self->row && self->row->extent.begin.offset < begin) begin = self->row->extent.begin.offset;
+    if (self->row) end = self->row->extent.end.offset;
+    if (end < self->at.offset + size) end = self->at.offset + size;
+    self->has_waited = true;
     self->range = (struct offload_range){.object = &tiered->object,
-                                         .offset = self->at.offset,
-                                         .size = (size_t)size,
+                                         .offset = begin,
+                                         .size = (size_t)(end - begin),
                                          .done = on_range};
     offload_object_read(&self->range);
-    offload_object_ahead(&tiered->object, self->at.offset + size, tiered->ahead);
 }
 
 // Goes to the next block, which must begin with the wanted entry.
@@ -121,6 +186,7 @@ static bool is_intact(struct rt_bytes payload) {
 
 static void entry_add(struct reading *self, struct rt_slice payload) {
     struct ledger_read *read = self->read;
+    if (!read->count) self->begin = self->at;
     if (read->count == self->capacity) {
         self->capacity = self->capacity ? 2 * self->capacity : 16;
         read->entries = rt_realloc(read->entries, self->capacity * sizeof(*read->entries));
@@ -167,13 +233,12 @@ static enum step entry_take(struct reading *self, const struct offload_entry *en
 
 static void reading_run(struct reading *self) {
     struct tiered *tiered = self->tiered;
-    const struct ledger_read *read = self->read;
+    const int64_t last = last_wanted(self);
     enum step step = STEP_NEXT;
     while (step == STEP_NEXT) {
         uint8_t header[OFFLOAD_ENTRY_HEADER_SIZE];
         struct offload_entry entry;
-        if (self->at.entry > tiered->index.ledger.last_entry || read->count == read->count_max)
-            return reading_end(self, RT_OK);
+        if (self->at.entry > last) return reading_end(self, RT_OK);
         uint64_t left = tiered->object.size - self->at.offset;
         // Less than a header of padding may be left in front of the end of the last but one block.
         if (left < sizeof(header)) return corrupt(self, "the end of the object");
@@ -208,11 +273,39 @@ static struct reading *reading_new(struct managed_source *source, struct ledger_
     return self;
 }
 
-void offload_tiered_read(struct managed_source *source, struct ledger_read *read,
-                         ledger_read_done_fn *done) {
-    struct reading *self = reading_new(source, read, done);
+static void reading_start_later(struct reading *self) {
     rt_task_init(&self->task, reading_start, "offload.read");
     rt_defer(self->tiered->storage->loop, &self->task);
+}
+
+void offload_tiered_read(struct managed_source *source, struct ledger_read *read,
+                         ledger_read_done_fn *done) {
+    reading_start_later(reading_new(source, read, done));
+}
+
+bool offload_tiered_outline(const struct managed_source *source, int64_t entry,
+                            struct managed_outline *outline) {
+    const struct tiered *tiered = rt_container_of(source, struct tiered, source);
+    if (!tiered->fine.row_count || entry > tiered->index.ledger.last_entry) return false;
+    const struct offload_row *row = offload_fine_row(&tiered->fine, entry_at(entry));
+    *outline = row->outline;
+    outline->before = (uint64_t)(entry - row->extent.begin.entry);
+    outline->behind = (uint64_t)(row->extent.end.entry - entry - 1);
+    return true;
+}
+
+void offload_tiered_search(struct managed_source *source, struct ledger_read *read,
+                           ledger_read_done_fn *done) {
+    struct reading *self = reading_new(source, read, done);
+    self->row = offload_fine_row(&self->tiered->fine, entry_at(read->first));
+    reading_start_later(self);
+}
+
+void offload_tiered_read_ahead(struct managed_source *source, size_t bytes) {
+    struct tiered *tiered = rt_container_of(source, struct tiered, source);
+    const struct offload_place first = {0, tiered->index.block_header_size};
+    if (!tiered->is_canceled)
+        source->next_bytes = offload_streams_enter(&tiered->streams, first, bytes);
 }
 
 void offload_tiered_cancel_reads(struct managed_source *source) {
@@ -222,9 +315,9 @@ void offload_tiered_cancel_reads(struct managed_source *source) {
         offload_range_cancel(&rt_container_of(node, struct reading, link)->range);
 }
 
-// CHECKING THE LAST ENTRY. The way to it begins at the start of its block, which may be 64 MiB
-// away. If it is long, only the end of the object is read. The entry ends there, too, so its header
-// is the one with its id and the right size.
+// CHECKING THE LAST ENTRY. Without a fine index, the way to it may be 64 MiB long. If it is long,
+// only the end of the object is read. The entry ends there, too, so its header is the one with its
+// id and the right size.
 enum { SHORT_CHUNKS = 4 };  // a way that is read as a whole, since it shows any damage on it
 
 static bool last_is_there(const struct reading *self) {
@@ -256,10 +349,8 @@ void offload_tiered_check(struct managed_source *source, struct ledger_read *rea
     size_t size = object->size < object->chunk_size ? (size_t)object->size : object->chunk_size;
     bool is_last = read->first == self->tiered->index.ledger.last_entry;
     if (!is_last || self->tiered->is_canceled ||
-        place_find(self->tiered, read->first).offset + SHORT_CHUNKS * size >= object->size) {
-        rt_task_init(&self->task, reading_start, "offload.read");
-        return rt_defer(self->tiered->storage->loop, &self->task);
-    }
+        place_find(self->tiered, read->first).offset + SHORT_CHUNKS * size >= object->size)
+        return reading_start_later(self);
     self->at = (struct offload_place){read->first, object->size - size};
     self->range = (struct offload_range){
         .object = object, .offset = object->size - size, .size = size, .done = on_tail};

@@ -13,6 +13,7 @@ static void upload_end(struct offload_upload *upload) {
     if (upload->source) ledger_free(upload->source);
     upload->source = NULL;
     offload_writer_fini(&upload->writer);
+    offload_fine_writer_fini(&upload->fine);
     rt_buf_fini(&upload->buffers[0]);
     rt_buf_fini(&upload->buffers[1]);
     rt_buf_fini(&upload->index);
@@ -140,7 +141,7 @@ static void index_put(struct offload_upload *upload) {
         .block_header_size = OFFLOAD_BLOCK_HEADER_SIZE,
         .blocks = (const struct offload_block *)(const void *)upload->writer.blocks.data,
         .block_count = upload->writer.blocks.size / sizeof(struct offload_block)};
-    offload_index_encode(&index, &upload->index);
+    offload_fine_writer_end(&upload->fine, &index, &upload->index);
     put_begin(upload, upload->keys.index, "index", upload->index.size, on_index_put);
     upload->is_writing = true;
     upload->piece = rt_buf_bytes(&upload->index);
@@ -177,7 +178,11 @@ static rt_err entries_take(struct offload_upload *upload) {
                               "the bookies gave entry %" PRId64 " of ledger %" PRId64
                               " instead of %" PRId64,
                               read->entries[i].entry, upload->ledger, upload->writer.next);
-        err = offload_writer_add(&upload->writer, rt_slice_bytes(read->entries[i].payload), out);
+        struct rt_bytes entry = rt_slice_bytes(read->entries[i].payload);
+        err = offload_writer_add(&upload->writer, entry, out);
+        if (!err)
+            offload_fine_writer_add(
+                &upload->fine, upload->writer.size - entry.size - OFFLOAD_ENTRY_HEADER_SIZE, entry);
     }
     if (err)
         rt_why_set(&upload->why, err,
@@ -255,6 +260,7 @@ static void on_opened(struct ledger_open *open, rt_err err) {
         return upload_fail(upload, RT_ECORRUPT, NULL);
     }
     offload_writer_init(&upload->writer, entries, payload, upload->block_max);
+    offload_fine_writer_init(&upload->fine, payload);
     put_begin(upload, upload->keys.data, "data",
               payload + (uint64_t)entries * OFFLOAD_ENTRY_HEADER_SIZE + OFFLOAD_BLOCK_HEADER_SIZE,
               on_written);

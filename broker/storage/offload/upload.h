@@ -6,7 +6,7 @@
 #define GEMINGA_BROKER_STORAGE_OFFLOAD_UPLOAD_H
 
 #include "bookie/client/ledger.h"
-#include "broker/storage/offload/format.h"
+#include "broker/storage/offload/fine_index.h"
 #include "broker/storage/offload/storage.h"
 
 enum { OFFLOAD_FIELDS = 6 };
@@ -31,6 +31,7 @@ struct offload_upload {
     struct rt_why why;
     uint64_t size;     // bytes of the data object
     bool is_of_store;  // the error is one of the store, which other ledgers would have, too
+    struct offload_fine_writer fine;  // has the range of the ledger's publish times
     // Private.
     struct ledger_open open;
     struct ledger *source;

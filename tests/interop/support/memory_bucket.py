@@ -13,6 +13,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def log_message(self, *_):
         pass
 
+    def is_denied(self, query):
+        return self.command in self.server.denied or "uploads" in query
+
     def respond(self):
         store = self.server
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
@@ -20,8 +23,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         signer = re.search("Credential=([^/]*)/", self.headers.get("Authorization", ""))
         store.signers.append(signer and signer[1])
         store.is_awake.wait()
-        denied = store.key_id not in (None, signer and signer[1]) or self.command in store.denied
-        if denied or "uploads" in url.query:
+        if store.key_id not in (None, signer and signer[1]) or self.is_denied(url.query):
             status, headers, data = 403, {}, b"<Error><Code>AccessDenied</Code></Error>"
         else:
             status, headers, data = self.carry_out(url.path.split("/", 2)[2], body)
@@ -49,14 +51,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
         part = data[low:high + 1]
         return 206, {**fields, "Content-Range": f"bytes {low}-{low + len(part) - 1}/{len(data)}"}, part
 
-    do_GET = do_HEAD = do_PUT = do_DELETE = respond
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = respond
 
 
 class MemoryBucket(http.server.ThreadingHTTPServer):
     """Never permits to list unfinished uploads, as the rights that are usual for Pulsar."""
 
-    def __init__(self, key_id=None):
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, key_id=None, handler=Handler):
+        super().__init__(("127.0.0.1", 0), handler)
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.key_id = key_id  # the only one that is accepted
         self.objects, self.claims, self.signers, self.denied = {}, {}, [], ()

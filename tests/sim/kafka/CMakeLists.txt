@@ -6,5 +6,5 @@ gem_sim_test(kafka
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)
 if(TARGET sim_kafka)
     target_link_options(sim_kafka PRIVATE -Wl,--wrap=managed_ledger_read -Wl,--wrap=broker_permit_ask
-        -Wl,--wrap=tables_publish)
+        -Wl,--wrap=tables_publish -Wl,--wrap=object_get)
 endif()

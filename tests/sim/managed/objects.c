@@ -197,6 +197,7 @@ static void gotten(struct call *call, rt_err err, bool happens) {
     } else {
         struct rt_bytes rest = rt_bytes_skip(rt_buf_bytes(&item->data), (size_t)get->offset);
         if (rest.size > get->size) rest.size = get->size;
+        the->read_bytes += rest.size;
         get->object_size = item->data.size;
         get->data = rt_slice_copy(rt_loop_slabs(the->loop), NULL, rest);
     }

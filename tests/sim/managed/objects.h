@@ -22,6 +22,7 @@ struct objects {
     struct rt_loop *loop;
     struct stored_object items[OBJECTS_MAX];
     uint64_t calls;
+    uint64_t read_bytes;
     uint64_t away_at;  // number of the call with which the store stops answering; 0: none
     bool is_away;
     struct rt_list waiting;  // calls that were not answered

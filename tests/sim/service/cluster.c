@@ -180,7 +180,8 @@ void cluster_open(uint64_t seed, const char *const *flags) {
         rt_sim_start(world->sim_nodes[i]);
     }
     cluster.user.boot = user_boot;
-    rt_sim_start(rt_sim_node_add(world->sim, "user", 1, &cluster.user));
+    cluster.user_node = rt_sim_node_add(world->sim, "user", 1, &cluster.user);
+    rt_sim_start(cluster.user_node);
     for (unsigned i = 0; i < CLUSTER_BROKERS; i++) {
         struct cluster_broker *broker = &cluster.brokers[i];
         broker->program.boot = broker_boot;

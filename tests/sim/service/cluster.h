@@ -31,7 +31,8 @@ struct cluster {
     const char *const *flags;
     const char *token;  // of HTTP requests; NULL: none
     struct rt_sim_program user;
-    struct rt_loop *user_loop;  // of a node for clients
+    struct rt_sim_node *user_node;  // for clients
+    struct rt_loop *user_loop;
 };
 extern struct cluster cluster;
 

@@ -1,0 +1,239 @@
+#include "broker/storage/offload/fine_index.h"
+
+#include <assert.h>
+
+#include "broker/forms/entry_facts.h"
+#include "broker/forms/offset_stamp.h"
+#include "runtime/digest/crc32c.h"
+#include "runtime/mem.h"
+
+// INDEX  version (1 byte), rows, CRC32C of both (4 bytes, big-endian)
+// ROW    varint         size of the marks
+//        marks          each: number of entries, and bytes up to the next mark (two varints)
+//        varint         earliest publish time
+//        varint         latest publish time, less the earliest
+//        signed varint  number of offsets that the entries take, or -1
+//        signed varint  offset in the first stamp, or -1; only with an offset:
+//        signed varint  timestamp bound of the first stamp
+//        signed varint  timestamp bound of the last stamp
+//
+// The first mark is at the first entry. The index is valid if the marks add up to the entries of
+// the ledger and to the size of the data object.
+enum { VERSION = 1, CRC_SIZE = 4 };
+// A request for MARK_BYTES costs hardly more than one for less, so small entries share a mark. An
+// entry of LARGE_ENTRY_BYTES gets its own. In large ledgers both grow, to limit the index.
+enum { ROW_BYTES = 1 << 20, MARK_BYTES = 64 << 10, LARGE_ENTRY_BYTES = 8 << 10 };
+enum { ROWS_AIM = 1 << 16, MARKS_AIM = 1 << 14 };
+#define OFFSET_MAX (INT64_MAX / 2)
+
+// WRITING
+
+void offload_fine_writer_init(struct offload_fine_writer *writer, uint64_t ledger_size) {
+    *writer = (struct offload_fine_writer){
+        .earliest_ms = UINT64_MAX,
+        .row_max = ledger_size / ROWS_AIM > ROW_BYTES ? ledger_size / ROWS_AIM : ROW_BYTES,
+        .mark_min = ledger_size / MARKS_AIM};
+    struct rt_writer w = rt_writer_into(&writer->rows);
+    rt_write_u8(&w, VERSION);
+}
+
+void offload_fine_writer_fini(struct offload_fine_writer *writer) {
+    rt_buf_fini(&writer->rows);
+    rt_buf_fini(&writer->marks);
+}
+
+static struct managed_outline outline_of(struct rt_bytes entry) {
+    struct managed_outline outline = {.latest_ms = UINT64_MAX, .offsets = -1, .offset = -1};
+    struct broker_entry_facts facts;
+    struct broker_offset_stamp stamp;
+    if (broker_entry_facts(entry, &facts)) return outline;
+    outline.earliest_ms = outline.latest_ms = facts.publish_ms;
+    bool has_stamp = broker_offset_stamp_read(&facts.parts, &stamp);
+    if (has_stamp && stamp.offset > OFFSET_MAX - facts.messages) return outline;
+    outline.offsets = broker_offsets_taken(&facts, has_stamp ? &stamp : NULL);
+    if (!has_stamp) return outline;
+    outline.offset = stamp.offset;
+    outline.first_timestamp_bound = outline.timestamp_bound = stamp.timestamp_bound;
+    return outline;
+}
+
+// Offsets stay known if no entry has a stamp, or if all have and these ascend.
+static void outline_extend(struct managed_outline *outline, const struct managed_outline *next) {
+    if (next->earliest_ms < outline->earliest_ms) outline->earliest_ms = next->earliest_ms;
+    if (next->latest_ms > outline->latest_ms) outline->latest_ms = next->latest_ms;
+    bool are_known = outline->offsets >= 0 && next->offsets >= 0;
+    if (are_known && outline->offset < 0 && next->offset < 0) {
+        outline->offsets += next->offsets;
+    } else if (outline->offset >= 0 && next->offset >= outline->offset + outline->offsets) {
+        outline->offsets = next->offset + next->offsets - outline->offset;
+        outline->timestamp_bound = next->timestamp_bound;
+    } else {
+        outline->offsets = outline->offset = -1;
+    }
+}
+
+static void mark_end(struct offload_fine_writer *writer, struct offload_place end) {
+    struct rt_writer w = rt_writer_into(&writer->marks);
+    rt_write_varint(&w, (uint64_t)(end.entry - writer->mark.entry));
+    rt_write_varint(&w, end.offset - writer->mark.offset);
+    writer->mark = end;
+}
+
+static void row_end(struct offload_fine_writer *writer, struct offload_place end) {
+    const struct managed_outline *outline = &writer->outline;
+    struct rt_writer w = rt_writer_into(&writer->rows);
+    mark_end(writer, end);
+    rt_write_varint(&w, writer->marks.size);
+    rt_write_bytes(&w, rt_buf_bytes(&writer->marks));
+    rt_buf_clear(&writer->marks);
+    rt_write_varint(&w, outline->earliest_ms);
+    rt_write_varint(&w, outline->latest_ms - outline->earliest_ms);
+    rt_write_signed_varint(&w, outline->offsets);
+    rt_write_signed_varint(&w, outline->offset);
+    if (outline->offset < 0) return;
+    rt_write_signed_varint(&w, outline->first_timestamp_bound);
+    rt_write_signed_varint(&w, outline->timestamp_bound);
+}
+
+// Whether the entry that lies between these places begins a new mark.
+static bool mark_is_full(const struct offload_fine_writer *writer, struct offload_place place,
+                         uint64_t end) {
+    uint64_t size = place.offset - writer->mark.offset;
+    uint64_t entries = (uint64_t)(place.entry - writer->mark.entry);
+    return size >= writer->mark_min &&
+           (size / entries >= LARGE_ENTRY_BYTES || end - writer->mark.offset > MARK_BYTES);
+}
+
+void offload_fine_writer_add(struct offload_fine_writer *writer, uint64_t offset,
+                             struct rt_bytes entry) {
+    const struct offload_place place = {writer->next++, offset};
+    const struct managed_outline outline = outline_of(entry);
+    uint64_t end = offset + OFFLOAD_ENTRY_HEADER_SIZE + entry.size;
+    if (outline.earliest_ms < writer->earliest_ms) writer->earliest_ms = outline.earliest_ms;
+    if (outline.latest_ms > writer->latest_ms) writer->latest_ms = outline.latest_ms;
+    if (place.entry && end - writer->row.offset <= writer->row_max) {
+        if (mark_is_full(writer, place, end)) mark_end(writer, place);
+        return outline_extend(&writer->outline, &outline);
+    }
+    if (place.entry) row_end(writer, place);
+    writer->row = writer->mark = place;
+    writer->outline = outline;
+}
+
+void offload_fine_writer_end(struct offload_fine_writer *writer, const struct offload_index *index,
+                             struct rt_buf *out) {
+    assert(writer->next == index->ledger.last_entry + 1);
+    row_end(writer, (struct offload_place){writer->next, index->data_size});
+    struct rt_writer w = rt_writer_into(&writer->rows);
+    rt_write_be32(&w, rt_crc32c(0, rt_buf_bytes(&writer->rows)));
+    struct offload_index whole = *index;
+    size_t count = index->ledger.custom_count;
+    struct proto_ledger_custom *custom = rt_alloc_zero(count + 1, sizeof(*custom));
+    for (size_t i = 0; i < count; i++) custom[i] = index->ledger.custom[i];
+    custom[count] = (struct proto_ledger_custom){OFFLOAD_FINE_KEY, rt_buf_bytes(&writer->rows)};
+    whole.ledger.custom = custom;
+    whole.ledger.custom_count = count + 1;
+    offload_index_encode(&whole, out);
+    rt_free(custom);
+}
+
+// READING
+
+// Moves the place over the marks. Returns false if they are empty or go beyond `limit`.
+static bool marks_pass(struct rt_bytes marks, struct offload_place limit,
+                       struct offload_place *place) {
+    struct rt_reader r = rt_reader_over(marks);
+    do {
+        uint64_t entries = rt_read_varint(&r), size = rt_read_varint(&r);
+        if (rt_reader_failed(&r) || !entries || entries > (uint64_t)(limit.entry - place->entry) ||
+            size > limit.offset - place->offset || size / OFFLOAD_ENTRY_HEADER_SIZE < entries)
+            return false;
+        place->entry += (int64_t)entries;
+        place->offset += size;
+    } while (rt_reader_left(&r));
+    return true;
+}
+
+static bool outline_read(struct rt_reader *r, struct managed_outline *outline) {
+    outline->earliest_ms = rt_read_varint(r);
+    outline->latest_ms = outline->earliest_ms + rt_read_varint(r);
+    outline->offsets = rt_read_signed_varint(r);
+    outline->offset = rt_read_signed_varint(r);
+    if (outline->offset >= 0) {
+        outline->first_timestamp_bound = rt_read_signed_varint(r);
+        outline->timestamp_bound = rt_read_signed_varint(r);
+    }
+    return !rt_reader_failed(r) && outline->earliest_ms <= outline->latest_ms &&
+           outline->offset >= -1 && outline->offset <= OFFSET_MAX &&
+           outline->offsets >= (outline->offset < 0 ? -1 : 0) && outline->offsets <= OFFSET_MAX;
+}
+
+// Returns the number of rows, or 0 if they are not valid. `rows` may be NULL.
+static size_t rows_read(struct rt_bytes bytes, const struct offload_index *index,
+                        struct offload_row *rows) {
+    if (index->ledger.last_entry == INT64_MAX) return 0;
+    const struct offload_place limit = {index->ledger.last_entry + 1, index->data_size};
+    struct offload_place place = {0, index->block_header_size};
+    struct rt_reader r = rt_reader_over(bytes);
+    size_t count = 0;
+    for (; rt_reader_left(&r); count++) {
+        struct offload_row row = {.extent.begin = place};
+        row.marks = rt_read_bytes(&r, rt_read_varint(&r));
+        if (!outline_read(&r, &row.outline) || !marks_pass(row.marks, limit, &place)) return 0;
+        row.extent.end = place;
+        if (rows) rows[count] = row;
+    }
+    return place.entry == limit.entry && place.offset == limit.offset ? count : 0;
+}
+
+rt_err offload_fine_decode(const struct offload_index *index, struct rt_arena *arena,
+                           struct offload_fine_index *fine) {
+    const struct proto_ledger_custom *custom = NULL;
+    *fine = (struct offload_fine_index){0};
+    for (size_t i = 0; i < index->ledger.custom_count; i++) {
+        if (rt_bytes_equal(index->ledger.custom[i].key, OFFLOAD_FINE_KEY))
+            custom = &index->ledger.custom[i];
+    }
+    if (!custom) return RT_OK;
+    if (custom->value.size <= CRC_SIZE) return RT_ECORRUPT;
+    struct rt_reader r = rt_reader_over(custom->value);
+    struct rt_bytes body = rt_read_bytes(&r, custom->value.size - CRC_SIZE);
+    if (rt_read_be32(&r) != rt_crc32c(0, body)) return RT_ECORRUPT;
+    if (body.data[0] != VERSION) return RT_EUNSUPPORTED;
+    size_t count = rows_read(rt_bytes_skip(body, 1), index, NULL);
+    if (!count) return RT_ECORRUPT;
+    struct offload_row *rows = rt_arena_zero(arena, count, sizeof(*rows));
+    *fine = (struct offload_fine_index){rows, rows_read(rt_bytes_skip(body, 1), index, rows)};
+    return RT_OK;
+}
+
+static bool is_behind(struct offload_place place, struct offload_place other) {
+    return place.entry > other.entry || place.offset > other.offset;
+}
+
+const struct offload_row *offload_fine_row(const struct offload_fine_index *fine,
+                                           struct offload_place place) {
+    assert(fine->row_count);
+    size_t low = 0, high = fine->row_count;  // the answer is in [low, high)
+    while (high - low > 1) {
+        size_t middle = low + (high - low) / 2;
+        if (is_behind(fine->rows[middle].extent.begin, place))
+            high = middle;
+        else
+            low = middle;
+    }
+    return &fine->rows[low];
+}
+
+struct offload_extent offload_fine_mark(const struct offload_fine_index *fine,
+                                        struct offload_place place) {
+    const struct offload_row *row = offload_fine_row(fine, place);
+    struct rt_reader r = rt_reader_over(row->marks);
+    struct offload_extent mark = {.end = row->extent.begin};
+    do {
+        mark.begin = mark.end;
+        mark.end.entry += (int64_t)rt_read_varint(&r);
+        mark.end.offset += rt_read_varint(&r);
+    } while (rt_reader_left(&r) && !is_behind(mark.end, place));
+    return mark;
+}

@@ -1,0 +1,58 @@
+// The fine index of an offloaded ledger. Pure.
+//
+// Pulsar's index has one place for each block of 64 MiB. This one has a ROW for each MiB, with the
+// times and offsets of its entries, and within a row a MARK for each place at which a read may
+// begin. It is a value of the custom metadata in Pulsar's index, which other brokers ignore.
+#ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_FINE_INDEX_H
+#define GEMINGA_BROKER_STORAGE_OFFLOAD_FINE_INDEX_H
+
+#include "broker/storage/log/source.h"
+#include "broker/storage/offload/format.h"
+
+#define OFFLOAD_FINE_KEY RT_BYTES_LITERAL("geminga.index")
+
+// The entries from `begin` up to, but without, `end`.
+struct offload_extent {
+    struct offload_place begin, end;
+};
+
+struct offload_row {
+    struct offload_extent extent;
+    struct managed_outline outline;  // without `before` and `behind`
+    struct rt_bytes marks;           // private
+};
+
+struct offload_fine_index {
+    const struct offload_row *rows;
+    size_t row_count;  // 0: the ledger has no fine index
+};
+// Takes it from Pulsar's index, and borrows from that and the arena. RT_ECORRUPT: it is damaged or
+// that of another object. RT_EUNSUPPORTED: it has a later version. After an error it has no rows.
+RT_CHECK
+rt_err offload_fine_decode(const struct offload_index *index, struct rt_arena *arena,
+                           struct offload_fine_index *fine);
+// These return the last row or mark that begins behind neither member of `place`, which does not
+// lie in front of the first entry.
+const struct offload_row *offload_fine_row(const struct offload_fine_index *fine,
+                                           struct offload_place place);
+struct offload_extent offload_fine_mark(const struct offload_fine_index *fine,
+                                        struct offload_place place);
+
+struct offload_fine_writer {
+    uint64_t earliest_ms, latest_ms;  // of all entries, as in struct managed_outline
+    uint64_t row_max, mark_min;       // private from here; sizes in bytes
+    struct rt_buf rows, marks;
+    struct offload_place row, mark;  // where the open ones begin
+    struct managed_outline outline;
+    int64_t next;
+};
+void offload_fine_writer_init(struct offload_fine_writer *writer, uint64_t ledger_size);
+// Adds the next entry, whose header is at this offset of the data object.
+void offload_fine_writer_add(struct offload_fine_writer *writer, uint64_t offset,
+                             struct rt_bytes entry);
+// Encodes Pulsar's index with the fine index in it. All entries were added.
+void offload_fine_writer_end(struct offload_fine_writer *writer, const struct offload_index *index,
+                             struct rt_buf *out);
+void offload_fine_writer_fini(struct offload_fine_writer *writer);
+
+#endif
