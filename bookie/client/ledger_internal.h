@@ -81,6 +81,7 @@ struct ledger {
     struct ledger_end seen;  // of a follower: the highest LAC that a bookie has told
     // Slots that were slow or failed in any segment; only a hint for the order of replicas.
     uint64_t avoided;
+    uint64_t avoided_ns;  // when a slot was last added
     bool avoids_batches;  // a batch read has failed; entries are read one by one
     uint32_t entry_size;  // estimate for reads: the largest recent entry, or the ledger's mean
 

@@ -9,6 +9,7 @@
 #include "runtime/log.h"
 
 enum { READ_ENTRIES_MAX = 4096, READ_AHEAD = 16, BATCH_BYTES_MAX = 5 << 20, REFRESH_MS = 5000 };
+enum { NEAR_AGAIN_S = 30 };  // then an avoided replica in this zone is asked first again
 static_assert(READ_AHEAD == sizeof(((struct ledger_read *)0)->reads) / sizeof(void *), "a ring");
 
 struct entry_request {
@@ -88,6 +89,11 @@ static rt_err take_batch(struct entry_read *read, struct rt_bytes bookie, struct
 
 static void ask_next(struct entry_read *read);
 
+static void slot_avoid(struct ledger *ledger, unsigned slot) {
+    ledger->avoided |= ledger_slot_bit(slot);
+    ledger->avoided_ns = rt_loop_now(ledger->client->loop);
+}
+
 static void read_drop(struct entry_read *read) {
     if (read->unanswered) return;
     assert(!read->range);
@@ -131,13 +137,12 @@ static void answered(struct bookies_op *op, enum bookies_result result,
                      const struct bookies_answer *answer) {
     struct entry_request *request = rt_container_of(op, struct entry_request, op);
     struct entry_read *read = request->read;
-    uint64_t bit = ledger_slot_bit(request->slot);
     read->unanswered--;
     if (read->search.state == LEDGER_SEARCHING) {
         rt_err err = answer_verify(read, request->slot, result, answer);
         enum ledger_search_state state = ledger_search_answered(&read->search, err);
-        if (err && err != RT_ENOTFOUND) read->ledger->avoided |= bit;
-        if (!err) read->ledger->avoided &= ~bit;
+        if (err && err != RT_ENOTFOUND) slot_avoid(read->ledger, request->slot);
+        if (!err) read->ledger->avoided &= ~ledger_slot_bit(request->slot);
         if (read->range && bookies_op_was_cut_off(op)) read->range->was_cut_off = true;
         if (state == LEDGER_SEARCHING) {
             ask_next(read);
@@ -179,7 +184,7 @@ void ledger_reads_tick(struct ledger_client *client) {
     rt_list_each_safe (link, &client->reads) {
         struct entry_read *read = rt_container_of(link, struct entry_read, link);
         if (now - read->asked_ns < patience_ns) continue;
-        read->ledger->avoided |= ledger_slot_bit(read->requests[read->request_count - 1].slot);
+        slot_avoid(read->ledger, read->requests[read->request_count - 1].slot);
         ask_next(read);
     }
 }
@@ -206,8 +211,11 @@ static void read_start(struct ledger_read *range, unsigned index, bool is_batch)
     range->reads[index % READ_AHEAD] = read;
     ledger_hold(ledger);
     rt_list_push_back(&ledger->client->reads, &read->link);
+    uint64_t near = near_slots(ledger, range->first + index);
+    if (rt_loop_now(ledger->client->loop) - ledger->avoided_ns > NEAR_AGAIN_S * RT_NS_PER_S)
+        ledger->avoided &= ~near;
     ledger_search_init(&read->search, &ledger->shape, range->first + index, ledger->avoided, false);
-    read->search.near = near_slots(ledger, read->search.entry);
+    read->search.near = near;
     ask_next(read);
 }
 

@@ -30,10 +30,13 @@ static struct bookies_traffic traffic_now(void) {
     return sum;
 }
 
-// Reads the whole topic from the bookies, and checks the zone that has sent it.
-static void expect_read_from(enum bookies_zone expected) {
+static void caches_empty(void) {
     cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/unload", NULL), 204);
     publish("loads");
+}
+
+// Reads the whole topic from the bookies, and checks the zone that has sent it.
+static void expect_read_from(enum bookies_zone expected) {
     const struct bookies_traffic before = traffic_now();
     struct broker_fetch_range range = EARLIEST();
     for (size_t count = 0; count < ENTRIES;) {
@@ -62,10 +65,17 @@ Test(zones, reads_stay_in_the_zone_while_it_has_a_replica) {
     cluster_pass_ms(100);
     cr_expect_geq(traffic_now().sent[BOOKIES_ZONE_OWN], ALL);
     cr_expect_geq(traffic_now().sent[BOOKIES_ZONE_OTHER], 2 * ALL);
+    caches_empty();
     expect_read_from(BOOKIES_ZONE_OWN);
     brokers_move("/c");
+    caches_empty();
+    rt_sim_pause(cluster.world.sim_nodes[2]);
+    cr_expect_geq(fetch_here(EARLIEST(.bytes_max = 1))->took_ms, 2000);
+    rt_sim_resume(cluster.world.sim_nodes[2]);
+    cluster_pass_ms(31000);
     expect_read_from(BOOKIES_ZONE_OWN);
     rt_sim_crash(cluster.world.sim_nodes[2], RT_SIM_POWER_LOSS);
+    caches_empty();
     expect_read_from(BOOKIES_ZONE_OTHER);
     producer_close();
     cluster_close();
