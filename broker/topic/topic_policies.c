@@ -2,7 +2,6 @@
 // changed. They are in __change_events. Policies that an earlier release stored in the metadata
 // count until they have been moved there (broker/catalog/topic_policies/migration.h).
 #include "broker/catalog/policies/policies.h"
-#include "broker/catalog/policies/standby.h"
 #include "broker/catalog/topic_policies/event.h"
 #include "broker/catalog/topic_policies/migration.h"
 #include "broker/half_names.h"
@@ -10,6 +9,7 @@
 #include "broker/partitions.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/sessions_topic.h"
+#include "broker/topic/standby_record.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -31,8 +31,7 @@ struct reading {
 
 // While the mode is being turned on, no cluster is the active one yet.
 static bool has_standby(const struct broker_topic *topic, const struct broker_settings *settings) {
-    const struct broker_standby *record =
-        settings->standby ? broker_namespace_standby(&topic->topics->spaces, &topic->name) : NULL;
+    const struct broker_standby *record = settings->standby ? broker_topic_standby(topic) : NULL;
     return record && record->active[0];
 }
 

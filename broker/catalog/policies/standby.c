@@ -1,5 +1,6 @@
 #include "broker/catalog/policies/standby.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "broker/partitions.h"
@@ -105,6 +106,14 @@ struct broker_standby broker_standby_follow(const struct broker_standby *own,
 
 uint64_t broker_standby_latest_epoch(const struct broker_standby *standby) {
     return standby->leap_epoch > standby->epoch ? standby->leap_epoch : standby->epoch;
+}
+
+struct broker_standby broker_standby_next(const struct broker_standby *own, const char *active) {
+    struct broker_standby next = {.epoch = broker_standby_latest_epoch(own) + 1,
+                                  .forced_epoch = own->forced_epoch,
+                                  .leap_epoch = own->leap_epoch};
+    snprintf(next.active, sizeof(next.active), "%s", active);
+    return next;
 }
 
 // A clock that was put back hides how long the last epoch has lasted. One that is far ahead must

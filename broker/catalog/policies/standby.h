@@ -73,6 +73,8 @@ struct broker_standby broker_standby_follow(const struct broker_standby *own,
                                             const struct broker_standby *ahead, const char *local);
 
 uint64_t broker_standby_latest_epoch(const struct broker_standby *standby);  // or its leap epoch
+// Returns the record behind a planned change: a switch, or turning the mode on or off.
+struct broker_standby broker_standby_next(const struct broker_standby *own, const char *active);
 // Returns the epoch for a promotion of the cluster `local` at this time. It is even in one cluster
 // and odd in the other. `only_leaps`: it becomes only the leap epoch, and counts a sixteenth of the
 // time, since a promotion of the standby wins and should have the higher offsets.

@@ -202,10 +202,8 @@ static void on_disabled(struct standby_job *job) {
 // The brokers tell the other cluster for as long as `is_peer_away` is set.
 static void on_alone(struct standby_job *job) {
     struct promote_call *self = promote_of(job);
-    const struct broker_standby wanted = {.epoch = broker_standby_latest_epoch(&job->record) + 1,
-                                          .forced_epoch = job->record.forced_epoch,
-                                          .leap_epoch = job->record.leap_epoch,
-                                          .is_peer_away = true};
+    struct broker_standby wanted = broker_standby_next(&job->record, "");
+    wanted.is_peer_away = true;
     if (!self->base.objection) return standby_store_after_checks(job, &wanted, on_disabled);
     if (++self->tries < ALONE_TRIES && !job->trouble[0])
         return standby_pause(job, PAUSE_MS, disable);

@@ -184,14 +184,11 @@ static void transaction_next(struct standby_job *job) {
 
 static void on_applied(struct standby_job *job) {
     struct switch_call *self = switch_of(job);
-    struct broker_standby wanted = {.epoch = broker_standby_latest_epoch(&job->record) + 1,
-                                    .forced_epoch = job->record.forced_epoch,
-                                    .leap_epoch = job->record.leap_epoch};
+    const struct broker_standby wanted = broker_standby_next(&job->record, job->peer);
     if (self->base.objection) return round_fail(job);
     if (self->version != job->version) self->clean_rounds = 0;
     self->version = job->version;
     if (++self->clean_rounds < CLEAN_ROUNDS) return round_load(job);
-    memcpy(wanted.active, job->peer, sizeof(wanted.active));
     standby_store(job, &wanted, on_handed_over);
 }
 

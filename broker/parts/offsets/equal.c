@@ -2,7 +2,6 @@
 // that stamps entries, and moves the next offset forward, never back. See README.md.
 #include <inttypes.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/forms/version.h"
 #include "broker/gaps.h"
 #include "broker/parts/clock.h"
@@ -10,6 +9,7 @@
 #include "broker/parts/offsets/state.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/marker_entry.h"
+#include "broker/topic/standby_record.h"
 #include "proto/decimal.h"
 #include "runtime/log.h"
 
@@ -58,12 +58,8 @@ static int64_t original_offset(const struct broker_publish *publish) {
 // have given out. The epoch is stored after that message, so a crash cannot omit the leap. It
 // is due also if standby mode has been turned off meanwhile.
 
-static const struct broker_standby *record_of(const struct broker_topic *topic) {
-    return broker_namespace_standby(&topic->topics->spaces, &topic->name);
-}
-
 static uint64_t leap_epoch_of(const struct broker_topic *topic) {
-    const struct broker_standby *record = record_of(topic);
+    const struct broker_standby *record = broker_topic_standby(topic);
     return record ? record->leap_epoch : 0;
 }
 
@@ -94,7 +90,7 @@ static void epoch_save(struct equal_offsets *self) {
 // Returns `next` behind the leap that is due, if there is one. The lost cluster may have had a
 // topic that is empty here. Only one that is created in a later epoch counts as new.
 static int64_t leap_end_of(const struct equal_offsets *self, int64_t next) {
-    const struct broker_standby *record = record_of(self->part.topic);
+    const struct broker_standby *record = broker_topic_standby(self->part.topic);
     const uint64_t due = record ? record->leap_epoch : 0;
     if (due <= self->epoch) return next;
     if (!next && record->epoch > due &&
@@ -110,7 +106,8 @@ static int64_t leap_end_of(const struct equal_offsets *self, int64_t next) {
 // The floor of a restore has a margin, which soon after a promotion reaches into the offsets of
 // future epochs. The promotion or switch since the restore has passed the lost offsets without it.
 static bool floor_is_ahead(const struct broker_topic *topic, int64_t floor) {
-    const struct broker_standby *record = topic->settings.standby ? record_of(topic) : NULL;
+    const struct broker_standby *record =
+        topic->settings.standby ? broker_topic_standby(topic) : NULL;
     if (!record || !record->leap_epoch) return false;
     const int64_t age_ms = (int64_t)broker_stats_now_ms(topic->topics) - record->origin_ms;
     return (floor - EPOCH_BASE) / OFFSETS_PER_TICK > age_ms / BROKER_STANDBY_TICK_MS;

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/parts/dedup/losses.h"
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/policy.h"
@@ -16,6 +15,7 @@
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/refill_mark.h"
+#include "broker/topic/standby_record.h"
 
 #define STATE BROKER_CURSOR_REFILLS
 #define END "geminga.refill.end"
@@ -26,10 +26,12 @@
 #define ADOPTIONS "geminga.refill"
 #define LOSSES "geminga.refill.loss"
 
-// Replicators know the refusals by these texts.
-#define IS_UNSURE "This cluster was restored, or does not know yet whether it is still active"
-#define IS_EARLY "The standby record of the active cluster has not arrived here"
-#define LACKS "This cluster lacks messages, and has those up to "
+#define IS_UNSURE         \
+    REPLICATION_TAG_CLAIM \
+        "This cluster was restored, or does not know yet whether it is still active"
+#define IS_EARLY \
+    REPLICATION_TAG_CLAIM "The standby record of the active cluster has not arrived here"
+#define LACKS REPLICATION_TAG_CLAIM "This cluster lacks messages. " REPLICATION_TAG_HOLDINGS
 
 static const struct proto_ml_position none = {-1, -1};
 
@@ -42,14 +44,6 @@ struct claim {
 
 static bool is_before(struct proto_ml_position a, struct proto_ml_position b) {
     return broker_position_compare(a, b) < 0;
-}
-
-static const struct broker_standby *record_of(const struct broker_topic *topic) {
-    return broker_namespace_standby(&topic->topics->spaces, &topic->name);
-}
-
-static struct proto_ml_position end_of(const struct broker_subscription *cursor) {
-    return broker_ledger_list_end(managed_ledger_spans(cursor->topic->log));
 }
 
 // Whether the answering cluster lacks its own message at this position, in a ledger of this date.
@@ -194,7 +188,7 @@ const char *replication_kept_tails_key(const char *cluster, struct rt_buf *key) 
 bool replication_leads(const struct broker_subscription *cursor) {
     const struct broker_topic *topic = cursor->topic;
     const struct broker_namespaces *spaces = &topic->topics->spaces;
-    const struct broker_standby *record = cursor->cursor ? record_of(topic) : NULL;
+    const struct broker_standby *record = cursor->cursor ? broker_topic_standby(topic) : NULL;
     struct replication_policy policy = {0};
     if (!record || strcmp(record->active, spaces->cluster) != 0 ||
         broker_name_is_system(&topic->name))
@@ -209,7 +203,8 @@ bool replication_leads(const struct broker_subscription *cursor) {
 
 // Returns NULL unless the cursor's cluster is the active one of the topic.
 static const struct broker_standby *followed_record_of(const struct broker_subscription *cursor) {
-    const struct broker_standby *record = cursor->cursor ? record_of(cursor->topic) : NULL;
+    const struct broker_standby *record =
+        cursor->cursor ? broker_topic_standby(cursor->topic) : NULL;
     const bool follows = record && strcmp(record->active, broker_replication_cluster(cursor)) == 0;
     return follows && !broker_name_is_system(&cursor->topic->name) ? record : NULL;
 }
@@ -287,7 +282,7 @@ static struct claim claim_of(const struct broker_subscription *cursor,
         confirmed = replication_lacks_older(cursor);
     const struct proto_ml_position owed = replication_cursor_position(cursor->cursor, OWED);
     if (is_before(confirmed, owed) && replication_leads(cursor)) confirmed = owed;
-    const struct broker_standby *record = record_of(cursor->topic);
+    const struct broker_standby *record = broker_topic_standby(cursor->topic);
     return (struct claim){{confirmed, adoption ? adoption->kept : copy.position, date_ms,
                            adoption ? adoption->kept_ms : copy.ledger_ms},
                           copy,
@@ -340,7 +335,7 @@ struct replication_claimed replication_claim_print(const struct broker_subscript
         position_print(loss->kept, text);
         rt_buf_print(text, "%" PRIu64 " %" PRIu64 " ", loss->kept_ms, loss->source_ms);
     }
-    return (struct replication_claimed){claim.last_copy, end_of(cursor)};
+    return (struct replication_claimed){claim.last_copy, replication_log_end(cursor->topic)};
 }
 
 static void losses_take(struct rt_bytes *text, struct replication_adoptions *losses) {
@@ -377,13 +372,12 @@ bool replication_active_has_lost(const struct broker_subscription *cursor,
 }
 
 bool replication_claim_is_refused(const char *why) {
-    return strstr(why, IS_EARLY) || strstr(why, IS_UNSURE) || strstr(why, LACKS) ||
-           strstr(why, REPLICATION_UNANSWERED) || strstr(why, REPLICATION_FORGOT_TAILS);
+    return strstr(why, REPLICATION_TAG_CLAIM) != NULL;
 }
 
 bool replication_holdings_read(const char *why, struct replication_holdings *holdings) {
-    const char *found = strstr(why, LACKS);
-    struct rt_bytes text = rt_bytes_of(found ? found + strlen(LACKS) : "");
+    const char *found = strstr(why, REPLICATION_TAG_HOLDINGS);
+    struct rt_bytes text = rt_bytes_of(found ? found + strlen(REPLICATION_TAG_HOLDINGS) : "");
     return holdings_take(&text, holdings);
 }
 
@@ -414,7 +408,7 @@ struct replication_refill replication_refill_begin(struct broker_subscription *c
         replication_cursor_position_set(cursor->cursor, SOURCE, copy.position);
         replication_lacks_note_lost(cursor, copy.position);
     }
-    replication_cursor_position_set(cursor->cursor, END, end_of(cursor));
+    replication_cursor_position_set(cursor->cursor, END, replication_log_end(cursor->topic));
     replication_cursor_position_set(cursor->cursor, OWED, none);
     managed_cursor_set_number(cursor->cursor, STATE, &state);
     return replication_refill_load(cursor);
@@ -477,7 +471,7 @@ bool replication_claim_note_loss(struct broker_subscription *cursor,
     if (!lacks_own(&held, claim.last_copy.position, claim.last_copy.ledger_ms)) return false;
     // The date of a copy from an earlier release is a guess, and the last ledger may still grow.
     if (!is_before(held.theirs, claim.last_copy.position) &&
-        !is_before(held.theirs, end_of(cursor)))
+        !is_before(held.theirs, replication_log_end(cursor->topic)))
         return false;
     if (losses.count == REPLICATION_ADOPTIONS_MAX)
         memmove(items, items + 1, --losses.count * sizeof(*items));
@@ -490,7 +484,7 @@ bool replication_claim_note_loss(struct broker_subscription *cursor,
 // Without the record, copies would not get the offsets that they name.
 bool replication_claim_refuses(const struct broker_topic *topic,
                                const struct broker_producer *producer, struct rt_buf *why) {
-    const struct broker_standby *record = record_of(topic);
+    const struct broker_standby *record = broker_topic_standby(topic);
     struct claim claim;
     if (!claim_read(producer, &claim)) return false;
     rt_buf_clear(why);

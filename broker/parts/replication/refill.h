@@ -25,6 +25,7 @@
 #define GEMINGA_BROKER_PARTS_REPLICATION_REFILL_H
 
 #include "broker/parts/dedup/losses.h"
+#include "broker/parts/replication/policy.h"
 #include "broker/topic/topic.h"
 
 #define REPLICATION_CLAIM_PROPERTY "geminga.claim"
@@ -32,9 +33,11 @@
 // The property with the unsent tails of a topic (../standby). Its replicators take it along.
 #define UNSENT_PROPERTY "geminga.unsent"
 // Refusals of a replicator's producer.
-#define REPLICATION_FORGOT_TAILS "Your cluster has lost the record of its unsent messages"
+#define REPLICATION_FORGOT_TAILS \
+    REPLICATION_TAG_CLAIM "Your cluster has lost the record of its unsent messages"
 #define REPLICATION_UNANSWERED \
-    "This cluster first finds out which messages your cluster has lost. No action is needed"
+    REPLICATION_TAG_CLAIM      \
+        "This cluster first finds out which messages your cluster has lost. No action is needed"
 
 // The last message of each cluster that the other one has, by its position where it was published.
 // Ledger -1: none.

@@ -366,7 +366,7 @@ static void refusal_note(struct broker_replicator *self) {
 
 static void on_interrupted(struct client_producer_owner *owner, const char *why) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
-    bool is_of_old_epoch = self->cursor && self->in_flight && strstr(why, REPLICATION_OLD_EPOCH);
+    bool is_of_old_epoch = self->cursor && self->in_flight && strstr(why, REPLICATION_TAG_EPOCH);
     if (is_of_old_epoch) refusal_note(self);
     replicator_fail(self, why);
     if (is_of_old_epoch) broker_topic_wake(self->topic);

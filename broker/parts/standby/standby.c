@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/half_names.h"
 #include "broker/machine_names.h"
 #include "broker/own_names.h"
@@ -22,6 +21,7 @@
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/queue_topic.h"
+#include "broker/topic/standby_record.h"
 
 enum {
     CLOSE_AGAIN_MS = 5,
@@ -278,8 +278,7 @@ static void standby_configure(struct broker_topic *topic) {
     enum broker_standby_role role = topic->settings.standby;
     if ((!self && !role) || managed_ledger_is_shadow(topic->log)) return;
     if (!self) self = standby_new(topic);
-    const struct broker_standby *record =
-        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const struct broker_standby *record = broker_topic_standby(topic);
     if (role != self->role) self->was_settled = self->knows_own_last = false;
     if (role != self->role && self->chunks) chunk_check_forget(self->chunks);
     self->role = role;
@@ -413,8 +412,7 @@ static const char *sent_objection(struct standby *self) {
 const char *broker_standby_objection(struct broker_topic *topic, enum broker_standby_check check) {
     struct standby *self =
         topic->settings.standby && !managed_ledger_is_shadow(topic->log) ? standby_of(topic) : NULL;
-    const struct broker_standby *record =
-        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const struct broker_standby *record = broker_topic_standby(topic);
     if (topic->state != BROKER_TOPIC_READY) return "it is being closed";
     if (check == BROKER_STANDBY_OPEN)
         return topic->settings.standby == BROKER_STANDBY_FOLLOWS ? "it is still on standby" : NULL;

@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
@@ -15,6 +14,7 @@
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/mirror.h"
+#include "broker/topic/standby_record.h"
 #include "proto/decimal.h"
 #include "runtime/log.h"
 
@@ -97,7 +97,7 @@ static uint64_t ordinal_of(const struct broker_subscription *cursor, const char 
 
 // NOTING
 
-static struct proto_ml_position end_of(const struct broker_topic *topic) {
+struct proto_ml_position replication_log_end(const struct broker_topic *topic) {
     return broker_ledger_list_end(managed_ledger_spans(topic->log));
 }
 
@@ -172,7 +172,7 @@ void replication_lacks_note_producer(const struct broker_producer *producer) {
 
 void replication_lacks_note_lost(struct broker_subscription *cursor,
                                  struct proto_ml_position last) {
-    replication_cursor_position_set(cursor->cursor, LOST, end_of(cursor->topic));
+    replication_cursor_position_set(cursor->cursor, LOST, replication_log_end(cursor->topic));
     replication_cursor_position_set(cursor->cursor, LOST_SOURCE, last);
 }
 
@@ -182,7 +182,7 @@ void replication_lacks_note_refill(struct broker_subscription *cursor, bool is_w
     if (!broker_position_compare(replication_cursor_position(cursor->cursor, LOST_SOURCE), adopted))
         replication_cursor_position_set(cursor->cursor, LOST, none);
     if (!is_whole) return;
-    replication_cursor_position_set(cursor->cursor, REFILLED, end_of(cursor->topic));
+    replication_cursor_position_set(cursor->cursor, REFILLED, replication_log_end(cursor->topic));
     replication_cursor_position_set(cursor->cursor, UNSENT, none);
 }
 
@@ -214,7 +214,8 @@ struct broker_subscription *replication_lacks_note_loss(const struct broker_prod
 }
 
 void replication_lacks_note_birth(struct broker_subscription *subscription) {
-    replication_cursor_position_set(subscription->cursor, BIRTH, end_of(subscription->topic));
+    replication_cursor_position_set(subscription->cursor, BIRTH,
+                                    replication_log_end(subscription->topic));
     replication_follower_note(subscription);
     replication_start_note(subscription);
 }
@@ -272,8 +273,7 @@ uint64_t replication_lacks_until(const struct broker_subscription *subscription,
 }
 
 const struct broker_subscription *replication_partner_cursor(const struct broker_topic *topic) {
-    const struct broker_standby *record =
-        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const struct broker_standby *record = broker_topic_standby(topic);
     for (const struct broker_subscription *at = topic->cursors; record && at; at = at->hh.next) {
         const char *cluster = at->cursor ? broker_replication_cluster(at) : NULL;
         if (cluster && (strcmp(cluster, record->active) == 0 || replication_leads(at))) return at;

@@ -18,6 +18,8 @@
 
 #include "broker/topic/topic.h"
 
+struct proto_ml_position replication_log_end(const struct broker_topic *topic);
+
 // The property of a replicator's producer by which it says what its log has.
 #define REPLICATION_LOG_PROPERTY "geminga.log"
 // Appends its value. `offered`: see replication_last_offered.

@@ -1,9 +1,9 @@
 #include "broker/parts/replication/positions/late.h"
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/queue_topic.h"
+#include "broker/topic/standby_record.h"
 #include "broker/topic/topic.h"
 
 #define LATE "geminga.group.late"
@@ -11,11 +11,6 @@
 #define TWIN_LATE "geminga.group.twinLate"
 
 enum { SHARED_FLAGS = REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_OF_ACTIVE };
-
-static const struct broker_standby *record_of(const struct broker_subscription *subscription) {
-    const struct broker_topic *topic = subscription->topic;
-    return broker_namespace_standby(&topic->topics->spaces, &topic->name);
-}
 
 static uint64_t epoch_load(const struct broker_subscription *subscription, const char *name) {
     int64_t epoch = 0;
@@ -37,7 +32,8 @@ uint64_t replication_late_epoch(const struct broker_subscription *subscription) 
 // begins in each cluster by itself (../feed_starts.h).
 void replication_late_note(struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
-    const struct broker_standby *record = topic->settings.standby ? record_of(subscription) : NULL;
+    const struct broker_standby *record =
+        topic->settings.standby ? broker_topic_standby(subscription->topic) : NULL;
     if (!record || broker_subscription_feeds_queue(subscription) ||
         (replication_group_load(subscription).flags & SHARED_FLAGS) ||
         broker_subscription_acks(subscription)->done <=
@@ -52,7 +48,7 @@ void replication_late_forget(struct broker_subscription *subscription) {
 }
 
 void replication_follower_note(struct broker_subscription *subscription) {
-    const struct broker_standby *record = record_of(subscription);
+    const struct broker_standby *record = broker_topic_standby(subscription->topic);
     if (record) epoch_store(subscription, FOLLOWS_SINCE, record->epoch);
 }
 
@@ -69,7 +65,8 @@ void replication_twin_note(struct broker_subscription *subscription,
 bool replication_precedes(const struct broker_subscription *subscription,
                           const struct report_item *head, int64_t epoch_min) {
     const uint64_t late_epoch = head->subscription.late_epoch;
-    const struct broker_standby *record = late_epoch ? record_of(subscription) : NULL;
+    const struct broker_standby *record =
+        late_epoch ? broker_topic_standby(subscription->topic) : NULL;
     if (!record || !record->epoch) return false;
     const struct replication_group group = replication_group_load(subscription);
     if (group.epoch >= epoch_min && head->subscription.epoch > (uint64_t)group.epoch) return false;

@@ -2,7 +2,6 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/gaps.h"
 #include "broker/mirror_names.h"
 #include "broker/parts/replication/markers.h"
@@ -13,6 +12,7 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/mirror.h"
+#include "broker/topic/standby_record.h"
 #include "runtime/log.h"
 
 enum { CONFIRMING_TICK_MS = 50, MS_PER_S = 1000 };
@@ -48,8 +48,7 @@ static void positions_frees(struct broker_part *part, struct broker_subscription
 // Whether the former active cluster may have subscriptions that have not arrived, and messages for
 // them that were trimmed here.
 static bool may_lack_namesakes(const struct broker_topic *topic) {
-    const struct broker_standby *record =
-        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const struct broker_standby *record = broker_topic_standby(topic);
     const struct broker_subscription *partner = replication_partner_cursor(topic);
     return partner && record->forced_epoch == record->epoch &&
            replication_last_copy_of(partner).position.ledger >= 0;

@@ -6,7 +6,6 @@
 // A report cannot name trimmed entries, whose acknowledgements a standby may have lost or never
 // got. So with its whole state a subscription of the active cluster tells a FLOOR for each cluster:
 // it has consumed all messages of that cluster in front of this position.
-#include "broker/catalog/policies/standby.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/dedup/losses.h"
 #include "broker/parts/replication/copy_doubt.h"
@@ -17,6 +16,7 @@
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/mirror.h"
+#include "broker/topic/standby_record.h"
 
 #define ID "geminga.start.id"  // random; 0: the start has yet to be found
 
@@ -139,8 +139,7 @@ void starts_find(struct positions *self) {
 static void purge_tell(struct traveller *traveller) {
     struct broker_topic *topic = traveller->subscription->topic;
     if (traveller->has_told_start || topic->settings.standby != BROKER_STANDBY_FOLLOWS) return;
-    const struct broker_standby *record =
-        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const struct broker_standby *record = broker_topic_standby(topic);
     const int64_t offset = broker_mirror_state(traveller->subscription).offset;
     if (offset <= 0 || !record || record->forced_epoch != record->epoch) return;
     report_add(&positions_of(topic)->report,

@@ -1,6 +1,5 @@
 // The state of each subscription whose position travels: what it has to tell, and the commits that
 // a mirror needs.
-#include "broker/catalog/policies/standby.h"
 #include "broker/half_names.h"
 #include "broker/own_names.h"
 #include "broker/parts/queues/retries/retries.h"
@@ -10,6 +9,7 @@
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/mirror.h"
+#include "broker/topic/standby_record.h"
 
 enum {
     REPEATED_MAX = 100000,  // entries in front of the position that are told again
@@ -31,15 +31,13 @@ int64_t positions_epoch_min(const struct broker_topic *topic) {
     // The epoch of a reset is its time, or the next one.
     enum { TIME_BITS = 42, RESET_BITS = 24 };
     const struct broker_standby *record =
-        topic->settings.standby ? broker_namespace_standby(&topic->topics->spaces, &topic->name)
-                                : NULL;
+        topic->settings.standby ? broker_topic_standby(topic) : NULL;
     if (!record || !record->forced_epoch) return 0;
     return (INT64_C(1) << TIME_BITS) + (int64_t)(record->forced_epoch << RESET_BITS);
 }
 
 bool replication_awaits_promotion(const struct broker_topic *topic) {
-    const struct broker_standby *record =
-        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    const struct broker_standby *record = broker_topic_standby(topic);
     return topic->settings.standby == BROKER_STANDBY_ASKS && record && record->is_restored;
 }
 
