@@ -148,7 +148,7 @@ Test(mqtt_standby, a_retained_value_keeps_its_bytes) {
 
 Test(mqtt_standby, a_standing_keeps_its_bytes) {
     const struct rt_bytes golden =
-        spelled("02 03 09 0b 07 08 0a 10 01 0000000000000102 05 0f 01'p' 01'q'");
+        spelled("02 03 09 0c 0b 07 08 0a 10 01 0000000000000102 05 0f 01'p' 01'q'");
     struct mqtt_standing standing = {0};
     struct rt_writer w = rt_writer_into(&out);
     for (size_t size = 0; size <= golden.size; size++) {

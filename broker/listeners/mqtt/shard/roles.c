@@ -178,6 +178,7 @@ static void handover_advance(struct mqtt_role *self) {
         rt_timer_after(&self->grace, GRACE_MS * RT_NS_PER_MS);
     if (!mqtt_leader_has_finished(self->leader)) return;
     self->standing.final_series = mqtt_leader_whole_series(self->leader);
+    self->standing.next_epoch = self->space->served->regions.region.next_epoch;
     leading_stop(self);
     standing_store(self);
 }
@@ -243,7 +244,7 @@ static void follow(struct mqtt_role *self, const struct broker_region *region) {
         // A restored shard may have led in a much earlier epoch, or before the end of the last one.
         const bool has_led = standing->duty == MQTT_DUTY_LEADS;
         const bool has_handed_over = has_led && !region->is_forced && standing->final_series &&
-                                     standing->epoch + 1 == region->epoch;
+                                     standing->next_epoch == region->epoch;
         mqtt_standing_fini(standing);
         *standing =
             (struct mqtt_standing){.duty = MQTT_DUTY_FOLLOWS,

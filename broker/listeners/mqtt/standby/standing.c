@@ -21,6 +21,7 @@ void mqtt_standing_encode(const struct mqtt_standing *standing, struct rt_writer
     rt_write_u8(w, (uint8_t)standing->duty);
     rt_write_varint(w, standing->epoch);
     rt_write_varint(w, standing->final_series);
+    if (standing->final_series) rt_write_varint(w, standing->next_epoch);
     rt_write_varint(w, standing->retained_ms);
     rt_write_u8(w, (uint8_t)((standing->has_passed_own ? HAS_PASSED_OWN : 0) |
                              (standing->mirrors_retained ? MIRRORS_RETAINED : 0) |
@@ -46,6 +47,7 @@ rt_err mqtt_standing_decode(struct mqtt_standing *standing, struct rt_reader *r)
     const uint8_t duty = rt_read_u8(r);
     standing->epoch = rt_read_varint(r);
     standing->final_series = rt_read_varint(r);
+    standing->next_epoch = standing->final_series ? rt_read_varint(r) : 0;
     standing->retained_ms = rt_read_varint(r);
     const uint8_t progress = rt_read_u8(r);
     standing->has_passed_own = progress & HAS_PASSED_OWN;

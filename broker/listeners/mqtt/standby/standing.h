@@ -31,6 +31,7 @@ struct mqtt_standing {
     // Of a leader: the series whose final round is in the journal; 0: none. The sessions then rest,
     // and no later owner of the shard sends them again, unless the switch is called off.
     uint64_t final_series;
+    uint64_t next_epoch;  // with a final series: the epoch that its switch begins
     bool has_passed_own;  // of a follower: its feed is behind all messages of this cluster
     // Of a follower: when it began, which names its request for the retained messages. These
     // outlast their data topics. 0: it has handed the namespace over, and needs none.
