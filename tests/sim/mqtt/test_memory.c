@@ -4,6 +4,7 @@
 
 #include "broker/listeners/mqtt/core/placement.h"
 #include "runtime/account.h"
+#include "runtime/accounts/quota.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/mqtt/scene.h"
 
@@ -154,6 +155,44 @@ static void fill_an_inbox(void) {
 Test(mqtt_memory, full_inboxes_refuse_publishes_and_keep_accepted_ones,
      .description = TEST_SEEDED) {
     tell(1, fill_an_inbox);
+}
+
+static void storage_hold(int64_t bytes) {
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) {
+        struct rt_account *account = rt_account_get(machine_of(i), rt_bytes_of("public"));
+        rt_quota_hold(account, RT_QUOTA_STORED_BYTES, i == cluster_owner(SHARD) ? bytes : 0);
+        rt_account_drop(account);
+    }
+}
+
+static void fill_inbox_and_storage(void) {
+    enum { COUNT = 3000, SPARED = 100, STORED_BYTES = 1000000000 };
+    struct device *away = scene_device("away", 0), *publisher = device_new("publisher");
+    away->version = PROTO_MQTT_V311;
+    scene_connect(away);
+    check(scene_subscribe(away, "t/#", 1) == 1);
+    scene_leave(away, DEVICE_DISCONNECTS);
+    state_take(STATE_BYTES);
+    (void)publish_all(publisher, (struct device_message){.qos = 1}, COUNT);
+    cluster_pass_ms(1000);
+    check(scene_publish(publisher, "t/0", "refused", 1) == PROTO_MQTT_QUOTA_EXCEEDED);
+    check(cluster_admin(0, "POST", "/admin/v2/tenants/public/limits",
+                        "{\"storedBytes\":1000000000}") /
+              100 ==
+          2);
+    storage_hold(STORED_BYTES);
+    cluster_pass_ms(10000);
+    device_hold_acks(away, true);
+    check(scene_connect(away));
+    const unsigned connections = away->connections;
+    for (unsigned i = 0; i < SPARED; i++) check(scene_publish(away, "other", "spared", 1) == 0);
+    check(away->connections == connections);
+    check(scene_publish(away, "other", "repeated", 1) == 0 && away->connections > connections);
+    storage_hold(-STORED_BYTES);
+}
+
+Test(mqtt_memory, a_spared_publish_counts_once_if_storage_is_full_too, .description = TEST_SEEDED) {
+    tell(1, fill_inbox_and_storage);
 }
 
 static struct device *device_in_shard(uint32_t shard) {

@@ -190,10 +190,11 @@ void mqtt_space_memory_close(struct mqtt_served_space *served);
 void mqtt_space_charge(struct mqtt_served_space *served);  // what the stored sessions have now
 // Whether sessions, wills and subscriptions may take `more` bytes.
 bool mqtt_space_admits(struct mqtt_served_space *served, size_t more);
-// Returns true, and counts the publish, if its refusal would keep the device from its inbox.
-bool mqtt_attachment_spare_publish(struct mqtt_attachment *conn);
+// Sets and returns `is_spared`: the refusal of a publish would keep the device from its inbox. The
+// caller counts such a publish in `spared_publishes`.
+bool mqtt_attachment_spare_publish(const struct mqtt_attachment *conn, bool *is_spared);
 // Whether the inboxes have room for a new message of QoS 1 or 2. A refusal is counted and logged.
-bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn);
+bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn, bool *is_spared);
 // The window for the inbox, which is smaller while the tenant has no memory left.
 uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn);
 void mqtt_attachment_await_memory(struct mqtt_attachment *conn);  // wakes it after a few ms
@@ -206,7 +207,8 @@ void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
 void mqtt_space_storage_open(struct mqtt_served_space *served);
 void mqtt_space_storage_close(struct mqtt_served_space *served);
 void mqtt_space_hold_storage(struct mqtt_served_space *served);  // what the inboxes have now
-bool mqtt_storage_admits_publish(struct mqtt_attachment *conn, const struct mqtt_message *message);
+bool mqtt_storage_admits_publish(struct mqtt_attachment *conn, const struct mqtt_message *message,
+                                 bool *is_spared);
 // Whether retained messages may be copied to the inbox. If not, the attachment is woken later.
 bool mqtt_storage_admits_copies(struct mqtt_attachment *conn);
 

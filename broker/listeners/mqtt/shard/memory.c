@@ -76,17 +76,16 @@ static size_t inbox_reserve(const struct mqtt_served_space *served) {
 
 // Before MQTT 5 a refusal ends the connection. A device that repeats its publishes after each
 // CONNECT would then never empty its inbox.
-bool mqtt_attachment_spare_publish(struct mqtt_attachment *conn) {
-    const bool is_spared = conn->version < PROTO_MQTT_V5 && conn->session->inbox.count &&
-                           conn->spared_publishes < SPARED_PUBLISHES_MAX;
-    conn->spared_publishes += is_spared;
-    return is_spared;
+bool mqtt_attachment_spare_publish(const struct mqtt_attachment *conn, bool *is_spared) {
+    *is_spared = conn->version < PROTO_MQTT_V5 && conn->session->inbox.count &&
+                 conn->spared_publishes < SPARED_PUBLISHES_MAX;
+    return *is_spared;
 }
 
-bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn) {
+bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn, bool *is_spared) {
     struct mqtt_served_space *served = conn->served;
     if (served->inboxes_are_full) mqtt_space_charge(served);  // the tenant may have room again
-    if (!served->inboxes_are_full || mqtt_attachment_spare_publish(conn)) return true;
+    if (!served->inboxes_are_full || mqtt_attachment_spare_publish(conn, is_spared)) return true;
     rt_budget_count_refusal(served->inboxes.budget);
     mqtt_session_warn(conn->session,
                       "publish refused: the tenant's memory is used up, and sessions have too many "

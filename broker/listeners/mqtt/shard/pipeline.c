@@ -99,8 +99,11 @@ static bool exceeds_quota(const struct request *request, const struct mqtt_messa
     struct mqtt_attachment *conn = request->conn;
     if (message->qos == 2 && mqtt_session_has_received(conn->session, request->packet_id))
         return false;
-    return !mqtt_storage_admits_publish(conn, message) ||
-           (message->qos && !mqtt_attachment_admits_publish(conn));
+    bool is_spared = false;
+    const bool is_admitted = mqtt_storage_admits_publish(conn, message, &is_spared) &&
+                             (!message->qos || mqtt_attachment_admits_publish(conn, &is_spared));
+    conn->spared_publishes += is_spared;
+    return !is_admitted;
 }
 
 static void publish_start(struct request *request, const struct mqtt_message *message) {

@@ -11,12 +11,13 @@ void mqtt_space_hold_storage(struct mqtt_served_space *served) {
     mqtt_storage_hold(&served->inboxes, &served->held_bytes, served->space->stored_bytes);
 }
 
-bool mqtt_storage_admits_publish(struct mqtt_attachment *conn, const struct mqtt_message *message) {
+bool mqtt_storage_admits_publish(struct mqtt_attachment *conn, const struct mqtt_message *message,
+                                 bool *is_spared) {
     const struct rt_account *account = conn->served->inboxes.account;
     if (!rt_quota_is_reached(account, RT_QUOTA_STORED_BYTES)) return true;
     if (rt_quota_is_reached_twice(account, RT_QUOTA_STORED_BYTES)) return false;
     return (message->retain && !message->payload.size) ||
-           (message->qos && mqtt_attachment_spare_publish(conn));
+           (message->qos && mqtt_attachment_spare_publish(conn, is_spared));
 }
 
 bool mqtt_storage_admits_copies(struct mqtt_attachment *conn) {
