@@ -219,8 +219,9 @@ static void apply_broadcast(struct record *record) {
 }
 
 static void apply_add_id(struct record *record) {
-    uint16_t id = (uint16_t)read_number(record, UINT16_MAX);
-    if (require(record, !mqtt_session_has_received(record->session, id)))
+    const uint64_t id = rt_read_varint(&record->r);
+    if (require(record, id <= MQTT_RECEIVED_ID_MAX &&
+                            !mqtt_session_has_received(record->session, (uint16_t)id)))
         mqtt_session_add_id(record->session, id);
 }
 

@@ -165,7 +165,7 @@ static bool message_read(struct rt_bytes bytes, struct mqtt_message *message) {
 void mqtt_copy_clear_received(struct mqtt_sessions *sessions, struct mqtt_session *session) {
     while (session->received && session->received->count)
         mqtt_record_remove_id(sessions, session,
-                              session->received->ids[session->received->count - 1]);
+                              (uint16_t)session->received->ids[session->received->count - 1]);
 }
 
 void mqtt_copy_clear_ids(struct mqtt_sessions *sessions, struct mqtt_session *session) {
@@ -279,8 +279,10 @@ static void ids_apply(struct applying *self) {
     mqtt_copy_clear_ids(self->sessions, self->session);
     mqtt_record_ids(self->sessions, self->session, RT_BYTES(start, (size_t)(self->r.at - start)));
     while (rt_reader_left(&self->r)) {
-        const uint16_t id = (uint16_t)number_read(self, 1, UINT16_MAX);
-        if (!require(self, !mqtt_session_has_received(self->session, id))) return;
+        const uint64_t id = rt_read_varint(&self->r);
+        if (!require(self, (uint16_t)id && id <= MQTT_RECEIVED_ID_MAX &&
+                               !mqtt_session_has_received(self->session, (uint16_t)id)))
+            return;
         mqtt_record_add_id(self->sessions, self->session, id);
     }
 }

@@ -26,7 +26,7 @@ static void state_record_end(struct mqtt_sessions *sessions, const struct mqtt_s
 }
 
 static void record_number(struct mqtt_sessions *sessions, enum mqtt_session_record type,
-                          const struct mqtt_session *session, uint32_t number) {
+                          const struct mqtt_session *session, uint64_t number) {
     rt_write_varint(record_begin(sessions, type, session->slot), number);
     record_end(sessions);
 }
@@ -182,9 +182,8 @@ void mqtt_record_broadcast(struct mqtt_sessions *sessions, struct mqtt_broadcast
     record_end(sessions);
 }
 
-void mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session,
-                        uint16_t packet_id) {
-    record_number(sessions, MQTT_SESSION_ADD_ID, session, packet_id);
+void mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session, uint64_t id) {
+    record_number(sessions, MQTT_SESSION_ADD_ID, session, id);
 }
 
 void mqtt_record_remove_id(struct mqtt_sessions *sessions, struct mqtt_session *session,

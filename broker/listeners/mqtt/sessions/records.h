@@ -69,8 +69,7 @@ void mqtt_record_broadcast(struct mqtt_sessions *sessions, struct mqtt_broadcast
 
 // MESSAGES OF QOS 2 FROM THE DEVICE
 
-void mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session,
-                        uint16_t packet_id);
+void mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session, uint64_t id);
 void mqtt_record_remove_id(struct mqtt_sessions *sessions, struct mqtt_session *session,
                            uint16_t packet_id);
 

@@ -3,7 +3,7 @@
 
 #include "broker/listeners/mqtt/sessions/internal.h"
 
-enum { RECEIVED_CAPACITY_MIN = 8 };
+enum { RECEIVED_CAPACITY_MIN = 2 };
 
 // MEMORY
 
@@ -27,7 +27,7 @@ static size_t scan_bytes(const struct mqtt_scan *scan) {
 
 static size_t received_bytes(const struct mqtt_received_ids *received) {
     if (!received) return 0;
-    return mqtt_resident_size(sizeof(*received) + received->capacity * sizeof(uint16_t));
+    return mqtt_resident_size(sizeof(*received) + received->capacity * sizeof(*received->ids));
 }
 
 // THE CONNECTION
@@ -208,7 +208,7 @@ static uint32_t id_index(const struct mqtt_received_ids *received, uint16_t pack
     uint32_t low = 0, high = received->count;
     while (low < high) {
         uint32_t middle = (low + high) / 2;
-        if (received->ids[middle] < packet_id)
+        if ((uint16_t)received->ids[middle] < packet_id)
             low = middle + 1;
         else
             high = middle;
@@ -219,24 +219,29 @@ static uint32_t id_index(const struct mqtt_received_ids *received, uint16_t pack
 bool mqtt_session_has_received(const struct mqtt_session *session, uint16_t packet_id) {
     if (!session->received) return false;
     uint32_t index = id_index(session->received, packet_id);
-    return index < session->received->count && session->received->ids[index] == packet_id;
+    return index < session->received->count && (uint16_t)session->received->ids[index] == packet_id;
 }
 
-void mqtt_session_add_id(struct mqtt_session *session, uint16_t packet_id) {
+uint32_t mqtt_session_received_digest(const struct mqtt_session *session, uint16_t packet_id) {
+    if (!mqtt_session_has_received(session, packet_id)) return 0;
+    return (uint32_t)(session->received->ids[id_index(session->received, packet_id)] >> 16);
+}
+
+void mqtt_session_add_id(struct mqtt_session *session, uint64_t id) {
     struct mqtt_received_ids *received = session->received;
     uint32_t count = received ? received->count : 0;
     if (!received || count == received->capacity) {
         uint32_t capacity = count ? 2 * count : RECEIVED_CAPACITY_MIN;
         session->space->memory_bytes -= received_bytes(received);
-        received = rt_realloc(received, sizeof(*received) + capacity * sizeof(packet_id));
+        received = rt_realloc(received, sizeof(*received) + capacity * sizeof(id));
         received->count = count;
         received->capacity = capacity;
         session->received = received;
         session->space->memory_bytes += received_bytes(received);
     }
-    uint32_t index = id_index(received, packet_id);
-    memmove(received->ids + index + 1, received->ids + index, (count - index) * sizeof(packet_id));
-    received->ids[index] = packet_id;
+    uint32_t index = id_index(received, (uint16_t)id);
+    memmove(received->ids + index + 1, received->ids + index, (count - index) * sizeof(id));
+    received->ids[index] = id;
     received->count++;
 }
 
@@ -244,7 +249,7 @@ void mqtt_session_remove_id(struct mqtt_session *session, uint16_t packet_id) {
     assert(mqtt_session_has_received(session, packet_id));
     struct mqtt_received_ids *received = session->received;
     uint32_t index = id_index(received, packet_id), count = --received->count;
-    memmove(received->ids + index, received->ids + index + 1, (count - index) * sizeof(packet_id));
+    memmove(received->ids + index, received->ids + index + 1, (count - index) * sizeof(uint64_t));
     if (count) return;
     session->space->memory_bytes -= received_bytes(received);
     rt_free(received);

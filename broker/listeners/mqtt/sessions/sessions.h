@@ -72,10 +72,12 @@ struct mqtt_will {
     uint8_t message[];  // encoded
 };
 
-// The ids of the device's messages of QoS 2 whose PUBREL has not come, ascending.
+// A received id is the packet id of a device's message of QoS 2 whose PUBREL has not come. In a
+// standby namespace a digest of the message, which is not 0, stands above its 16 bits.
+#define MQTT_RECEIVED_ID_MAX ((UINT64_C(1) << 48) - 1)
 struct mqtt_received_ids {
     uint32_t count, capacity;
-    uint16_t ids[];
+    uint64_t ids[];  // by their packet ids
 };
 
 struct mqtt_session_roles {
@@ -194,6 +196,8 @@ static inline struct rt_bytes mqtt_session_client(const struct mqtt_session *ses
 struct mqtt_actor mqtt_session_actor(const struct mqtt_session *session);
 struct mqtt_message mqtt_will_message(const struct mqtt_will *will);
 bool mqtt_session_has_received(const struct mqtt_session *session, uint16_t packet_id);
+// Returns 0 if the session lacks the packet id, or has it without a digest.
+uint32_t mqtt_session_received_digest(const struct mqtt_session *session, uint16_t packet_id);
 
 // `filter` is valid, and is written as in SUBSCRIBE.
 static inline bool mqtt_filter_is_shared(struct rt_bytes filter) {

@@ -3,6 +3,7 @@
 // Acknowledgements are never held, since deliveries must go on meanwhile.
 #include "broker/listeners/mqtt/retained/retained.h"
 #include "broker/listeners/mqtt/shard/internal.h"
+#include "runtime/digest/crc32c.h"
 
 struct request {
     struct rt_list link;
@@ -17,9 +18,13 @@ struct request {
     uint32_t message_size;
     uint16_t packet_id;
     uint8_t code;
-    bool is_publishing, needs_release, has_asked;
+    bool is_publishing, needs_release, has_asked, is_first_attempt;
     uint8_t message[];  // of a PUBLISH that is held
 };
+
+static bool is_first_attempt(const struct mqtt_request *event) {
+    return event->is_first_attempt && !event->is_repeated;
+}
 
 static struct request *request_new(struct mqtt_attachment *conn, const struct mqtt_request *event,
                                    size_t message_size) {
@@ -28,7 +33,8 @@ static struct request *request_new(struct mqtt_attachment *conn, const struct mq
                                 .number = event->number,
                                 .type = event->type,
                                 .packet_id = event->packet_id,
-                                .message_size = (uint32_t)message_size};
+                                .message_size = (uint32_t)message_size,
+                                .is_first_attempt = is_first_attempt(event)};
     mqtt_usage_add(&conn->served->requests, sizeof(*request) + message_size);
     return request;
 }
@@ -63,6 +69,25 @@ static void first_copy_published(struct mqtt_publish *publish, uint8_t code) {
     published(publish, is_stored ? PROTO_MQTT_SUCCESS : code);
 }
 
+static uint32_t digest_of(const struct mqtt_message *message) {
+    return rt_crc32c(rt_crc32c(0, message->topic), message->payload) | 1;
+}
+
+static uint64_t received_id_of(const struct request *request, const struct mqtt_message *message) {
+    const uint64_t digest = request->conn->served->regions.region.role ? digest_of(message) : 0;
+    return digest << 16 | request->packet_id;
+}
+
+// After a forced promotion both clusters may serve a device, and neither need know that. So the
+// other one may have got the PUBREL for an id from an earlier connection.
+static void stale_id_remove(struct mqtt_attachment *conn, const struct mqtt_message *message,
+                            uint16_t packet_id, bool is_first) {
+    if (message->qos != 2 || !conn->has_earlier_ids) return;
+    const uint32_t held = mqtt_session_received_digest(conn->session, packet_id);
+    if (held && (is_first || held != digest_of(message)))
+        mqtt_record_remove_id(&conn->engine->sessions, conn->session, packet_id);
+}
+
 static void publish_exactly_once(struct request *request, const struct mqtt_message *message) {
     struct mqtt_attachment *conn = request->conn;
     struct mqtt_publisher *publisher = conn->served->publisher;
@@ -74,7 +99,8 @@ static void publish_exactly_once(struct request *request, const struct mqtt_mess
             mqtt_publish_once(publisher, message, request->packet_id, &request->publish, published);
         request->is_publishing = !request->code;
         if (request->is_publishing)
-            mqtt_record_add_id(&conn->engine->sessions, conn->session, request->packet_id);
+            mqtt_record_add_id(&conn->engine->sessions, conn->session,
+                               received_id_of(request, message));
     }
     request->mark = mqtt_shard_mark(conn->engine->shard);
 }
@@ -161,6 +187,7 @@ static bool publish_start_held(struct request *request) {
     struct rt_reader r = rt_reader_over(RT_BYTES(request->message, request->message_size));
     struct mqtt_message message;
     mqtt_message_read(&r, &message);
+    stale_id_remove(conn, &message, request->packet_id, request->is_first_attempt);
     request->code = permission_refusal(conn, &message, request->packet_id);
     if (request->code) return true;
     if (!request->has_asked && !use_retained_allowance(conn, &message, request->packet_id)) {
@@ -223,6 +250,7 @@ void mqtt_pipeline_flush(struct mqtt_attachment *conn) {
 static void add_publish(struct mqtt_attachment *conn, const struct mqtt_request *event) {
     const bool is_next =
         rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_room(conn);
+    if (is_next) stale_id_remove(conn, &event->message, event->packet_id, is_first_attempt(event));
     const uint8_t refusal =
         is_next ? permission_refusal(conn, &event->message, event->packet_id) : 0;
     if (is_next && (refusal || use_retained_allowance(conn, &event->message, event->packet_id))) {
@@ -333,6 +361,7 @@ static void intents_ended(struct mqtt_publish *publish, uint8_t code) {
 }
 
 void mqtt_pipeline_open(struct mqtt_attachment *conn) {
+    conn->has_earlier_ids = conn->session->received != NULL;
     conn->awaits_intents = mqtt_publish_await_intents(
         conn->served->publisher, mqtt_session_client(conn->session), &conn->intents, intents_ended);
 }

@@ -275,8 +275,10 @@ static void original_doubt(struct mqtt_engine *engine, struct mqtt_session *sess
     mqtt_session_doubt_ids(engine, session);
 }
 
-// Release 0.3 refuses the record, which a session without QoS 2 would keep for ever.
-static void idle_doubt_end(struct mqtt_engine *engine, struct mqtt_session *session) {
+// Release 0.3 refuses the record of doubtful ids, which a session without QoS 2 would keep for
+// ever, and the digests of received ids. Without its digest, a stale id could drop a message.
+static void mode_leave(struct mqtt_engine *engine, struct mqtt_session *session) {
+    mqtt_copy_clear_received(&engine->sessions, session);
     if (session->doubtful.count && !session->doubtful.first)
         mqtt_record_doubtful_ids(&engine->sessions, session, (struct mqtt_doubtful_ids){0});
 }
@@ -284,7 +286,7 @@ static void idle_doubt_end(struct mqtt_engine *engine, struct mqtt_session *sess
 // Devices may have been served by the other cluster, whose last packet ids are not known.
 static void epoch_enter(struct mqtt_role *self, const struct broker_region *region) {
     const struct mqtt_served_space *served = self->space->served;
-    if (!region->role) return sessions_visit(served, idle_doubt_end);
+    if (!region->role) return sessions_visit(served, mode_leave);
     if (!region->is_forced) return;
     sessions_visit(served, self->standing.duty == MQTT_DUTY_FOLLOWS ? copy_doubt : original_doubt);
 }

@@ -23,8 +23,8 @@ void wrap_mqtt_image_of_session(struct mqtt_sessions *sessions,
 }
 
 void wrap_mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session,
-                             uint16_t packet_id) {
-    if (!is_planted(MQTT_BUG_FORGOTTEN_IDS)) real_mqtt_record_add_id(sessions, session, packet_id);
+                             uint64_t id) {
+    if (!is_planted(MQTT_BUG_FORGOTTEN_IDS)) real_mqtt_record_add_id(sessions, session, id);
 }
 
 void wrap_mqtt_record_remove_id(struct mqtt_sessions *sessions, struct mqtt_session *session,

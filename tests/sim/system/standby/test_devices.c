@@ -119,6 +119,7 @@ Test(sim_system, devices_take_another_message_of_qos_1_with_an_id_in_flight) {
 static struct device rover = {
     .client = "rover", .version = PROTO_MQTT_V5, .session_expiry_s = 3600};
 static struct proto_mqtt_packet greeting;  // sent behind the CONNACK, and not followed up
+static unsigned greeting_repeats;
 
 static void rover_boot(struct rt_sim_program *program, struct rt_machine *machine) {
     (void)program;
@@ -126,7 +127,8 @@ static void rover_boot(struct rt_sim_program *program, struct rt_machine *machin
 }
 
 static void rover_greet(struct device *device) {
-    if (greeting.id) device_send(device->connection, greeting);
+    for (unsigned i = 0; greeting.id && i <= greeting_repeats; i++)
+        device_send(device->connection, greeting);
 }
 
 static void rover_visit(unsigned region, struct proto_mqtt_packet first) {
@@ -143,14 +145,18 @@ static void promote_alone(unsigned region) {
     CHECK(roles_request(region, "promote?force=true") == 200);
 }
 
-// East gets a PUBLISH, and west its PUBREL. The next message has the same packet id.
-static void rover_releases_elsewhere(void) {
+static void rover_start(void) {
     static const struct device_events events = {
         .violated = violation_count, .connected = rover_greet, .received = reception_count};
     static struct rt_sim_program program = {.boot = rover_boot};
     rover.events = &events;
     rt_sim_start(rt_sim_node_add(run.sim, "rover", 1, &program));
     time_pass(SECONDS(1));
+}
+
+// East gets a PUBLISH, and west its PUBREL. The next message has the same packet id.
+static void rover_releases_elsewhere(void) {
+    rover_start();
     rover_visit(EAST, (struct proto_mqtt_packet){
                           PROTO_MQTT_PUBLISH, .id = 1,
                           .publish = {rt_bytes_of("first"), rt_bytes_of("1"), 2, false}});
@@ -170,4 +176,72 @@ static void rover_releases_elsewhere(void) {
 
 Test(sim_system, devices_may_use_an_id_again_that_they_have_released_in_the_other_region) {
     script_check(rover_releases_elsewhere, WITH_DEVICES, 0);
+}
+
+static const struct proto_mqtt_packet release = {PROTO_MQTT_PUBREL, .id = 1};
+
+static struct proto_mqtt_packet reading_of(const char *text, bool dup) {
+    return (struct proto_mqtt_packet){
+        PROTO_MQTT_PUBLISH, .id = 1, .dup = dup,
+        .publish = {rt_bytes_of("readings"), rt_bytes_of(text), 2, false}};
+}
+
+// Returns how many messages the packet adds to the region.
+static unsigned rover_reports(unsigned region, struct proto_mqtt_packet packet) {
+    rover_visit(region, (struct proto_mqtt_packet){.id = 0});
+    device_subscribe(&rover, "readings", 0);
+    time_pass(SECONDS(3));
+    receptions = 0;
+    rover_visit(region, packet);
+    return receptions;
+}
+
+// Neither region knows that the other one serves the device, too.
+static void rover_commutes(void) {
+    rover_start();
+    CHECK(rover_reports(EAST, reading_of("1", false)) == 1);
+    regions_separate(true);
+    promote_alone(WEST);
+    rover_visit(WEST, release);
+    CHECK(rover_reports(EAST, reading_of("1", false)) == 1);
+    rover_visit(WEST, release);
+    CHECK(rover_reports(EAST, reading_of("2", true)) == 1);  // its first attempt has gone to west
+    rover_visit(EAST, release);
+    CHECK(rover_reports(WEST, reading_of("3", false)) == 1);
+    rover_visit(EAST, release);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(EAST);
+    CHECK(rover_reports(EAST, reading_of("4", true)) == 1);
+}
+
+// The id is from the time of two active regions, and the mode ends before its next use.
+static void rover_outlasts_the_mode(void) {
+    rover_start();
+    regions_separate(true);
+    promote_alone(WEST);
+    CHECK(rover_reports(WEST, reading_of("1", false)) == 1);
+    rover_visit(EAST, release);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(roles_request(WEST, "disable") == 200);
+    CHECK(rover_reports(WEST, reading_of("2", false)) == 1);
+}
+
+Test(sim_system, devices_lose_no_message_whose_id_an_active_region_still_holds) {
+    script_check(rover_commutes, WITH_DEVICES, 0);
+    script_check(rover_outlasts_the_mode, WITH_DEVICES, 0);
+}
+
+static void rover_repeats(void) {
+    rover_start();
+    greeting_repeats = 1;  // without DUP, on the same connection
+    CHECK(rover_reports(EAST, reading_of("1", false)) == 1);
+    CHECK(rover_reports(EAST, reading_of("1", true)) == 0);
+    switch_to(WEST);
+    CHECK(rover_reports(WEST, reading_of("1", true)) == 0);
+}
+
+Test(sim_system, devices_repeat_a_message_of_qos_2_without_a_duplicate) {
+    script_check(rover_repeats, WITH_DEVICES, 0);
 }
