@@ -28,7 +28,7 @@ enum { BROKER_STANDBY_NAME_MAX = 255, BROKER_STANDBY_TICK_MS = 64 };
 #define BROKER_STANDBY_EPOCH_MAX (UINT64_C(1) << 37)
 #define BROKER_STANDBY_BEAT_MAX (UINT64_C(1) << 52)
 #define BROKER_STANDBY_TIME_MAX (INT64_C(1) << 52)
-// The property of each topic that a cluster has had in the epoch of its forced promotion.
+// The property of each topic that a cluster has had from a promotion until the next switch.
 #define BROKER_PROMOTED_PROPERTY "geminga.promoted"
 
 struct broker_standby {
@@ -75,6 +75,10 @@ struct broker_standby broker_standby_follow(const struct broker_standby *own,
 uint64_t broker_standby_latest_epoch(const struct broker_standby *standby);  // or its leap epoch
 // Returns the record behind a planned change: a switch, or turning the mode on or off.
 struct broker_standby broker_standby_next(const struct broker_standby *own, const char *active);
+// Whether no planned change has followed the last promotion, also one that has kept the epoch.
+static inline bool broker_standby_is_promoted(const struct broker_standby *standby) {
+    return standby->leap_epoch >= standby->epoch;
+}
 // Returns the epoch for a promotion of the cluster `local` at this time. It is even in one cluster
 // and odd in the other. `only_leaps`: it becomes only the leap epoch, and counts a sixteenth of the
 // time, since a promotion of the standby wins and should have the higher offsets.

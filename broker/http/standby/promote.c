@@ -60,7 +60,7 @@ static void on_ends(struct standby_job *job) {
 static void ends_ask(struct standby_job *job) {
     if (!standby_is_active_here(job))
         return standby_refuse(job, 409, "Cluster %s was promoted too, and has won", job->peer);
-    if (job->record.forced_epoch != job->record.epoch) return state_reply(job);
+    if (!broker_standby_is_promoted(&job->record)) return state_reply(job);
     standby_check(job, "ends", on_ends);
 }
 

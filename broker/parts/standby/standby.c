@@ -287,8 +287,8 @@ static void standby_configure(struct broker_topic *topic) {
     refusal_print(self);
     if (producers_stop(self)) rt_timer_after(&self->closing, 0);
     if (role == BROKER_STANDBY_ACTIVE && has_log(topic) && record &&
-        record->forced_epoch == record->epoch)
-        promotion_note(self, record->epoch);
+        broker_standby_is_promoted(record))
+        promotion_note(self, record->leap_epoch);
     if (!is_passive(self) && !self->is_noting) broker_dedup_torn_forget(topic);
     if (self->unsent) unsent_run(self->unsent);
     broker_topic_admit(topic);

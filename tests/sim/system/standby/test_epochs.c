@@ -156,6 +156,23 @@ static void active_forgets_messages(void) {
     CHECK(!log_has_awaited());
 }
 
+// The topic is empty in the snapshot.
+static void mode_ends_in_an_empty_snapshot(void) {
+    clients_stop(EAST, 0);
+    snapshot_take(EAST);
+    record_publish(EAST);
+    regions_separate(true);
+    put_back(EAST);
+    CHECK(roles_request(EAST, "promote") == 200);
+    standby_note_end();
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable?force=true") == 200);
+    record_publish(EAST);
+}
+
+Test(sim_system, epochs_of_a_snapshot_make_an_empty_topic_leap_also_when_the_mode_is_off) {
+    script_check(mode_ends_in_an_empty_snapshot, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
 Test(sim_system, epochs_a_snapshot_that_goes_on_as_the_active_cluster_uses_no_offset_again) {
     script_check(active_forgets_messages, WITHOUT_DEVICES, WITH(KAFKA));
     is_alone = true;
