@@ -28,7 +28,7 @@
 
 #define IS_UNSURE         \
     REPLICATION_TAG_CLAIM \
-        "This cluster was restored, or does not know yet whether it is still active"
+    "This cluster was restored, or does not know yet whether it is still active"
 #define IS_EARLY \
     REPLICATION_TAG_CLAIM "The standby record of the active cluster has not arrived here"
 #define LACKS REPLICATION_TAG_CLAIM "This cluster lacks messages. " REPLICATION_TAG_HOLDINGS
@@ -252,21 +252,27 @@ static const struct replication_adoption *adoption_of(const struct replication_r
     return last->source_ms == copy.ledger_ms ? last : NULL;
 }
 
+struct broker_dedup_last replication_last_kept_of(const struct broker_subscription *cursor) {
+    const struct replication_refill refill = replication_refill_load(cursor);
+    const struct broker_dedup_last copy = replication_last_copy_of(cursor);
+    const struct replication_adoption *adoption = adoption_of(&refill, copy);
+    if (!adoption) return copy;
+    return (struct broker_dedup_last){.position = adoption->kept, .ledger_ms = adoption->kept_ms};
+}
+
 static bool claim_read(const struct broker_producer *producer, struct claim *claim);
 
 // Behind a loss the other log goes on, and may look as if it had only been trimmed.
 bool replication_loss_is_new(const struct broker_subscription *cursor,
                              const struct broker_producer *producer) {
-    const struct replication_refill refill = replication_refill_load(cursor);
-    const struct broker_dedup_last copy = replication_last_copy_of(cursor);
+    const struct broker_dedup_last kept = replication_last_kept_of(cursor);
     const struct rt_bytes log = replication_property_of(producer, REPLICATION_LOG_PROPERTY);
     struct claim claim;
     struct replication_holdings held;
-    const bool is_named = claim_read(producer, &claim) && kept_find(&claim.losses, copy, &held) &&
-                          lacks_own(&held, copy.position, copy.ledger_ms);
-    return !adoption_of(&refill, copy) &&
-           (is_named || !replication_log_has(log, copy.position, copy.ledger_ms) ||
-            replication_log_is_older(log, copy.ledger_ms));
+    const bool is_named = claim_read(producer, &claim) && kept_find(&claim.losses, kept, &held) &&
+                          lacks_own(&held, kept.position, kept.ledger_ms);
+    return is_named || !replication_log_has(log, kept.position, kept.ledger_ms) ||
+           replication_log_is_older(log, kept.ledger_ms);
 }
 
 // Messages from before the replication are owed to a standby only while no later one has arrived:
@@ -274,8 +280,7 @@ bool replication_loss_is_new(const struct broker_subscription *cursor,
 static struct claim claim_of(const struct broker_subscription *cursor,
                              struct proto_ml_position confirmed) {
     const struct replication_refill refill = replication_refill_load(cursor);
-    const struct broker_dedup_last copy = replication_last_copy_of(cursor);
-    const struct replication_adoption *adoption = adoption_of(&refill, copy);
+    const struct broker_dedup_last kept = replication_last_kept_of(cursor);
     const uint64_t date_ms =
         confirmed.entry < 0 ? 0 : managed_ledger_date_of(cursor->topic->log, confirmed.ledger);
     if (confirmed.ledger < 0 && refill.state != REFILL_WHOLE && replication_leads(cursor))
@@ -283,9 +288,8 @@ static struct claim claim_of(const struct broker_subscription *cursor,
     const struct proto_ml_position owed = replication_cursor_position(cursor->cursor, OWED);
     if (is_before(confirmed, owed) && replication_leads(cursor)) confirmed = owed;
     const struct broker_standby *record = broker_topic_standby(cursor->topic);
-    return (struct claim){{confirmed, adoption ? adoption->kept : copy.position, date_ms,
-                           adoption ? adoption->kept_ms : copy.ledger_ms},
-                          copy,
+    return (struct claim){{confirmed, kept.position, date_ms, kept.ledger_ms},
+                          replication_last_copy_of(cursor),
                           record ? (int64_t)record->epoch : 0,
                           record ? (int64_t)record->beat : 0,
                           losses_load(cursor)};
@@ -416,10 +420,8 @@ struct replication_refill replication_refill_begin(struct broker_subscription *c
 
 // Messages of its own that the other cluster has kept were not sent, even if it has trimmed them.
 void replication_refill_end(struct broker_subscription *cursor, struct replication_refill *refill) {
-    const struct broker_dedup_last copy = replication_last_copy_of(cursor);
-    const struct replication_adoption *adoption = adoption_of(refill, copy);
     replication_lacks_note_refill(cursor, refill->state == REFILL_WHOLE, refill->source);
-    if (refill->state == REFILL_WHOLE && (adoption ? adoption->kept : copy.position).ledger < 0)
+    if (refill->state == REFILL_WHOLE && replication_last_kept_of(cursor).position.ledger < 0)
         replication_lacks_note_all_sent(cursor->topic);
     refill->state = REFILL_OVER;
     managed_cursor_set_number(cursor->cursor, STATE, NULL);

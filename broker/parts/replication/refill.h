@@ -37,7 +37,7 @@
     REPLICATION_TAG_CLAIM "Your cluster has lost the record of its unsent messages"
 #define REPLICATION_UNANSWERED \
     REPLICATION_TAG_CLAIM      \
-        "This cluster first finds out which messages your cluster has lost. No action is needed"
+    "This cluster first finds out which messages your cluster has lost. No action is needed"
 
 // The last message of each cluster that the other one has, by its position where it was published.
 // Ledger -1: none.
@@ -90,6 +90,8 @@ static inline bool replication_refill_adopts(const struct replication_refill *re
 const char *replication_kept_tails_key(const char *cluster, struct rt_buf *key);
 // Returns the last message that the cursor's cluster has sent here.
 struct broker_dedup_last replication_last_copy_of(const struct broker_subscription *cursor);
+// The same without the adopted messages: the last message of its own that it must have.
+struct broker_dedup_last replication_last_kept_of(const struct broker_subscription *cursor);
 
 // THE CLUSTER THAT CLAIMS. `confirmed` is the last message that the other one has confirmed.
 

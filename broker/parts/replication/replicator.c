@@ -253,7 +253,7 @@ void broker_replicator_renew(struct broker_replicator *self) {
 }
 
 void broker_replicator_claim_again(struct broker_replicator *self) {
-    const struct proto_ml_position last = replication_last_copy_of(self->cursor).position;
+    const struct proto_ml_position last = replication_last_kept_of(self->cursor).position;
     if (!broker_position_compare(last, self->doubted)) return;
     self->doubted = last;
     broker_replicator_renew(self);

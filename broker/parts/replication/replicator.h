@@ -90,7 +90,7 @@ struct broker_replicator {
     struct replication_compacted_backlog compacted;
     bool leads;                          // the other cluster is this one's standby
     uint64_t unchecked_epoch;            // see replication_unchecked_epoch
-    struct proto_ml_position doubted;    // the last copy for which it has claimed again
+    struct proto_ml_position doubted;    // the kept message for which it has claimed again
     int64_t run, partner_run;            // of this broker, and of the last producer from there
     bool suspects_loss;                  // in the active cluster, until that has accepted a claim
     struct replication_claimed claimed;  // by its producer
