@@ -201,6 +201,16 @@ uint64_t broker_topic_slowest(const struct broker_topic *topic) {
 
 // EXPIRY
 
+static void expiry_mark(const struct broker_subscription *cursor) {
+    struct broker_topic *topic = cursor->topic;
+    if (!topic->settings.standby || !cursor->cursor ||
+        broker_topic_subscription(topic, rt_bytes_of(cursor->name)) == cursor)
+        return;
+    const struct proto_ml_position last = broker_position_of(
+        managed_ledger_spans(topic->log), broker_subscription_acks(cursor)->done);
+    managed_cursor_set_number(cursor->cursor, BROKER_CURSOR_EXPIRED, &last.ledger);
+}
+
 void broker_subscription_expire(struct broker_subscription *subscription, uint64_t from,
                                 uint64_t ordinal) {
     uint64_t done = broker_subscription_acks(subscription)->done;
@@ -211,6 +221,7 @@ void broker_subscription_expire(struct broker_subscription *subscription, uint64
                     .subscription = subscription);
     uint64_t skipped = broker_subscription_pass(subscription, ordinal);
     if (skipped) broker_stats_expired(subscription, skipped);
+    if (skipped) expiry_mark(subscription);
     if (skipped && (broker_label_is_own(name) || broker_subscription_feeds_queue(subscription)))
         rt_log_warn("broker", "a backlog has expired topic=%s entries=%llu subscription=%s",
                     subscription->topic->full, (unsigned long long)skipped, subscription->name);

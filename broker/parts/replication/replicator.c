@@ -10,9 +10,11 @@
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/queue_topic.h"
+#include "broker/topic/refill_mark.h"
 #include "runtime/log.h"
 
 enum {
@@ -231,6 +233,26 @@ static void claim_refused(struct broker_replicator *self, const char *why) {
     if (self->refill.state == REFILL_OVER) self->standstill.failures = 1;
     refill_begin(self, &holdings);
     rt_log_warn("broker", "%s topic=%s cluster=%s", why, self->topic->full, self->cluster);
+}
+
+// A deposed cluster offers the messages again that a time to live or a quota has taken from the
+// backlog. The promoted one refuses the first that it lacks, so the unsent tail begins there.
+static void expired_recall(struct broker_replicator *self) {
+    struct broker_subscription *cursor = self->cursor;
+    int64_t ledger;
+    if (!self->unchecked_epoch ||
+        !managed_cursor_number(cursor->cursor, BROKER_CURSOR_EXPIRED, &ledger))
+        return;
+    managed_cursor_set_number(cursor->cursor, BROKER_CURSOR_EXPIRED, NULL);
+    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
+    const uint64_t done = broker_subscription_acks(cursor)->done;
+    uint64_t sent = broker_ordinal_upto(
+        spans, self->confirmed.ledger < 0 ? replication_lacks_older(cursor) : self->confirmed);
+    if (sent < broker_ledger_list_first(spans)) sent = broker_ledger_list_first(spans);
+    if (ledger < self->confirmed.ledger || sent >= done || self->compacted.is_open) return;
+    managed_cursor_reset(cursor->cursor, sent);
+    if (self->passed < done) self->passed = done;
+    self->refused = 0;
 }
 
 // A refill goes on in any role, since the other cluster lacks the rest all the same.
@@ -468,6 +490,7 @@ static void on_prepared(struct replication_remote_topic *preparing, const char *
 
 void replicator_start(struct broker_replicator *self) {
     if (self->state != REPLICATOR_WAITING || self->is_closing || !self->cursor) return;
+    expired_recall(self);
     if (self->is_idle && !replicator_has_backlog(self)) return;
     self->is_idle = false;
     if (self->queue_id) consumed_skip(self);
