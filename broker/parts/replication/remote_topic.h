@@ -12,6 +12,9 @@
 #include "broker/parts/replication/web_request.h"
 #include "broker/topic/topic.h"
 
+// The property of a replicator's producer that must not create its topic.
+#define REPLICATION_EXPECTS_TOPIC "geminga.expectsTopic"
+
 struct replication_remote_topic {
     // Called once, in a later turn. `why` is NULL if the topic exists.
     void (*done)(struct replication_remote_topic *self, const char *why);
@@ -46,6 +49,12 @@ void replication_remote_topic_check(struct replication_remote_topic *self,
                                     const struct replication_cluster_data *cluster, bool creates);
 // Whether the topic has got offsets since the last check began. False if there was none.
 bool replication_remote_topic_is_outdated(const struct replication_remote_topic *self);
+// Whether the last check has found or made a topic without partitions that has an identity. A
+// replicator creates no partition without its partitioned topic.
+static inline bool replication_remote_topic_is_identified(
+    const struct replication_remote_topic *self) {
+    return self->knows_identities && self->topic->name.partition < 0;
+}
 void replication_remote_topic_cancel(struct replication_remote_topic *self);
 
 #endif

@@ -419,7 +419,9 @@ static size_t stored_add(const struct broker_replicator *self, const char *key,
     return pair->value.size != 0;
 }
 
-static void producer_open(struct broker_replicator *self) {
+// `expects_topic`: a topic that is missing there has been deleted since it was compared. The next
+// attempt creates it as a copy, which the deletion of this topic would remove, too.
+static void producer_open(struct broker_replicator *self, bool expects_topic) {
     struct rt_buf name = {0}, log = {0}, claim = {0}, key = {0}, refill = {0};
     self->state = REPLICATOR_STARTING;
     rt_buf_print(&name, REPLICATION_CURSOR_PREFIX "%s-->%s", self->topic->topics->spaces.cluster,
@@ -430,12 +432,15 @@ static void producer_open(struct broker_replicator *self) {
                                  self->confirmed_ms, &log);
     if (broker_replicator_claims(self))
         self->claimed = replication_claim_print(self->cursor, self->confirmed, &claim);
-    struct proto_pulsar_property properties[7];
+    struct proto_pulsar_property properties[8];
     size_t count = 0;
     char run[24];
     snprintf(run, sizeof(run), "%" PRId64 " ", self->run);
     properties[count++] = (struct proto_pulsar_property){RT_BYTES_LITERAL(REPLICATION_RUN_PROPERTY),
                                                          rt_bytes_of(run)};
+    if (expects_topic)
+        properties[count++] = (struct proto_pulsar_property){
+            RT_BYTES_LITERAL(REPLICATION_EXPECTS_TOPIC), RT_BYTES_LITERAL("true")};
     if (claim.size)
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(REPLICATION_CLAIM_PROPERTY), rt_buf_bytes(&claim)};
@@ -458,6 +463,7 @@ static void producer_open(struct broker_replicator *self) {
                                                     .properties_count = count,
                                                     .name = (const char *)name.data,
                                                     .no_batching = true,
+                                                    .expects_topic = expects_topic,
                                                     .adopts_schema = self->needs_schema,
                                                     .pending_max = QUEUE_COUNT_MAX,
                                                     .pending_bytes_max = QUEUE_BYTES,
@@ -480,7 +486,7 @@ static void on_prepared(struct replication_remote_topic *preparing, const char *
         rt_container_of(preparing, struct broker_replicator, preparing);
     if (self->state == REPLICATOR_PREPARING && !why &&
         !replication_remote_topic_is_outdated(preparing))
-        return producer_open(self);
+        return producer_open(self, replication_remote_topic_is_identified(preparing));
     if (self->state == REPLICATOR_PREPARING && why)
         replication_standstill_fail(&self->standstill, why);
     self->state = REPLICATOR_STOPPING;
@@ -502,7 +508,7 @@ void replicator_start(struct broker_replicator *self) {
     // Without an address for HTTP the other cluster creates the topic as for any producer. As in
     // Pulsar, so it does with a non-persistent topic. A queue creates its topic itself.
     if (!self->peer->data.web_url || !self->topic->name.is_persistent || self->queue_id)
-        return producer_open(self);
+        return producer_open(self, false);
     self->state = REPLICATOR_PREPARING;
     self->preparing.done = on_prepared;
     replication_remote_topic_check(&self->preparing, self->topic, &self->peer->data,

@@ -10,6 +10,7 @@
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/migration.h"
 #include "broker/parts/replication/queue_copies.h"
+#include "broker/parts/replication/remote_topic.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/service/attach/producer_state.h"
 #include "broker/service/attach/replicator_name.h"
@@ -247,10 +248,9 @@ static void set_name(struct service_producer *self, struct rt_bytes given) {
     self->core.is_encrypted |= rt_bytes_starts_with(given, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX));
 }
 
-static bool expects_partitions(const struct service_attachment *options) {
+static bool has_property(const struct service_attachment *options, const char *key) {
     for (size_t i = 0; i < options->property_count; i++) {
-        if (rt_bytes_equal(options->properties[i].key, RT_BYTES_LITERAL(QUEUE_MOVER_PARTITIONED)))
-            return true;
+        if (rt_bytes_equal(options->properties[i].key, rt_bytes_of(key))) return true;
     }
     return false;
 }
@@ -294,7 +294,9 @@ static void copy_options(struct service_producer *self,
     // The replicator of a shadow topic must not bring that topic back after its deletion.
     setup->creates &= !rt_bytes_starts_with(common->name, RT_BYTES_LITERAL("pulsar.repl-"));
     bool is_own = broker_label_is_own(common->name);
-    setup->creates &= !is_own && (self->partition >= 0 || !expects_partitions(common));
+    setup->creates &=
+        !is_own && (self->partition >= 0 || !has_property(common, QUEUE_MOVER_PARTITIONED));
+    setup->creates &= !has_property(common, REPLICATION_EXPECTS_TOPIC);
     if (options->completes_partitions || (is_own && self->partition >= 0))
         setup->creates = setup->wait.is_explicit = setup->wait.is_of_replicator = true;
 }
