@@ -267,6 +267,11 @@ void replicator_refill_check(struct broker_replicator *self) {
                     self->topic->full, self->cluster);
 }
 
+static void roll_call_consider(const struct broker_replicator *self) {
+    if (self->leads && broker_replicator_has_additions(self))
+        replication_positions_call_roll(self->topic);
+}
+
 void broker_replicator_renew(struct broker_replicator *self) {
     self->is_idle = false;
     if (self->state != REPLICATOR_WAITING) return stop(self);
@@ -312,7 +317,7 @@ void broker_replicator_follow_topic(struct broker_replicator *self) {
     bool claims =
         self->leads && !has_led &&
         (self->topic->subscriptions || replication_has_claim(self->cursor, self->confirmed));
-    if (self->queue_id == queue_id && !claims && !is_deposed) return;
+    if (self->queue_id == queue_id && !claims && !is_deposed) return roll_call_consider(self);
     if (self->queue_id != queue_id) self->queue = REPLICATED_QUEUE_UNREFUSED;
     self->queue_id = queue_id;
     broker_replicator_renew(self);
@@ -370,6 +375,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     if ((self->leads || refills) && broker_replicator_has_additions(self))
         result = replicator_subscriptions_send(self);
     if (result) return replicator_fail(self, client_result_text(result));
+    roll_call_consider(self);
     replicator_go_on(self);
 }
 

@@ -13,7 +13,7 @@ static const uint8_t golden[] = {
     5,    12, 2,   1,  77,                              // retry
     6,    7,  55,  44, 8,   42, 9,  43, 10, 16, 45, 11, 1,  'g',
     2,    9,  0,   0,  0,   12, 18, 5,  13, 18, 5,  30, 14, 20,  // count, counted, keeps
-    15,   8,  45,  16, 21};                                      // floor, purged
+    15,   8,  45,  16, 21,  17, 70, 18, 70};                     // floor, purged, roll call, roll
 
 static const uint8_t words[] = {0, 0, 0, 0, 0, 0, 0, 6};
 
@@ -37,7 +37,9 @@ static size_t items_make(struct report_item *items) {
         {REPORT_COUNTED, {east, {7, 9}, 100}, .tally = {5, 30}},
         {REPORT_KEEPS, .offset = 20},
         {REPORT_FLOOR, {east, {7, 4}, 100}, .id = 45},
-        {REPORT_PURGED, .offset = 21}};
+        {REPORT_PURGED, .offset = 21},
+        {REPORT_ROLL_CALL, .id = 70},
+        {REPORT_ROLL, .id = 70}};
     memcpy(items, all, sizeof(all));
     return sizeof(all) / sizeof(all[0]);
 }
@@ -80,7 +82,7 @@ Test(broker_reports, truncated_report_has_only_whole_items) {
 }
 
 Test(broker_reports, items_that_make_no_sense_are_refused) {
-    const struct rt_bytes wrong[] = {RT_BYTES_LITERAL("\1\21"),              // of no kind
+    const struct rt_bytes wrong[] = {RT_BYTES_LITERAL("\1\23"),              // of no kind
                                      RT_BYTES_LITERAL("\1\3\2\1"),           // without a cluster
                                      RT_BYTES_LITERAL("\1\x83\1e\2\0\2\0"),  // no entries
                                      RT_BYTES_LITERAL("\1\x83\1e\2\0\1\1"),  // entry -1

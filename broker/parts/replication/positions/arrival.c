@@ -18,10 +18,17 @@ static bool is_deposed(const struct arrival *self, const struct broker_topic *to
     return self->head.subscription.epoch < (uint64_t)positions_epoch_min(topic);
 }
 
+// The names of a deposed cluster count, but not its positions. It may not know of a deletion yet.
+static bool is_outdated(const struct arrival *self, const struct broker_topic *topic) {
+    if (self->has_items) return is_deposed(self, topic);
+    return (is_deposed(self, topic) || positions_lead(topic)) &&
+           tombstones_cover(topic, &self->head);
+}
+
 bool arrival_may_create(const struct arrival *self, const struct broker_topic *topic) {
     const struct rt_bytes name = self->head.bytes;
     uint64_t class = self->head.subscription.class;
-    if (is_deposed(self, topic) || self->deleted_ms || class > REPORT_OF_SHARE_GROUP ||
+    if (is_outdated(self, topic) || self->deleted_ms || class > REPORT_OF_SHARE_GROUP ||
         !broker_subscription_is_valid(name) ||
         broker_subscription_is_reserved(topic->topics, name) || broker_label_is_own(name) ||
         broker_cursor_is_internal(name))

@@ -48,7 +48,6 @@ struct section {
     int64_t kept_from;               // with `keeps`: see broker_offsets_kept_from
     bool keeps;
     unsigned waits;
-    bool has_items;  // false: it only introduces the subscription
     bool is_admitted;
 };
 
@@ -58,6 +57,7 @@ struct intake {
     size_t bytes;
     struct report_reader reader;
     bool is_open, has_section;
+    bool lacks_subscription;  // one that this report names could not be created
     struct section section;
     struct broker_wait creation;
     struct rt_timer timer;
@@ -171,7 +171,7 @@ static void item_take(struct intake *self, const struct report_item *item) {
 static bool is_of_section(enum report_kind kind) {
     return kind != REPORT_SUBSCRIPTION && kind != REPORT_REQUEST && kind != REPORT_CONFIRMATION &&
            kind != REPORT_ABSENT && kind != REPORT_COUNT && kind != REPORT_COUNTED &&
-           kind != REPORT_PURGED;
+           kind != REPORT_PURGED && kind != REPORT_ROLL_CALL && kind != REPORT_ROLL;
 }
 
 static void section_read(struct intake *self, const struct report_item *head) {
@@ -181,7 +181,7 @@ static void section_read(struct intake *self, const struct report_item *head) {
     section->arrival = (struct arrival){.cluster = first_of(self)->cluster, .head = *head};
     for (; !report_next(&ahead, &item) && is_of_section(item.kind); self->reader = ahead) {
         item_take(self, &item);
-        section->has_items = true;
+        section->arrival.has_items = true;
     }
     if (section->items.size)
         qsort(section->items.data, section->items.size / sizeof(item), sizeof(item), item_compare);
@@ -462,6 +462,7 @@ static void on_created(struct broker_wait *wait, rt_err err) {
         if (!err) arrival_created(&self->section.arrival, wait->subscription);
         if (err) section_end(self);
         self->positions->has_dropped |= err != RT_OK;
+        self->lacks_subscription |= err != RT_OK;
         intake_run(self);
     }
     broker_topic_drop(topic);
@@ -487,7 +488,7 @@ static bool section_admit(struct intake *self) {
     if (self->subscription->cursor) {
         const int64_t least = positions_epoch_min(topic_of(self));
         const int64_t own = replication_group_load(self->subscription).epoch;
-        if (!section->has_items && told == (uint64_t)least && own < least) return false;
+        if (!section->arrival.has_items && told == (uint64_t)least && own < least) return false;
         if (section->is_admitted && told < (uint64_t)least && own <= least) return true;
     }
     section->is_admitted = arrival_admit(&section->arrival, self->subscription);
@@ -522,7 +523,7 @@ static bool section_apply(struct intake *self) {
 static void report_end(struct intake *self) {
     struct queued *first = first_of(self);
     self->bytes -= first->report.size;
-    self->is_open = false;
+    self->is_open = self->lacks_subscription = false;
     rt_list_remove(&first->link);
     rt_free(first);
 }
@@ -545,6 +546,8 @@ static void item_next(struct intake *self) {
     if (item.kind == REPORT_ABSENT) arrival_take_tombstone(topic_of(self), &item);
     if (item.kind == REPORT_COUNT || item.kind == REPORT_COUNTED) tally_take(positions, &item);
     if (item.kind == REPORT_PURGED) positions->purged = item.offset;
+    if (item.kind == REPORT_ROLL_CALL) roll_call_answer(positions, item.id);
+    if (item.kind == REPORT_ROLL && !self->lacks_subscription) roll_call_end(positions, item.id);
     if (item.kind == REPORT_REQUEST) handover_confirm(positions, item.id);
     if (item.kind == REPORT_CONFIRMATION && positions->handover == HANDOVER_WAITS &&
         item.id == positions->request)

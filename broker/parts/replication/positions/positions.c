@@ -221,6 +221,7 @@ static void tick_fire(struct rt_timer *timer) {
     if (self->has_travellers && positions_have_partner(self)) (void)reporter_run(self);
     starts_find(self);
     reporter_send(self);
+    roll_call_run(self);
     bool is_committing = positions_commit(self);
     handover_confirm_if_stored(self);
     if (self->has_travellers || is_committing) positions_tick_later(self);
@@ -258,6 +259,11 @@ void replication_positions_repeat(struct broker_topic *topic) {
         if (traveller_find(at)) traveller_repeat(traveller_find(at));
     }
     positions_tick_later(self);
+}
+
+void replication_positions_call_roll(struct broker_topic *topic) {
+    struct positions *self = positions_of(topic);
+    if (self) roll_call_begin(self);
 }
 
 void replication_positions_start_over(struct broker_topic *topic) {
@@ -479,6 +485,7 @@ static bool positions_trims(struct broker_part *part, uint64_t *consumed) {
     struct positions *self = rt_container_of(part, struct positions, part);
     const uint64_t first = broker_ledger_list_first(managed_ledger_spans(part->topic->log));
     const bool has_partner = positions_have_partner(self);
+    if (roll_call_is_open(self) && first < *consumed) *consumed = first;
     for (struct broker_subscription *at = part->topic->subscriptions; at; at = at->hh.next) {
         const bool keeps = at->is_mirror
                                ? broker_mirror_is_of_log_start(at) && !self->has_only_old_partners

@@ -30,9 +30,11 @@ enum report_kind {
     REPORT_ABSENT,  // the active cluster has deleted this subscription at some time
     REPORT_COUNT,   // the standby is to count its copies of the messages up to this one
     REPORT_COUNTED,
-    REPORT_KEEPS,   // it keeps deleted records from this offset on
-    REPORT_FLOOR,   // it has consumed the earlier messages of that cluster
-    REPORT_PURGED,  // the standby has deleted the records below this offset while it was active
+    REPORT_KEEPS,      // it keeps deleted records from this offset on
+    REPORT_FLOOR,      // it has consumed the earlier messages of that cluster
+    REPORT_PURGED,     // the standby has deleted the records below this offset while it was active
+    REPORT_ROLL_CALL,  // the receiver is to name its subscriptions
+    REPORT_ROLL,       // this report has named them all
     REPORT_KIND_END
 };
 
@@ -63,7 +65,9 @@ struct report_item {
         } tally;
         uint64_t count;   // ACKED: entries. PARTIAL: messages of the entry
         uint64_t offset;  // KEEPS, PURGED
-        uint64_t id;  // REQUEST, CONFIRMATION, START. FLOOR: that of the start; 0: there is none
+        // REQUEST, CONFIRMATION, START. FLOOR: that of the start; 0: there is none. ROLL_CALL,
+        // ROLL: the epoch of the promotion.
+        uint64_t id;
     };
 };
 

@@ -73,15 +73,19 @@ void reporter_begin(struct positions *self, const struct broker_subscription *su
     head_add(&self->report, subscription);
 }
 
+void reporter_name_all(const struct broker_topic *topic, struct report_writer *report) {
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (replication_position_travels(at) && !broker_subscription_only_shows(at))
+            head_add(report, at);
+    }
+}
+
 void replication_positions_introduce(struct broker_topic *topic, struct rt_buf *entry) {
     struct report_writer report = {0};
     if (!positions_of(topic)) return;
     positions_replicate_all(topic);
     tombstones_tell(topic, &report);
-    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (replication_position_travels(at) && !broker_subscription_only_shows(at))
-            head_add(&report, at);
-    }
+    reporter_name_all(topic, &report);
     if (report.bytes.size)
         broker_marker_entry_encode(REPLICATION_REPORT, rt_buf_bytes(&report.bytes),
                                    RT_BYTES(NULL, 0), broker_stats_now_ms(topic->topics), entry);

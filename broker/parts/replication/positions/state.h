@@ -96,7 +96,9 @@ struct positions {
     unsigned loss_flushes;  // of cursors with a new loss (lacks.h)
 
     struct tally tally;
-    uint64_t purged;  // by the standby's last REPORT_PURGED; 0: none
+    uint64_t purged;        // by the standby's last REPORT_PURGED; 0: none
+    uint64_t roll_call_ns;  // no question is sent before this time
+    unsigned roll_calls;
 
     enum handover_step handover;
     enum broker_standby_role role;  // of the topic during that handover
@@ -162,6 +164,15 @@ bool reporter_run(struct positions *self);
 struct report_item reporter_head(const struct broker_subscription *subscription);
 void reporter_begin(struct positions *self, const struct broker_subscription *subscription);
 void reporter_send(struct positions *self);
+// Adds a section without items for each subscription that travels and keeps messages.
+void reporter_name_all(const struct broker_topic *topic, struct report_writer *report);
+
+// roll_call.c
+void roll_call_begin(struct positions *self);  // if one is due; no message has been sent yet
+bool roll_call_is_open(const struct positions *self);
+void roll_call_run(struct positions *self);  // asks, if it is time
+void roll_call_answer(struct positions *self, uint64_t epoch);
+void roll_call_end(struct positions *self, uint64_t epoch);  // the named subscriptions exist
 
 // starts.c
 // Adds the start of the subscription to the report as a section of its own, if that is due. Returns
@@ -185,6 +196,8 @@ void tombstone_note(struct broker_topic *topic, const struct report_item *item);
 // A new subscription has the name of a tombstone, if there is one. Returns the epoch that it has
 // to exceed, or -1.
 int64_t tombstone_take(const struct broker_subscription *subscription);
+// Whether the subscription that `item` names is, or may be, a deleted one.
+bool tombstones_cover(const struct broker_topic *topic, const struct report_item *item);
 void tombstones_note_creation(struct broker_subscription *subscription);  // in the active cluster
 void tombstones_tell(struct broker_topic *topic, struct report_writer *report);
 // Returns the subscription that has to be deleted, or NULL.

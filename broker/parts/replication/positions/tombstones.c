@@ -123,6 +123,12 @@ int64_t tombstone_take(const struct broker_subscription *subscription) {
     return epoch;
 }
 
+bool tombstones_cover(const struct broker_topic *topic, const struct report_item *item) {
+    const struct managed_cursor *cursor = cursor_of(topic);
+    const int64_t epoch = (int64_t)item->subscription.epoch;
+    return cursor && (epoch <= floor_of(cursor) || epoch <= epoch_of(cursor, PREFIX, item));
+}
+
 // A restored standby may have a predecessor whose tombstone was dropped, and its position is void.
 void tombstones_note_creation(struct broker_subscription *subscription) {
     const struct managed_cursor *cursor = cursor_of(subscription->topic);

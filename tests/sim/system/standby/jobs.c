@@ -9,8 +9,7 @@ enum { ACK_TRAVEL_MS = 50, SILENCE_S = 7 };
 static struct job jobs[JOBS_MAX];
 static unsigned job_count;
 static bool may_lack_definitions[2];
-static uint64_t subscribed_ns[2];  // when a worker last subscribed there; 0: never
-static bool is_all_finished;       // and the standby has had the time to hear of it
+static bool is_all_finished;  // and the standby has had the time to hear of it
 
 static struct process {
     struct rt_sim_program program;
@@ -47,12 +46,6 @@ static bool was_calm(unsigned region, uint64_t since_ns) {
            !region_moved_bundle(region, since_ns, now_ns());
 }
 
-// Without a subscription or a retention, a topic keeps a job only until it is replicated.
-static bool may_keep_no_jobs(unsigned region) {
-    return protocol() == &jobs_by_pulsar && !uses(RETENTION) && may_lack_definitions[region] &&
-           copies_were_lost_since(region, subscribed_ns[region]);
-}
-
 struct job *job_send_next(void) {
     static const unsigned failures[] = {0, 0, 0, 1, RETRIES_MAX, FAILS_ALWAYS};
     struct process *publisher = &processes[JOB_PUBLISHER];
@@ -64,7 +57,6 @@ struct job *job_send_next(void) {
     *job = (struct job){.number = job_count++, .region = publisher->region, .sent_ns = now_ns()};
     job->failures = failures[rt_random_below(&random, COUNT_OF(failures))];
     job->expires = rt_random_below(&random, 5) == 0;
-    job->may_be_trimmed = may_keep_no_jobs(job->region);
     snprintf(job->text, sizeof(job->text), "%u", job->number);
     return job;
 }
@@ -100,10 +92,6 @@ void job_client_ended(enum job_client client, const char *why) {
 }
 
 // WORKING
-
-void job_worker_subscribed(void) {
-    subscribed_ns[processes[JOB_WORKER].region] = now_ns();
-}
 
 bool job_may_take(void) {
     return processes[JOB_WORKER].credit && !processes[JOB_WORKER].has_ended;
@@ -229,13 +217,10 @@ void jobs_note_switch(void) {
     may_lack_definitions[EAST] = may_lack_definitions[WEST] = false;
 }
 
-// Without the time of its sending, only a switch, a backup or a status vouches for a job.
 void jobs_note_loss(void) {
-    for (struct job *job = jobs; job < jobs + job_count; job++) {
-        const uint64_t sent_ns = job->may_be_trimmed ? 0 : job->sent_ns;
+    for (struct job *job = jobs; job < jobs + job_count; job++)
         job->may_be_lost |=
-            !copies_exist((struct origin){job->region, sent_ns, job->confirmed_ns, NULL});
-    }
+            !copies_exist((struct origin){job->region, job->sent_ns, job->confirmed_ns, NULL});
 }
 
 void jobs_prepare_anew(unsigned region) {

@@ -18,9 +18,8 @@ struct job {
     uint64_t sent_ns, confirmed_ns;
 
     bool is_confirmed, is_finished, is_unsent;
-    bool may_be_lost;     // with the disks of a region, or it was returned
-    bool may_be_trimmed;  // in its own region, which may have had no subscription for it
-    bool is_in_doubt;     // it was delivered in a region that may not have been the active one
+    bool may_be_lost;  // with the disks of a region, or it was returned
+    bool is_in_doubt;  // it was delivered in a region that may not have been the active one
     unsigned rejections;
     uint64_t rejected_ns;
 };
@@ -44,7 +43,6 @@ void job_client_miss_queue(enum job_client client, const char *why);
 // followed.
 bool job_may_lack_definitions(unsigned region);
 
-void job_worker_subscribed(void);  // to the jobs, with Pulsar's protocol
 bool job_may_take(void);
 struct job *job_identify(struct rt_bytes data);
 bool job_has_seen_promotion(const struct job *job);

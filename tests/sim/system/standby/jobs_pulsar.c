@@ -130,7 +130,6 @@ static void on_consumer(struct client_consumer_owner *owner, client_result resul
                         const char *why) {
     rt_container_of(owner, struct inbox, owner)->is_open = !result;
     if (result) job_client_ended(JOB_WORKER, why);
-    if (!result && owner == &inboxes[JOB_WAITS].owner) job_worker_subscribed();
     on_arrived(owner);
 }
 

@@ -28,6 +28,20 @@ void script_check(void (*chosen)(void), uint64_t seed, uint64_t features) {
                   verdict.text);
 }
 
+struct verdict text_judge(char *text) {
+    FILE *file = fmemopen(text, strlen(text), "r");
+    struct plan plan;
+    standby_plan_read(&plan, file);
+    fclose(file);
+    const struct verdict verdict = plan_judge(&plan, 0, !getenv("GEMINGA_TEST_LOG"));
+    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
+    return verdict;
+}
+
+void text_check(char *text) {
+    cr_expect(text_judge(text).standby_reached[STANDBY_PROMOTION]);
+}
+
 // OPERATORS
 
 void halt(unsigned region, enum disk_job job) {
@@ -72,6 +86,20 @@ void switch_to(unsigned region) {
 bool shows(unsigned region, const char *path, const char *text) {
     CHECK(rest(region, "GET", NULL, "%s", path) == 200);
     return strstr(rest_text(), text) != NULL;
+}
+
+void way_block(unsigned region, bool is_blocked) {
+    static char record[1000];
+    const char *other = region_names[!region];
+    char wrong[128];
+    snprintf(wrong, sizeof(wrong),
+             "{\"serviceUrl\":\"http://x1.%s:1\",\"brokerServiceUrl\":\"pulsar://x1.%s:1\"}", other,
+             other);
+    if (is_blocked) {
+        rest_insist(region, "GET", NULL, "/admin/v2/clusters/%s", other);
+        snprintf(record, sizeof(record), "%s", rest_text());
+    }
+    rest_insist(region, "POST", is_blocked ? wrong : record, "/admin/v2/clusters/%s", other);
 }
 
 bool takes_message(unsigned region) {

@@ -14,6 +14,9 @@ enum { RECOVERY_S = 30 };
 enum { WITH_DEVICES = 3, WITHOUT_DEVICES = 1 };  // seeds
 
 void script_check(void (*chosen)(void), uint64_t seed, uint64_t features);
+// Expects that the printed plan breaks no rule.
+struct verdict text_judge(char *text);
+void text_check(char *text);  // and that it reaches a promotion
 
 // OPERATORS
 
@@ -25,6 +28,8 @@ void snapshot_start(unsigned region);  // and adopts it
 void backup_start(unsigned region);    // as a copy
 void switch_to(unsigned region);
 bool shows(unsigned region, const char *path, const char *text);
+// Gives the region a wrong address of the other one, or the right one again.
+void way_block(unsigned region, bool is_blocked);
 bool takes_message(unsigned region);
 void subscribe(unsigned region, const char *name, const char *query);  // to "orders"
 

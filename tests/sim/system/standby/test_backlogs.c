@@ -22,14 +22,6 @@ static void plan_check(uint64_t seed, const struct step *steps, unsigned count) 
     plan_expect(&plan);
 }
 
-static void text_check(char *text) {
-    FILE *file = fmemopen(text, strlen(text), "r");
-    struct plan plan;
-    standby_plan_read(&plan, file);
-    fclose(file);
-    plan_expect(&plan);
-}
-
 // The promotion undoes an acknowledgement in east, and more entries than that are set aside there.
 Test(sim_system, backlogs_mark_a_job_that_a_promotion_brings_back) {
     const struct step steps[] = {step_of("publish, mostly in the active region", EAST, 460, 1),
@@ -326,9 +318,38 @@ Test(sim_system, backlogs_that_cannot_be_read_are_trimmed_after_a_skip) {
     script_check(start_cannot_be_read, WITHOUT_DEVICES, WITH(OFFLOAD));
 }
 
-// New west is promoted without the subscription, so it trims the jobs that it has sent to east.
-// East is promoted, and loses the only copies with its disks.
-Test(sim_system, backlogs_need_a_subscription_in_the_region_that_survives) {
+// West has adopted "b" after east's restore. East then loses "a", too, is promoted, and reaches
+// west first.
+static void second_loss_before_a_promotion(void) {
+    tasks_call(EAST, "PUT", NULL, "");
+    tasks_publish(EAST, "a");
+    snapshot_take(EAST);
+    tasks_publish(EAST, "b");
+    switch_to(WEST);
+    snapshot_start(EAST);
+    regions_separate(true);
+    way_block(WEST, true);
+    tasks_call(EAST, "DELETE", NULL, "?force=true");
+    tasks_call(EAST, "PUT", NULL, "");
+    CHECK(roles_request(EAST, "promote") == 200);
+    tasks_publish(EAST, "c");
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    way_block(WEST, false);
+    time_pass(SECONDS(RECOVERY_S));
+    unsent_reader_start((struct audience_place){EAST, 0, READER}, "tasks", task_take);
+    time_pass(SECONDS(3));
+    if (strcmp(delivered, "ab") != 0) rule_broken("lost messages are unsent", "%s", delivered);
+}
+
+Test(sim_system, backlogs_are_set_aside_after_a_second_loss_in_the_promoted_cluster) {
+    script_check(second_loss_before_a_promotion, WITHOUT_DEVICES, 0);
+}
+
+// SUBSCRIPTIONS THAT HAD NOT ARRIVED AT A PROMOTION
+
+// New west is promoted without the subscription. East is promoted next, and loses its disks.
+Test(sim_system, backlogs_outlast_the_region_that_had_the_only_subscription) {
     static char text[] =
         "seed 7300200:\n"
         "  features: a third region, a standby, deduplication, schemas, replication, replicated "
@@ -357,4 +378,41 @@ Test(sim_system, backlogs_need_a_subscription_in_the_region_that_survives) {
         "  20. east: lose the active region, and restore it (orders, number 751), faults for 100 "
         "ms, wait 10 ms\n";
     text_check(text);
+}
+
+static json_int_t tasks_first_ledger(unsigned region) {
+    tasks_call(region, "GET", NULL, "/internalStats");
+    return json_integer_value(
+        json_object_get(json_array_get(rest_json("ledgers", NULL), 0), "ledgerId"));
+}
+
+// East reaches west long after west has sent it the messages, and has tried to trim them.
+static void subscription_arrives_late(void) {
+    for (unsigned r = 0; r < 2; r++) rest_insist(r, "DELETE", NULL, SPACE_PATH "/retention");
+    tasks_call(EAST, "PUT", NULL, "");
+    tasks_call(EAST, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", "/subscription/old");
+    time_pass(SECONDS(3));
+    regions_separate(true);
+    way_block(EAST, true);
+    tasks_call(EAST, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", "/subscription/work");
+    CHECK(roles_request(WEST, "promote") == 200);
+    tasks_call(WEST, "DELETE", NULL, "/subscription/old");
+    tasks_publish(WEST, "ab");
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(WEST, "POST", NULL, "/trim");
+    time_pass(SECONDS(3));
+    way_block(EAST, false);
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(WEST, "GET", NULL, "/subscriptions");
+    CHECK(strcmp(rest_text(), "[\"work\"]") == 0);
+    tasks_finish_before(WEST, "a");
+    const json_int_t kept = tasks_first_ledger(WEST);
+    tasks_finish_before(WEST, "b");
+    CHECK(tasks_first_ledger(WEST) > kept);
+    tasks_expect_after_switch(EAST, "b");
+}
+
+Test(sim_system, backlogs_wait_in_a_promoted_cluster_for_the_subscriptions_of_the_former_one) {
+    script_check(subscription_arrives_late, WITHOUT_DEVICES, 0);
 }

@@ -5,7 +5,7 @@
 
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/last_values.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/standby/script.h"
 
 // As the number of a step, the first chooses the active region and a backup in a bucket. With the
 // others the consumer takes nothing or a few messages before a switch.
@@ -41,21 +41,10 @@ static void bare_switch(const struct step *step) {
 }
 static const struct act switch_act = {.name = "switch without consumers", .run = bare_switch};
 
-// West cannot reach east with the number 1, and can again with 0. East reaches west all the time.
-static void way_block(const struct step *step) {
-    static char record[1000];
-    if (step->number) {
-        rest_insist(WEST, "GET", NULL, "/admin/v2/clusters/east");
-        snprintf(record, sizeof(record), "%s", rest_text());
-    }
-    rest_insist(
-        WEST, "POST",
-        step->number
-            ? "{\"serviceUrl\":\"http://x1.east:1\",\"brokerServiceUrl\":\"pulsar://x1.east:1\"}"
-            : record,
-        "/admin/v2/clusters/east");
+static void west_block(const struct step *step) {
+    way_block(WEST, step->number);
 }
-static const struct act block_act = {.name = "change west's address of east", .run = way_block};
+static const struct act block_act = {.name = "change west's address of east", .run = west_block};
 
 // Publishes jobs with the number 0, and else lets the worker take them.
 static void jobs_move(const struct step *step) {
@@ -364,4 +353,34 @@ Test(sim_system, forks_restored_standby_asks_for_retained_messages_without_a_gap
                   {restoring, EAST, 0, 990, .pause_ms = 100},
                   {publish, WEST, 1, .number = 419}}};
     plan_run(&plan);
+}
+
+// A time to live takes west's last messages from its replicator while it is cut off.
+Test(sim_system, forks_set_messages_aside_that_have_expired_in_a_deposed_region) {
+    static char text[] =
+        "seed 7601460:\n"
+        "  features: a standby, retention, replication, replicated subscriptions, time to live\n"
+        "   1. west: switch the namespace (orders, number 807)\n"
+        "   2. west: set a time to live (orders-eu, number 194)\n"
+        "   3. east: switch the namespace (orders-eu, number 203)\n"
+        "   4. east: lose the active region, and restore it (orders-eu, number 13)\n"
+        "   5. east: publish, mostly in the active region (orders, number 545), wait 3500 ms\n"
+        "   6. west: publish, mostly in the active region (orders, number 975), wait 3500 ms\n"
+        "   7. west: promote the standby during an outage (orders, number 588)\n"
+        "   8. east: switch the namespace (orders, number 478)\n"
+        "   9. west: back up the standby, and restore it (orders, number 689)\n";
+    text_check(text);
+}
+
+// West's topic is deleted after east's replicator has found it, and before its producer arrives.
+Test(sim_system, forks_leave_no_topic_that_the_producer_of_a_replicator_has_created) {
+    static char text[] =
+        "seed 2100095:\n"
+        "  features: a standby, a distance, partitions, deduplication, transactions, replication, "
+        "replicated subscriptions, quotas, fetches, direct writes of all entries, Kafka, Kafka's "
+        "batches in Pulsar's form, deletion of records\n"
+        "   1. east: publish by Kafka, mostly in the active region (orders, number 282), wait 1 "
+        "ms\n"
+        "   2. west: delete the topic in the standby, or in both regions (orders, number 99)\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_DELETION]);
 }

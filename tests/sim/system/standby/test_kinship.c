@@ -8,16 +8,6 @@
 #define ORDERS "/admin/v2/persistent/" SPACE "/orders"
 #define STATUS_OF(name) ORDERS "/subscription/" name "/replicatedSubscriptionStatus"
 
-static void text_check(char *text) {
-    FILE *file = fmemopen(text, strlen(text), "r");
-    struct plan plan;
-    standby_plan_read(&plan, file);
-    fclose(file);
-    const struct verdict verdict = plan_judge(&plan, 0, true);
-    cr_expect_not(verdict.rule[0], "%s: %s", verdict.rule, verdict.text);
-    cr_expect(verdict.standby_reached[STANDBY_PROMOTION]);
-}
-
 static void promote(unsigned region) {
     CHECK(rest(region, "POST", NULL, STANDBY_PATH "/promote?force=true") == 200);
 }
