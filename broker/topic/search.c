@@ -1,5 +1,6 @@
 #include "broker/topic/search.h"
 
+#include "broker/storage/log/pages/rows.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -102,20 +103,6 @@ void broker_search_time(struct broker_topic *topic, struct broker_search *search
 
 enum { OLDER_COUNT = 100, OLDER_BYTES = 1 << 20 };
 
-// Returns the ordinal of the last entry in ledgers that were closed before this time.
-static uint64_t closed_before(const struct broker_topic *topic, uint64_t time_ms) {
-    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    const struct proto_ml_info *info = managed_ledger_stored(topic->log);
-    uint64_t last = broker_ledger_list_first(spans);
-    for (size_t i = 0; i < info->ledger_count; i++) {
-        const struct proto_ml_ledger *ledger = &info->ledgers[i];
-        const struct broker_ledger_span *span = broker_ledger_list_find(spans, ledger->ledger);
-        if (!span || ledger->closed_ms <= 0 || (uint64_t)ledger->closed_ms >= time_ms) break;
-        last = span->before + span->entries;
-    }
-    return last;
-}
-
 static void on_older(struct managed_read *read, rt_err err);
 
 static void older_finish(struct rt_task *task) {
@@ -178,18 +165,45 @@ static void on_older(struct managed_read *read, rt_err err) {
     older_step(search, is_over || err);
 }
 
+struct page_wait {
+    struct managed_page_fetch fetch;
+    struct broker_search *search;
+};
+
+static void closed_pass(struct broker_search *search);
+
+static void on_page(struct managed_page_fetch *fetch, rt_err err) {
+    struct page_wait *wait = rt_container_of(fetch, struct page_wait, fetch);
+    struct broker_search *search = wait->search;
+    rt_free(wait);
+    search->err = err;
+    if (err) return older_step(search, true);
+    closed_pass(search);
+}
+
+// The entries of ledgers that were closed before the time are older, and need not be read.
+static void closed_pass(struct broker_search *search) {
+    struct managed_ledger *log = search->topic->log;
+    uint64_t closed;
+    const struct broker_page *page = managed_ledger_closed_before(log, search->time_ms, &closed);
+    if (closed > search->ordinal) search->low = search->ordinal = closed;
+    if (!page || search->low >= managed_page_end(log, page)) return older_step(search, false);
+    struct page_wait *wait = RT_NEW(struct page_wait);
+    wait->search = search;
+    managed_page_fetch(log, &wait->fetch, page, on_page);
+}
+
 void broker_search_older(struct broker_topic *topic, struct broker_search *search, uint64_t from,
                          uint64_t time_ms, uint64_t enough, broker_search_done_fn *done) {
-    uint64_t closed = closed_before(topic, time_ms);
     *search = (struct broker_search){.done = done,
                                      .topic = topic,
                                      .time_ms = time_ms,
                                      .from = from,
                                      .enough = enough,
-                                     .ordinal = closed > from ? closed : from};
-    search->low = search->ordinal;
+                                     .ordinal = from,
+                                     .low = from};
     broker_topic_hold(topic);
-    older_step(search, false);
+    closed_pass(search);
 }
 
 // OTHER SEARCHES

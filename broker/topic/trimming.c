@@ -2,6 +2,7 @@
 
 #include "broker/own_names.h"
 #include "broker/storage/log/cursor_numbers.h"
+#include "broker/storage/log/pages/rows.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/events.h"
 #include "broker/topic/log_rules.h"
@@ -119,7 +120,9 @@ uint64_t broker_topic_last_discarded(const struct broker_topic *topic) {
 
 void broker_topic_trim(struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || topic->trimming) return;
-    if (!managed_ledger_info(topic->log)->ledger_count) return;
+    if (!managed_ledger_info(topic->log)->ledger_count &&
+        (managed_ledger_is_shadow(topic->log) || !managed_ledger_directory(topic->log)->count))
+        return;
     uint64_t consumed = broker_topic_trimmable(topic), thinnable = last_thinnable(topic, consumed);
     uint64_t last = thinnable ? thinnable : consumed;
     for (struct broker_part *part = topic->parts; part; part = part->next) {

@@ -36,6 +36,8 @@ gem_fuzz_target(object_xml SOURCES fuzz_object_xml.c DEPENDS gem_broker_objects 
 gem_fuzz_target(fetch_wire SOURCES fuzz_fetch_wire.c DEPENDS gem_broker_fetch gem_proto gem_runtime)
 gem_fuzz_target(offset_segments SOURCES kafka/fuzz_offset_segments.c
     DEPENDS gem_broker_parts gem_broker_forms gem_proto gem_runtime)
+gem_fuzz_target(ledger_pages SOURCES broker/fuzz_ledger_pages.c
+    DEPENDS gem_broker_managed gem_proto gem_runtime)
 gem_fuzz_target(http_request SOURCES fuzz_http_request.c DEPENDS gem_runtime)
 gem_fuzz_target(http_response SOURCES fuzz_http_response.c DEPENDS gem_runtime)
 gem_fuzz_target(ledger_metadata SOURCES fuzz_ledger_metadata.c DEPENDS gem_proto gem_runtime)

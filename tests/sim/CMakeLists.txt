@@ -101,7 +101,7 @@ gem_sim_test(managed
 
 # The same log on ledgers and records in memory, where any call can fail.
 gem_sim_test(managed_rules
-    SOURCES managed/test_managed_drill.c managed/test_managed_tail.c managed/test_managed_offload.c managed/test_managed_rules.c managed/test_managed_shadow.c managed/bucket.c
+    SOURCES managed/test_managed_drill.c managed/test_managed_tail.c managed/test_managed_offload.c managed/test_managed_pages.c managed/test_managed_rules.c managed/test_managed_shadow.c managed/bucket.c
         managed/storage.c managed/user.c
     DEPENDS gem_broker_managed gem_ledger_core gem_proto gem_runtime)
 

@@ -5,7 +5,7 @@
 #include "broker/http/stats/topic_stats.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/storage/log/managed_stats.h"
-#include "broker/storage/log/thinning.h"
+#include "broker/storage/log/pages/rows.h"
 
 enum { RANGES_MAX = 10000 };  // in the text of one cursor; more are replaced by "..."
 
@@ -23,17 +23,35 @@ static json_t *ledger_json(const struct proto_ml_ledger *ledger, uint64_t entrie
     return out;
 }
 
+// The ledgers in pages may be a million, so only their summaries are shown.
+static void pages_add(json_t *out, const struct managed_ledger *log) {
+    const struct broker_directory *directory = managed_ledger_directory(log);
+    if (!directory->count) return;
+    json_t *pages = json_array();
+    for (size_t i = 0; i < directory->count; i++) {
+        const struct broker_page *page = &directory->pages[i];
+        json_t *item = json_object();
+        field_int(item, "firstLedgerId", (uint64_t)page->first_ledger);
+        field_int(item, "lastLedgerId", (uint64_t)page->last_ledger);
+        field_int(item, "ledgers", page->count);
+        field_int(item, "entries", page->entries);
+        field_int(item, "size", page->bytes);
+        field_int(item, "offloadedSize", page->offloaded_bytes);
+        json_array_append_new(pages, item);
+    }
+    json_object_set_new(out, "ledgerPages", pages);
+}
+
 static void log_fill(json_t *out, const struct managed_ledger *log, struct rt_arena *arena) {
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
     const struct proto_ml_info *info = managed_ledger_stored(log);
     struct managed_stats stats;
     json_t *ledgers = json_array();
     managed_ledger_stats(log, &stats);
-    struct broker_ledger_list kept;
+    const struct broker_directory *directory = managed_ledger_directory(log);
     uint64_t entries = 0;
-    managed_ledger_list_kept(log, &kept);
-    for (size_t i = 0; i < kept.count; i++) entries += broker_ledger_list_at(&kept, i)->entries;
-    broker_ledger_list_fini(&kept);
+    for (size_t i = 0; i < directory->count; i++) entries += directory->pages[i].entries;
+    for (size_t i = 0; i < info->ledger_count; i++) entries += managed_ledger_size(log, i).entries;
     field_int(out, "entriesAddedCounter", broker_ledger_list_last(spans));
     field_int(out, "numberOfEntries", entries);
     field_int(out, "totalSize", managed_ledger_bytes_behind(log, 0));
@@ -59,6 +77,7 @@ static void log_fill(json_t *out, const struct managed_ledger *log, struct rt_ar
                                                    is_open ? 0 : size.bytes));
     }
     json_object_set_new(out, "ledgers", ledgers);
+    pages_add(out, log);
 }
 
 // Prints the acknowledged ranges as "[(1:3..1:7],(2:0..2:1]]", where the first position of each is
@@ -192,6 +211,7 @@ json_t *topic_info_json(const struct broker_topic *topic) {
                                "isOffloaded", is_offloaded(ledger)));
     }
     json_object_set_new(out, "ledgers", ledgers);
+    pages_add(out, topic->log);
     if (info->has_terminated)
         json_object_set_new(out, "terminatedPosition", position_json(info->terminated));
     marks_add(cursors, topic->subscriptions);

@@ -16,6 +16,7 @@
 #include "broker/parts/trends/stalls.h"
 #include "broker/storage/log/absence.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/pages/rows.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/mirror.h"
 
@@ -280,7 +281,9 @@ static json_t *subscription_json(const struct view *view,
 // Returns the size of the ledgers in object storage.
 uint64_t topic_stats_offloaded(const struct broker_topic *topic) {
     const struct proto_ml_info *info = managed_ledger_stored(topic->log);
+    const struct broker_directory *directory = managed_ledger_directory(topic->log);
     uint64_t bytes = 0;
+    for (size_t i = 0; i < directory->count; i++) bytes += directory->pages[i].offloaded_bytes;
     for (size_t i = 0; i < info->ledger_count; i++) {
         if (info->ledgers[i].has_offload && info->ledgers[i].offload.complete)
             bytes += managed_ledger_size(topic->log, i).bytes;

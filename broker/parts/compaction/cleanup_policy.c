@@ -2,6 +2,7 @@
 
 #include "broker/parts/offsets/offsets.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/pages/rows.h"
 #include "broker/topic/log_rules.h"
 
 // A run writes everything again, so it waits until a limit is exceeded by this fraction.
@@ -53,6 +54,18 @@ static struct dirty_log dirty_log_of(const struct broker_compaction *compaction,
     const struct proto_ml_info *info = managed_ledger_info(topic->log);
     struct dirty_log dirty = {.done = last_cleaned(compaction)};
     dirty.end = dirty.done;
+    const struct broker_directory *directory = managed_ledger_directory(topic->log);
+    const struct proto_ml_position next =
+        broker_position_of(managed_ledger_spans(topic->log), dirty.done + 1);
+    for (size_t i = 0; i < directory->count && !managed_ledger_is_shadow(topic->log); i++) {
+        const struct broker_page *page = &directory->pages[i];
+        if (page->last_ledger < next.ledger) continue;
+        uint64_t end = managed_page_end(topic->log, page);
+        if (end > broker_compaction_limit(topic) || !is_older(topic, page->closed_ms, lag_min_ms))
+            return dirty;
+        if (!dirty.first_closed_ms) dirty.first_closed_ms = page->first_closed_ms;
+        dirty.end = end;
+    }
     for (size_t i = 0; i < info->ledger_count; i++) {
         const struct proto_ml_ledger *ledger = &info->ledgers[i];
         const struct broker_ledger_span *span =

@@ -5,6 +5,7 @@
 #include "broker/catalog/topic_policies/topic_policies.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/storage/log/loading_reads.h"
+#include "broker/storage/log/pages/rows.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/offload/routes.h"
@@ -191,26 +192,16 @@ static void offload_look_after(struct broker_part *part) {
         release_start(self);
 }
 
-static bool is_same_place(const struct proto_ml_offload_driver *a,
-                          const struct proto_ml_offload_driver *b) {
-    bool is_same = rt_bytes_equal(a->name, b->name) && a->property_count == b->property_count;
-    for (size_t i = 0; is_same && i < a->property_count; i++)
-        is_same = rt_bytes_equal(a->properties[i].key, b->properties[i].key) &&
-                  rt_bytes_equal(a->properties[i].value, b->properties[i].value);
-    return is_same;
-}
-
 // The cluster claims every store that the record of the topic names, also if an earlier release
 // has filled it. A snapshot of its disks could delete there, and must meet the claim.
-static void stores_follow(struct broker_offload *self) {
+static void stores_follow(struct broker_offload *self, const struct proto_ml_info *info) {
     struct offload_storage *storage = self->part.topic->topics->storage->context.offload;
-    const struct proto_ml_info *info = managed_ledger_stored(self->part.topic->log);
     struct offload_routes routes;
     const struct proto_ml_offload_driver *last = NULL;
     for (size_t i = 0; i < info->ledger_count; i++) {
         const struct proto_ml_offload_driver *place = &info->ledgers[i].offload.driver;
         const struct rt_bytes lender = offload_place_lender(place);
-        if (!info->ledgers[i].offload.complete || (last && is_same_place(place, last)) ||
+        if (!info->ledgers[i].offload.complete || (last && broker_place_is_same(place, last)) ||
             (lender.size && !offload_custody_inherits(storage, lender)))
             continue;
         last = place;
@@ -226,9 +217,12 @@ static void folder_identify(struct broker_offload *self) {
     struct broker_topic *topic = self->part.topic;
     if (self->identified == self->settings) return;
     self->identified = self->settings;
-    stores_follow(self);
-    if (offload_folder_is_inherited(self->settings, managed_ledger_stored(topic->log)))
+    struct rt_arena arena = {0};
+    const struct proto_ml_info places = managed_ledger_places(topic->log, &arena);
+    stores_follow(self, &places);
+    if (offload_folder_is_inherited(self->settings, &places))
         offload_folder_adopt(topic->topics->storage->context.offload, self->settings, true);
+    rt_arena_fini(&arena);
 }
 
 // SETTINGS of the topic, its namespace and the broker. A shadow topic has those of its source.
@@ -362,7 +356,8 @@ static struct broker_offload *offload_need(struct broker_topic *topic) {
 // next.
 static void offload_load(struct broker_topic *topic, bool has_cursor) {
     const struct proto_ml_info *info = managed_ledger_info(topic->log);
-    bool is_needed = managed_ledger_is_shadow(topic->log);
+    bool is_needed =
+        managed_ledger_is_shadow(topic->log) || managed_ledger_directory(topic->log)->count;
     (void)has_cursor;
     for (size_t i = 0; i < info->ledger_count; i++) is_needed |= info->ledgers[i].has_offload;
     if (!is_needed) return;

@@ -1,4 +1,5 @@
 // The log start, the last stable offset and the high watermark of a topic.
+#include "broker/parts/offsets/paged.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/offsets/walk.h"
 
@@ -86,7 +87,7 @@ bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_boun
     struct broker_offsets *self = broker_offsets_of(topic);
     if (!self || !self->is_known || topic->state != BROKER_TOPIC_READY || is_recovering(topic))
         return false;
-    broker_segments_trim(&self->segments, broker_ledger_list_first(broker_offsets_spans(self)));
+    broker_offsets_forget_trimmed(self);
     stable_update(self);
     if (!self->has_stable) return false;
     bounds->start = start_of(self);

@@ -7,10 +7,12 @@
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/offsets/log_start.h"
+#include "broker/parts/offsets/paged.h"
 #include "broker/parts/offsets/record.h"
 #include "broker/parts/offsets/survey.h"
 #include "broker/storage/backup/restored.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/pages/rows.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
 #include "proto/decimal.h"
@@ -49,18 +51,18 @@ static void step_soon(struct broker_offsets *self) {
 }
 
 static bool is_offloaded(const struct broker_offsets *self, int64_t ledger) {
-    const struct proto_ml_info *info = managed_ledger_info(self->part.topic->log);
-    for (size_t i = info->ledger_count; i-- && info->ledgers[i].ledger >= ledger;) {
-        if (info->ledgers[i].ledger == ledger) return info->ledgers[i].offload.complete;
-    }
-    return false;
+    const struct managed_ledger *log = self->part.topic->log;
+    const struct proto_ml_ledger *row = managed_ledger_row(log, ledger);
+    return !is_shadow(self) &&
+           (row ? row->offload.complete : managed_ledger_page(log, ledger) != NULL);
 }
 
 // THE FIRST OFFSET
 
 static bool is_small(const struct broker_topic *topic) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    return managed_ledger_bytes_behind(topic->log, 0) <= SMALL_BYTES_MAX &&
+    return !managed_ledger_directory(topic->log)->count &&
+           managed_ledger_bytes_behind(topic->log, 0) <= SMALL_BYTES_MAX &&
            broker_ledger_list_last(spans) - broker_ledger_list_first(spans) <= SMALL_ENTRIES_MAX;
 }
 
@@ -196,7 +198,7 @@ static void stamping_begin(struct broker_offsets *self) {
 // topic. Clients may know their offsets.
 static void trimmed_skip(struct broker_offsets *self) {
     uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
-    broker_segments_trim(&self->segments, first);
+    broker_offsets_forget_trimmed(self);
     if (self->segments.end.ordinal >= first) return;
     self->segments.end.ordinal = first;
     if (is_shadow(self) || !broker_offsets_are_recorded(self->part.topic)) return;
@@ -246,12 +248,29 @@ static void source_follow(struct broker_offsets *self) {
         broker_offsets_survey_newer(self, on_surveyed);
 }
 
+static void on_page_done(void *context, rt_err err) {
+    struct broker_offsets *self = context;
+    self->is_at_page = false;
+    if (err) return step_failed(self, "read from or stored in a page", err);
+    step_soon(self);
+}
+
+// Returns whether it has begun to read or write a page of ledgers.
+static bool page_step(struct broker_offsets *self) {
+    const struct broker_segment *summary = broker_offsets_summary_due(self);
+    if (summary) broker_offsets_refine(self, summary, on_page_done, self);
+    bool may_write = self->is_known && !self->wants_save && !is_shadow(self);
+    self->is_at_page = summary || (may_write && broker_offsets_page_save(self, on_page_done));
+    return self->is_at_page;
+}
+
 static void step_run(struct broker_offsets *self) {
     const struct broker_topic *topic = self->part.topic;
-    if (self->survey || self->save) return;
+    if (self->survey || self->save || self->is_at_page) return;
     if (!self->has_origin && is_shadow(self)) broker_offsets_record_read(self);
     if (!self->has_origin) return load_release(self);
     if (topic->state == BROKER_TOPIC_LOADING && !self->holds_load) return;
+    if (page_step(self)) return;
     if (is_shadow(self)) return source_follow(self);
     // The first count must not include a ledger that is just being dropped (thinning.h).
     if (topic->trimming && !broker_offsets_are_recorded(topic))
@@ -278,6 +297,7 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
     rt_timer_init(&self->timer, topic->loop, on_timer, "broker.offsets");
     rt_timer_init(&self->patience, topic->loop, on_patience, "broker.offsets_patience");
     self->saved_ledger = self->stored_ledger = self->stored_timestamp = -1;
+    self->noted_from = INT64_MAX;
     self->survey_goal = broker_ledger_list_last(broker_offsets_spans(self));
     if (broker_offsets_are_recorded(topic))
         broker_offsets_record_read(self);
@@ -468,7 +488,8 @@ void broker_offsets_marker_stored(struct broker_topic *topic, int64_t end, uint6
 
 static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
     struct broker_offsets *self = offsets_of(part);
-    broker_segments_trim(&self->segments, broker_ledger_list_first(broker_offsets_spans(self)));
+    broker_offsets_forget_trimmed(self);
+    if (broker_offsets_summary_due(self)) step_soon(self);
     if (is_shadow(self) || *consumed <= self->trimmable) return true;
     *consumed = self->trimmable;
     if (!self->is_known || self->trims_after_save) return true;

@@ -1,5 +1,6 @@
 #include "broker/parts/offsets/record.h"
 
+#include "broker/storage/log/pages/rows.h"
 #include "broker/topic/log_rules.h"
 #include "runtime/log.h"
 
@@ -30,15 +31,47 @@ bool broker_offsets_are_recorded(const struct broker_topic *topic) {
     return frontier_text_of(managed_ledger_stored(topic->log)).size;
 }
 
+struct rt_bytes broker_offsets_row_text(const struct proto_ml_ledger *row) {
+    return value_of(row->properties, row->property_count);
+}
+
+static void summaries_read(struct broker_offsets *self) {
+    const struct managed_ledger *log = self->part.topic->log;
+    const struct broker_directory *directory = managed_ledger_directory(log);
+    struct broker_segments *segments = &self->segments;
+    if (!directory->count) return;
+    // Adding up the entries spares a look at each page's spans, unless thinning has left some.
+    uint64_t end = managed_page_before(log, &directory->pages[0]), sum = end;
+    for (size_t i = 0; i < directory->count; i++) sum += directory->pages[i].entries;
+    bool adds_up = sum == managed_page_end(log, &directory->pages[directory->count - 1]);
+    for (size_t i = 0; i < directory->count; i++) {
+        const struct broker_page *page = &directory->pages[i];
+        const struct broker_offset_point begin = {adds_up ? end : managed_page_before(log, page),
+                                                  page->offsets.first};
+        end = adds_up ? end + page->entries : managed_page_end(log, page);
+        if (!page->offsets.are_known) continue;
+        if (begin.ordinal != segments->end.ordinal || begin.offset != segments->end.offset)
+            segments->count = 0;
+        segments->end = begin;
+        const struct broker_segment summary = {.ledger = page->last_ledger,
+                                               .end = {end, page->offsets.end},
+                                               .timestamp_bound = page->offsets.timestamp_bound,
+                                               .is_summary = true};
+        broker_segments_extend(segments, summary, true);
+        self->has_counted_pages |= page->offsets.has_counted;
+    }
+}
+
 // Segments that are missing or invalid are found again by a survey.
 static void segments_read(struct broker_offsets *self, const struct proto_ml_info *info,
                           struct broker_offset_point end) {
     struct broker_segments *segments = &self->segments;
+    summaries_read(self);
     for (size_t i = 0; i < info->ledger_count; i++) {
         const struct proto_ml_ledger *ledger = &info->ledgers[i];
         const struct broker_ledger_span *span =
             broker_ledger_list_find(broker_offsets_spans(self), ledger->ledger);
-        struct rt_bytes text = value_of(ledger->properties, ledger->property_count);
+        struct rt_bytes text = broker_offsets_row_text(ledger);
         if (span && !broker_segments_decode(segments, span, text)) segments->count = 0;
     }
     if (segments->end.ordinal != end.ordinal || segments->end.offset != end.offset)
@@ -95,17 +128,18 @@ static struct proto_ml_property *value_set(struct rt_arena *arena,
     return changed;
 }
 
-static void segments_write(const struct broker_offsets *self, struct managed_draft *draft) {
+static void segments_write(const struct broker_offsets *self, struct proto_ml_ledger *rows,
+                           size_t count, struct rt_arena *arena) {
     struct rt_buf text = {0};
-    for (size_t i = 0; i < draft->next.ledger_count; i++) {
-        struct proto_ml_ledger *ledger = &draft->ledgers[i];
+    for (size_t i = 0; i < count; i++) {
+        struct proto_ml_ledger *ledger = &rows[i];
         const struct broker_ledger_span *span =
             broker_ledger_list_find(broker_offsets_spans(self), ledger->ledger);
         rt_buf_clear(&text);
         if (span) broker_segments_encode(&self->segments, span, &text);
         if (!text.size) continue;
-        ledger->properties = value_set(draft->arena, ledger->properties, &ledger->property_count,
-                                       rt_buf_bytes(&text));
+        ledger->properties =
+            value_set(arena, ledger->properties, &ledger->property_count, rt_buf_bytes(&text));
     }
     rt_buf_fini(&text);
 }
@@ -133,7 +167,7 @@ static bool record_edit(struct managed_op *op, struct managed_draft *draft) {
     next->properties =
         value_set(draft->arena, next->properties, &next->property_count, rt_buf_bytes(&text));
     rt_buf_fini(&text);
-    segments_write(self, draft);
+    segments_write(self, draft->ledgers, next->ledger_count, draft->arena);
     return true;
 }
 
@@ -150,4 +184,50 @@ void broker_offsets_save_start(struct broker_offsets *self, struct broker_offset
     save->op = (struct managed_op){0};
     broker_topic_hold(self->part.topic);
     managed_ledger_change(self->part.topic->log, &save->op, record_edit, on_written);
+}
+
+// PAGES that were made before their entries were counted
+
+struct page_save {
+    struct managed_op op;
+    struct broker_offsets *offsets;
+    int64_t ledger;
+    void (*done)(void *offsets, rt_err err);
+};
+
+static bool page_edit(struct managed_op *op, struct managed_draft *draft) {
+    const struct page_save *save = rt_container_of(op, struct page_save, op);
+    const struct broker_page *page = managed_ledger_page(draft->owner, save->ledger);
+    struct proto_ml_ledger *rows = page ? managed_draft_page_rows(draft, page) : NULL;
+    if (!rows) return false;
+    segments_write(save->offsets, rows, page->count, draft->arena);
+    managed_draft_page_replace(draft, page, rows);
+    return true;
+}
+
+static void on_page_written(struct managed_op *op, rt_err err) {
+    struct page_save *save = rt_container_of(op, struct page_save, op);
+    struct broker_topic *topic = save->offsets->part.topic;
+    if (!err) save->offsets->noted_from = save->ledger;
+    save->done(save->offsets, err);
+    rt_free(save);
+    broker_topic_drop(topic);
+}
+
+bool broker_offsets_page_save(struct broker_offsets *self,
+                              void (*done)(void *offsets, rt_err err)) {
+    struct broker_topic *topic = self->part.topic;
+    const struct broker_directory *directory = managed_ledger_directory(topic->log);
+    for (size_t i = directory->count; i--;) {
+        const struct broker_page *page = &directory->pages[i];
+        if (page->offsets.are_known || page->last_ledger >= self->noted_from) continue;
+        if (managed_page_before(topic->log, page) < broker_segments_begin(&self->segments).ordinal)
+            return false;
+        struct page_save *save = RT_NEW(struct page_save);
+        *save = (struct page_save){.offsets = self, .ledger = page->last_ledger, .done = done};
+        broker_topic_hold(topic);
+        managed_ledger_change(topic->log, &save->op, page_edit, on_page_written);
+        return true;
+    }
+    return false;
 }

@@ -28,4 +28,10 @@ struct broker_offsets_save {
 };
 void broker_offsets_save_start(struct broker_offsets *self, struct broker_offsets_save *save);
 
+// Returns the text of a ledger's segments.
+struct rt_bytes broker_offsets_row_text(const struct proto_ml_ledger *row);
+// Writes the segments into the newest page that lacks them, if all its entries are counted by now.
+// Returns false, and does not call `done`, if there is no such page.
+bool broker_offsets_page_save(struct broker_offsets *self, void (*done)(void *offsets, rt_err err));
+
 #endif

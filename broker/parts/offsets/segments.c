@@ -67,6 +67,16 @@ void broker_segments_prepend(struct broker_segments *segments, struct broker_seg
     broker_segments_fini(earlier);
 }
 
+void broker_segments_replace(struct broker_segments *segments, size_t index,
+                             const struct broker_segments *finer) {
+    assert(index < segments->count && finer->count);
+    room_reserve(segments, finer->count);
+    struct broker_segment *at = segments->items + index;
+    memmove(at + finer->count, at + 1, (segments->count - index - 1) * sizeof(*at));
+    memcpy(at, finer->items, finer->count * sizeof(*at));
+    segments->count += finer->count - 1;
+}
+
 void broker_segments_trim(struct broker_segments *segments, uint64_t ordinal) {
     size_t gone = 0;
     while (gone < segments->count && segments->items[gone].end.ordinal <= ordinal) gone++;

@@ -25,6 +25,7 @@ struct broker_segment {
     struct broker_offset_point begin, end;
     int64_t timestamp_bound;  // none of its records is later
     bool is_counted;          // its entries have no stamps
+    bool is_summary;          // of a whole page of ledgers, of which `ledger` is the last (paged.h)
 };
 
 // Each segment begins where the one before it ends.
@@ -45,6 +46,9 @@ void broker_segments_end_at(struct broker_segments *segments, int64_t offset);
 void broker_segments_shift(struct broker_segments *segments, int64_t distance);
 // `earlier` must end where `segments` begin. It is left empty.
 void broker_segments_prepend(struct broker_segments *segments, struct broker_segments *earlier);
+// Puts `finer` in place of the segment at `index`.
+void broker_segments_replace(struct broker_segments *segments, size_t index,
+                             const struct broker_segments *finer);
 // Removes the segments up to this ordinal.
 void broker_segments_trim(struct broker_segments *segments, uint64_t ordinal);
 // Returns the index of the first segment that ends behind both members of `point`, or `count`.

@@ -42,6 +42,11 @@ struct broker_offsets {
     bool is_unrecorded;
     bool wants_save, trims_after_save;
 
+    // Pages of ledgers (paged.h).
+    bool has_counted_pages;  // the summary of one with counted entries may be left
+    bool is_at_page;         // one is being read or written
+    int64_t noted_from;      // pages from this ledger on have been given their segments
+
     // For the timestamp bounds of stamps: the entries that are stored in the current ledger, and
     // two generations of entries that are being stored.
     int64_t stored_ledger, stored_timestamp;

@@ -4,6 +4,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/paged.h"
 #include "broker/parts/offsets/recount.h"
 #include "broker/parts/offsets/state.h"
 
@@ -248,7 +249,7 @@ static const struct broker_segment *segment_enter(struct broker_offset_walk *wal
     bool is_placed = walk->place.is_set && walk->place.compacted_ledger == IN_LOG;
     if (walk->from.ordinal > passed) passed = walk->from.ordinal;
     if (is_placed && point->ordinal > passed) passed = point->ordinal;
-    broker_segments_trim(segments, broker_ledger_list_first(broker_offsets_spans(offsets)));
+    broker_offsets_forget_trimmed(offsets);
     size_t i =
         broker_segments_find(segments, (struct broker_offset_point){passed, walk->from.offset});
     while (i < segments->count && walk->timestamp_min &&
@@ -335,6 +336,18 @@ static void read_start(struct broker_walk_read *step, uint64_t last, size_t size
     assert(is_started);
 }
 
+// The search has begun in a whole page, and goes on in one of its segments.
+static void on_refined(void *context, rt_err err) {
+    struct broker_walk_read *step = context;
+    struct broker_offset_walk *walk = step->walk;
+    const struct broker_segments *segments = &broker_offsets_of(walk->topic)->segments;
+    size_t i =
+        broker_segments_find(segments, (struct broker_offset_point){walk->place.point.ordinal, -1});
+    if (!err && i < segments->count && walk->high.ordinal > segments->items[i].end.ordinal)
+        walk->high = segments->items[i].end;
+    step_end(step, walk->topic->state == BROKER_TOPIC_READY ? err : RT_EAGAIN);
+}
+
 bool broker_offset_walk_step(struct broker_offset_walk *walk, uint64_t last, size_t size_max) {
     const struct broker_compaction *compaction =
         walk->reads_compacted ? compaction_of(walk->topic) : NULL;
@@ -352,6 +365,9 @@ bool broker_offset_walk_step(struct broker_offset_walk *walk, uint64_t last, siz
     walk->read->walk = walk;
     walk->read->horizon = horizon;
     if (segment) walk->read->segment = *segment;
-    read_start(walk->read, last, size_max);
+    if (segment && segment->is_summary)
+        broker_offsets_refine(broker_offsets_of(walk->topic), segment, on_refined, walk->read);
+    else
+        read_start(walk->read, last, size_max);
     return true;
 }

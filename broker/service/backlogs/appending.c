@@ -9,6 +9,7 @@
 
 #include "broker/service/backlogs/state.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/pages/rows.h"
 #include "broker/topic/entry_properties.h"
 #include "runtime/accounts/quota.h"
 
@@ -139,6 +140,11 @@ static uint64_t last_off_bookies(const struct broker_backlog *self) {
             return broker_ordinal_upto(
                 backlog_spans(self),
                 (struct proto_ml_position){info->ledgers[i].ledger, INT64_MAX});
+    }
+    const struct broker_directory *directory = managed_ledger_directory(self->topic->log);
+    for (size_t i = directory->count; i-- > 0;) {
+        if (directory->pages[i].offloaded_bytes)
+            return managed_page_end(self->topic->log, &directory->pages[i]);
     }
     return 0;
 }

@@ -52,12 +52,9 @@ static void absence_end(const struct managed_read *read) {
 }
 
 static bool is_offloaded(const struct managed_read *read) {
-    const struct proto_ml_info *info = managed_ledger_stored(read->ledger);
     int64_t id = broker_position_of(&read->ledger->ledger_list, read->first).ledger;
-    for (size_t i = 0; i < info->ledger_count; i++) {
-        if (info->ledgers[i].ledger == id) return info->ledgers[i].offload.complete;
-    }
-    return false;
+    const struct proto_ml_ledger *row = managed_ledger_row(read->ledger, id);
+    return row ? row->offload.complete : managed_ledger_page(read->ledger, id) != NULL;
 }
 
 rt_err managed_absence_judge(struct managed_read *read, rt_err err) {

@@ -82,7 +82,11 @@ void managed_cursor_encode(struct managed_cursor *cursor, bool in_record) {
     rt_arena_clear(&cursor->arena);
     rt_buf_clear(&cursor->bytes);
     // A bitmap for each dropped ledger would grow without end.
-    if (form == BROKER_ACKS_BITS) managed_ledger_list_kept(cursor->ledger, &kept);
+    if (form == BROKER_ACKS_BITS) {
+        bool is_long = managed_ledger_directory(cursor->ledger)->count;
+        managed_ledger_list_kept(cursor->ledger, cursor->acks.done,
+                                 is_long ? last_touched(&cursor->acks) : UINT64_MAX, &kept);
+    }
     broker_acks_save(&cursor->acks, kept.items ? &kept : &cursor->ledger->ledger_list, form,
                      &cursor->arena, &acks);
     broker_ledger_list_fini(&kept);

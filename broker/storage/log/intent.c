@@ -13,7 +13,7 @@ enum { FOLDERS = 16 };
 struct managed_intent {
     struct meta_records *records;
     struct meta_record_op op;
-    char path[sizeof(MANAGED_INTENTS_PATH) + 24];
+    struct rt_buf path;
     size_t left;  // ledgers whose objects may exist
     unsigned holds;
     struct managed_ledger *owner;  // while the intent is being stored
@@ -36,13 +36,26 @@ bool managed_info_has_attempt(const struct proto_ml_info *info,
 
 // STORING
 
+static bool has_objects(const struct managed_ledger *ledger, const struct proto_ml_ledger *item) {
+    return item->has_offload && item->offload.has_uid_msb &&
+           managed_source_tiered(ledger->context, item);
+}
+
+// A whole page that the record drops is its own intent (pages/disposal.c).
 static void dropped_find(const struct managed_ledger *ledger, const struct proto_ml_info *next,
                          struct rt_buf *dropped) {
     const struct proto_ml_info *info = &ledger->info->info;
+    const struct managed_job_state *work = ledger->work;
+    for (size_t i = 0; i < work->removal_count; i++) {
+        const struct proto_ml_ledger *item = &work->removals[i].ledger;
+        if (has_objects(ledger, item) &&
+            broker_directory_find(&ledger->info->directory, item->ledger))
+            rt_buf_append(dropped, RT_BYTES(item, sizeof(*item)));
+    }
     for (size_t i = 0; i < info->ledger_count; i++) {
         const struct proto_ml_ledger *item = &info->ledgers[i];
-        if (item->has_offload && item->offload.has_uid_msb &&
-            managed_source_tiered(ledger->context, item) && !managed_info_has_attempt(next, item))
+        if (has_objects(ledger, item) && !managed_info_has_attempt(next, item) &&
+            !broker_directory_find(&work->directory, item->ledger))
             rt_buf_append(dropped, RT_BYTES(item, sizeof(*item)));
     }
 }
@@ -87,20 +100,35 @@ void managed_intent_store(struct managed_ledger *ledger, const struct proto_ml_i
                                       .owner = ledger,
                                       .intended = intended};
     uint64_t name = rt_random_u64(rt_loop_random(ledger->context->loop));
-    (void)snprintf(intent->path, sizeof(intent->path), MANAGED_INTENTS_PATH "/%x/%016" PRIx64,
-                   (unsigned)(name % FOLDERS), name);
+    rt_buf_print(&intent->path, MANAGED_INTENTS_PATH "/%x/%016" PRIx64, (unsigned)(name % FOLDERS),
+                 name);
     intent_encode(ledger, &dropped, &encoded);
-    meta_record_create(intent->records, &intent->op, rt_bytes_of(intent->path),
+    meta_record_create(intent->records, &intent->op, rt_buf_bytes(&intent->path),
                        rt_buf_bytes(&encoded), on_stored);
     rt_buf_fini(&dropped);
     rt_buf_fini(&encoded);
 }
 
+struct managed_intent *managed_intent_adopt(struct managed_ledger *ledger, struct rt_bytes path,
+                                            const struct proto_ml_info *dropped) {
+    struct managed_intent *intent = RT_NEW(struct managed_intent);
+    *intent = (struct managed_intent){.records = ledger->context->records, .holds = 1};
+    rt_buf_append(&intent->path, path);
+    for (size_t i = 0; i < dropped->ledger_count; i++)
+        intent->left += has_objects(ledger, &dropped->ledgers[i]);
+    return intent;
+}
+
 // ENDING
+
+static void intent_free(struct managed_intent *intent) {
+    rt_buf_fini(&intent->path);
+    rt_free(intent);
+}
 
 static void on_deleted(struct meta_record_op *op, rt_err err) {
     (void)err;  // then the collector deletes it
-    rt_free(rt_container_of(op, struct managed_intent, op));
+    intent_free(rt_container_of(op, struct managed_intent, op));
 }
 
 struct managed_intent *managed_intent_hold(struct managed_intent *intent) {
@@ -113,8 +141,8 @@ void managed_intent_drop(struct managed_intent *intent, bool has_erased) {
     assert(intent->left >= has_erased);
     intent->left -= has_erased;
     if (--intent->holds) return;
-    if (intent->left) return rt_free(intent);
-    meta_record_delete(intent->records, &intent->op, rt_bytes_of(intent->path), -1, on_deleted);
+    if (intent->left) return intent_free(intent);
+    meta_record_delete(intent->records, &intent->op, rt_buf_bytes(&intent->path), -1, on_deleted);
 }
 
 void managed_intent_end(struct managed_ledger *ledger) {

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "broker/storage/log/cursor_internal.h"
-#include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/pages/internal.h"
 
 #define CREATED RT_BYTES_LITERAL("geminga.created")
 #define TIMES RT_BYTES_LITERAL("geminga.times")  // "EARLIEST,LATEST"
@@ -35,11 +35,6 @@ static uint64_t date_read(struct rt_bytes text) {
         date = date * 10 + (uint64_t)(text.data[i] - '0');
     }
     return date;
-}
-
-static int id_compare(const void *key, const void *item) {
-    int64_t id = *(const int64_t *)key, other = ((const struct proto_ml_ledger *)item)->ledger;
-    return (id > other) - (id < other);
 }
 
 static struct rt_bytes property_of(const struct proto_ml_ledger *item, struct rt_bytes key) {
@@ -78,10 +73,13 @@ bool managed_ledger_times(const struct proto_ml_ledger *item, uint64_t *earliest
 }
 
 uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id) {
-    const struct proto_ml_info *info = managed_ledger_info(ledger);
-    if (!info->ledger_count) return 0;
-    const struct proto_ml_ledger *item =
-        bsearch(&id, info->ledgers, info->ledger_count, sizeof(*item), id_compare);
+    if (ledger->shadow) return 0;
+    const struct broker_page *page = managed_ledger_page(ledger, id);
+    if (page) {
+        const struct broker_table_line *line = managed_page_line(ledger, page, id);
+        return line ? line->date_ms : 0;
+    }
+    const struct proto_ml_ledger *item = managed_ledger_row(ledger, id);
     return item ? managed_ledger_date(item) : 0;
 }
 
@@ -92,10 +90,12 @@ int64_t managed_cursor_made_ms(const struct managed_cursor *cursor) {
 }
 
 int64_t managed_ledger_first_after(const struct managed_cursor *cursor) {
-    const struct proto_ml_info *info = managed_ledger_info(cursor->ledger);
-    for (size_t i = 0; cursor->made_ms > 0 && i < info->ledger_count; i++) {
-        if (managed_ledger_date(&info->ledgers[i]) > (uint64_t)cursor->made_ms + CLOCK_MARGIN_MS)
-            return info->ledgers[i].ledger;
+    const struct broker_ledger_list *spans = managed_ledger_spans(cursor->ledger);
+    for (size_t i = 0; cursor->made_ms > 0 && i < spans->count; i++) {
+        int64_t id = broker_ledger_list_at(spans, i)->ledger;
+        if (managed_ledger_date_of(cursor->ledger, id) >
+            (uint64_t)cursor->made_ms + CLOCK_MARGIN_MS)
+            return id;
     }
     return -1;
 }

@@ -1,5 +1,5 @@
 // The end of a managed ledger: closed by its broker, or lost to another one.
-#include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/pages/internal.h"
 #include "runtime/log.h"
 
 // LOSING THE TOPIC
@@ -43,6 +43,8 @@ static void managed_free(struct managed_ledger *ledger) {
     managed_read_cache_clear(ledger, false);  // it is counted through the tail
     managed_tail_fini(&ledger->tail);
     managed_tenant_leave(ledger);
+    managed_page_cache_clear(ledger, false);
+    managed_pages_free(ledger);
     managed_info_free(ledger->info);
     broker_ledger_list_fini(&ledger->ledger_list);
     managed_job_state_free(ledger);
@@ -58,6 +60,7 @@ void managed_close_lost(struct managed_ledger *ledger) {
         managed_handle_release(ledger->current);
         ledger->current = NULL;
     }
+    if (!managed_disposal_end(ledger)) return;
     if (!managed_deletions_end(ledger) || !managed_handles_close(ledger)) return;
     if (!managed_shadow_end(ledger)) return;
     if (ledger->closed) rt_defer(ledger->context->loop, ledger->closed);

@@ -63,11 +63,11 @@ static void erase_again(struct rt_timer *timer) {
 }
 
 static void delete_from(struct managed_ledger *owner, const struct managed_source_kind *source,
-                        const struct proto_ml_ledger *ledger) {
+                        const struct proto_ml_ledger *ledger, struct managed_intent *intent) {
     struct deletion *deletion = RT_NEW(struct deletion);
     deletion->owner = owner;
     deletion->source = source;
-    if (source != &managed_bookies) deletion->intent = managed_intent_hold(owner->work->intent);
+    deletion->intent = managed_intent_hold(intent);
     deletion->ledger = managed_source_copy(&deletion->arena, ledger);
     deletion->erase = (struct managed_source_erase){.context = owner->context,
                                                     .ledger = &deletion->ledger,
@@ -91,14 +91,15 @@ static void remaining_object_log(const struct managed_ledger *owner,
                 msb >> 16 & 0xffff, msb & 0xffff, lsb >> 48, lsb & 0xffffffffffff, ledger->ledger);
 }
 
-void managed_delete(struct managed_ledger *owner, const struct managed_removal *removals) {
-    const struct proto_ml_ledger *ledger = &removals->ledger;
+void managed_delete_under(struct managed_ledger *owner, const struct managed_removal *removal,
+                          struct managed_intent *intent) {
+    const struct proto_ml_ledger *ledger = &removal->ledger;
     const struct managed_source_kind *tiered = managed_source_tiered(owner->context, ledger);
     managed_handles_forget(owner, ledger->ledger);
-    delete_from(owner, &managed_bookies, ledger);
-    if (removals->stays_offloaded || !ledger->has_offload || !ledger->offload.has_uid_msb) return;
+    if (!removal->spares_bookies) delete_from(owner, &managed_bookies, ledger, NULL);
+    if (removal->stays_offloaded || !ledger->has_offload || !ledger->offload.has_uid_msb) return;
     if (tiered)
-        delete_from(owner, tiered, ledger);
+        delete_from(owner, tiered, ledger, intent);
     else
         remaining_object_log(owner, ledger);
 }

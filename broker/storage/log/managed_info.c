@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "broker/names.h"
-#include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/pages/internal.h"
 
 enum { INFO_CHUNK_MIN = 256 };
 
@@ -21,17 +21,15 @@ rt_err managed_info_decode(struct rt_bytes bytes, const char *name,
     if (!bytes.size) return RT_OK;
     struct managed_info *info = RT_NEW(struct managed_info);
     info->arena.chunk_size = 2 * bytes.size + INFO_CHUNK_MIN;
-    struct rt_bytes record;
-    rt_err err = broker_record_decompress(rt_arena_copy(&info->arena, bytes), &info->arena, &record,
-                                          &info->compression);
-    if (!err) err = proto_pb_decode(&proto_ml_info_message, record, &info->arena, &info->info);
-    for (size_t i = 1; !err && i < info->info.ledger_count; i++) {
-        if (info->info.ledgers[i].ledger <= info->info.ledgers[i - 1].ledger) err = RT_EPROTO;
-    }
-    if (err) {
+    struct broker_record record;
+    if (broker_record_decode(rt_arena_copy(&info->arena, bytes), &info->arena, &record)) {
         managed_info_free(info);
         return rt_why_set(why, RT_ECORRUPT, "cannot decode the managed ledger record of %s", name);
     }
+    info->info = record.info;
+    info->directory = record.directory;
+    info->compression = record.compression;
+    info->size = record.size;
     *result = info;
     return RT_OK;
 }
@@ -49,7 +47,7 @@ static struct rt_bytes property_of(const struct proto_ml_info *info, const char 
 static void foreign_ledgers_drop(const struct managed_info *info) {
     struct managed_info *own = (struct managed_info *)info;
     if (info == &nothing || !property_of(&info->info, BROKER_SHADOW_SOURCE).size) return;
-    own->info.ledger_count = 0;
+    own->info.ledger_count = own->directory.count = 0;
     own->info.has_terminated = false;
 }
 
@@ -60,6 +58,7 @@ rt_err managed_info_load(struct managed_ledger *ledger, struct rt_bytes bytes, s
     foreign_ledgers_drop(info);
     managed_info_free(ledger->info);
     ledger->info = info;
+    ledger->is_page_due = managed_paging_due(ledger) > 0;
     return RT_OK;
 }
 
@@ -136,8 +135,7 @@ void managed_job_end(struct managed_ledger *ledger) {
 // next write: see managed_mirror.c.
 #define MIRROR RT_BYTES_LITERAL("geminga.mirror")
 
-// A property of a ledger behind which thinning has dropped the next one.
-#define BEFORE_GAP RT_BYTES_LITERAL("geminga.beforeGap")
+#define BEFORE_GAP RT_BYTES_LITERAL(BROKER_BEFORE_GAP_KEY)
 
 static bool ledger_has(const struct proto_ml_ledger *item, struct rt_bytes key) {
     for (size_t i = 0; i < item->property_count; i++) {
@@ -224,22 +222,30 @@ void managed_draft_end(struct managed_draft *draft) {
 void managed_draft_begin(struct managed_ledger *ledger, struct managed_draft *draft) {
     *draft = (struct managed_draft){.owner = ledger, .next = ledger->info->info};
     draft->next.ledgers = draft->ledgers = ledgers_copy(ledger, &draft->next);
-    draft->arena = &ledger->work->arena;
+    struct managed_job_state *work = ledger->work;
+    draft->arena = &work->arena;
+    work->directory = ledger->info->directory;
+    work->created_count = 0;
+    work->block = (struct broker_table_block){0};
+    work->wanted = NULL;
     if (ledger->has_closed) managed_draft_end(draft);
 }
 
 void managed_draft_delete(struct managed_draft *draft, const struct proto_ml_ledger *ledger,
                           bool stays_offloaded) {
     struct managed_job_state *work = draft->owner->work;
-    work->removals[work->removal_count++] = (struct managed_removal){*ledger, stays_offloaded};
+    work->removals[work->removal_count++] =
+        (struct managed_removal){*ledger, .stays_offloaded = stays_offloaded};
 }
 
-void managed_trimmed_remove(struct managed_ledger *ledger, const struct proto_ml_info *info) {
+void managed_trimmed_remove(struct managed_ledger *ledger) {
+    const struct proto_ml_info *info = managed_ledger_stored(ledger);
+    const struct broker_directory *directory = managed_ledger_directory(ledger);
     struct broker_ledger_list *ledger_list = &ledger->ledger_list;
+    int64_t first = info->ledger_count ? info->ledgers[0].ledger : INT64_MAX;
+    if (directory->count) first = directory->pages[0].first_ledger;
     size_t gone = 0;
-    while (gone < ledger_list->count &&
-           (!info->ledger_count ||
-            broker_ledger_list_at(ledger_list, gone)->ledger < info->ledgers[0].ledger))
+    while (gone < ledger_list->count && broker_ledger_list_at(ledger_list, gone)->ledger < first)
         gone++;
     broker_ledger_list_trim(ledger_list, gone);
 }
@@ -251,9 +257,14 @@ static void on_written(struct meta_record_op *op, rt_err err) {
         ledger->version = op->version;
         ledger->has_closed = false;
         for (size_t i = 0; i < work->removal_count; i++) managed_delete(ledger, &work->removals[i]);
+        managed_pages_dispose(ledger, &ledger->info->directory, &work->directory);
+        if (work->block.lines.size) {
+            managed_block_add(ledger, &work->block);
+            ledger->pages->next_paging_ns = 0;
+        }
         err = managed_info_load(ledger, rt_buf_bytes(&work->next), NULL);
         assert(!err);  // we encoded it
-        managed_trimmed_remove(ledger, managed_ledger_stored(ledger));
+        managed_trimmed_remove(ledger);
     }
     managed_intent_end(ledger);
     work->written(ledger, err);
@@ -281,6 +292,7 @@ void managed_draft_write(const struct managed_draft *draft,
     rt_buf_clear(&work->next);
     proto_pb_encode(&proto_ml_info_message, &draft->next, &w);
     broker_record_compress(&work->next, &ledger->options.record, ledger->info->compression);
+    broker_record_add_directory(&work->directory, &work->next);
     work->written = written;
     if (ledger->is_non_persistent) {
         rt_task_init(&work->write_skipped, non_persistent_written, "managed.write_skipped");

@@ -29,6 +29,8 @@
 
 #include "broker/storage/log/absence.h"
 #include "broker/storage/log/loading_reads.h"
+#include "broker/storage/log/pages/rows.h"
+#include "broker/storage/log/pages/table.h"
 #include "broker/storage/log/window.h"
 #include "meta/client/records_mount.h"
 #include "runtime/hash.h"
@@ -37,7 +39,9 @@
 struct managed_info {
     struct rt_arena arena;
     struct proto_ml_info info;
+    struct broker_directory directory;
     enum proto_ml_compression compression;  // of the stored record
+    size_t size;                            // likewise, without the directory
 };
 
 // An open ledger, for reads, writes or both.
@@ -106,6 +110,7 @@ enum managed_job {
 struct managed_removal {
     struct proto_ml_ledger ledger;
     bool stays_offloaded;  // deletes only the copy on the bookies
+    bool spares_bookies;   // these have deleted it before
 };
 
 // State of the job that is running: changes of the record and operations on a ledger.
@@ -119,12 +124,20 @@ struct managed_job_state {
     struct managed_removal *removals;
     size_t removal_count;
     struct managed_intent *intent;  // of the change that is being written; NULL: none
+    // The pages of the draft; the records to create before it; the block of a page that it adds.
+    struct broker_directory directory;
+    struct broker_built_page created[2];
+    unsigned created_count;
+    void (*on_created)(struct managed_ledger *ledger, rt_err err);
+    struct broker_table_block block;
+    const struct broker_page *wanted;  // the edit needs its rows; NULL: none
+    struct managed_page_fetch fetch;
     struct ledger_open open;
     struct ledger_op close;
     rt_err err;         // why there is no new ledger
     const char *step;   // that failed
     bool is_next_kept;  // the record may name the next ledger
-    // While opening: the record to be written, and the index of the ledger to be recovered next.
+    // The record to be written; while opening, the index of the ledger to be recovered next.
     struct managed_draft draft;
     size_t at;
 };
@@ -142,6 +155,8 @@ struct managed_ledger {
     int64_t made_zxid;  // tells it from the record of a later topic with the same name
 
     struct broker_ledger_list ledger_list;
+    struct managed_pages *pages;  // NULL: it has had none
+    bool is_page_due;
     struct managed_shadow *shadow;  // NULL: the topic has its own ledgers
 
     struct managed_tenant *tenant;  // NULL: none
@@ -227,7 +242,7 @@ void managed_info_free(const struct managed_info *info);
 // Makes this the record of a shadow topic. `source` is copied; NULL: nothing changes.
 void managed_info_add_source(struct managed_ledger *ledger, const char *source);
 // Removes the ledgers from the list that are not in the record any more.
-void managed_trimmed_remove(struct managed_ledger *ledger, const struct proto_ml_info *info);
+void managed_trimmed_remove(struct managed_ledger *ledger);
 // Whether the next owner has to recover this ledger although it is not the last one in the record.
 bool managed_info_is_unclosed(const struct proto_ml_ledger *item);
 // Whether the last ledger may hold only copies of entries of the one before it (managed_mirror.c).
@@ -262,13 +277,22 @@ void managed_probe_bookies(struct managed_handle *handle, int64_t entry);
 // of the job. The job has a hold on it.
 void managed_intent_store(struct managed_ledger *ledger, const struct proto_ml_info *next,
                           void (*intended)(struct managed_ledger *ledger));
+// Makes an intent of the record at `path`, which has these ledgers. The caller has a hold on it.
+struct managed_intent *managed_intent_adopt(struct managed_ledger *ledger, struct rt_bytes path,
+                                            const struct proto_ml_info *dropped);
 // Both accept NULL. The last hold deletes the intent if the objects of all its ledgers are erased.
 struct managed_intent *managed_intent_hold(struct managed_intent *intent);
 void managed_intent_drop(struct managed_intent *intent, bool has_erased);
 void managed_intent_end(struct managed_ledger *ledger);  // drops the job's hold
 
 // managed_delete.c
-void managed_delete(struct managed_ledger *owner, const struct managed_removal *removals);
+void managed_delete_under(struct managed_ledger *owner, const struct managed_removal *removal,
+                          struct managed_intent *intent);
+// The same under the intent of the running job.
+static inline void managed_delete(struct managed_ledger *owner,
+                                  const struct managed_removal *removal) {
+    managed_delete_under(owner, removal, owner->work->intent);
+}
 // Makes deletions that wait for their next attempt try for the last time. Those in tiered storage
 // go on alone. Returns whether all others have ended; otherwise ledger_run is called again then.
 bool managed_deletions_end(struct managed_ledger *ledger);

@@ -1,6 +1,6 @@
 // Jobs of a managed ledger, one at a time: a new ledger, changes of the topic's record, closing.
 // Appends continue meanwhile.
-#include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/pages/internal.h"
 
 static struct managed_op *op_of(struct rt_list *node) {
     return rt_container_of(node, struct managed_op, link);
@@ -31,6 +31,10 @@ static void change_end(struct managed_ledger *ledger, rt_err err) {
     managed_job_end(ledger);
 }
 
+static void deletion_end(struct managed_ledger *ledger) {
+    change_end(ledger, RT_OK);
+}
+
 static void on_record_deleted(struct meta_record_op *record, rt_err err) {
     struct managed_ledger *ledger =
         rt_container_of(record, struct managed_job_state, record)->owner;
@@ -38,8 +42,10 @@ static void on_record_deleted(struct meta_record_op *record, rt_err err) {
     for (size_t i = 0; i < info->ledger_count && !err; i++)
         managed_delete(ledger, &(struct managed_removal){.ledger = info->ledgers[i]});
     managed_intent_end(ledger);
-    if (!err) ledger->lost = RT_ECLOSED;
-    change_end(ledger, err);
+    if (err) return change_end(ledger, err);
+    ledger->lost = RT_ECLOSED;
+    managed_pages_dispose(ledger, &ledger->info->directory, &(struct broker_directory){0});
+    managed_disposal_drain(ledger, deletion_end);
 }
 
 static void record_delete(struct managed_ledger *ledger) {
@@ -51,19 +57,31 @@ static void record_delete(struct managed_ledger *ledger) {
     meta_record_change(ledger->context->records, record, &deletion, on_record_deleted);
 }
 
-static void change_run(struct managed_ledger *ledger, rt_err err) {
-    struct managed_op *op = ledger->op;
-    struct managed_draft draft;
+static void draft_write(struct managed_ledger *ledger, rt_err err) {
     if (err) return change_end(ledger, err);
-    (void)managed_job_state(ledger);
-    if (!op->edit) return managed_intent_store(ledger, &(struct proto_ml_info){0}, record_delete);
-    managed_draft_begin(ledger, &draft);
-    if (!op->edit(op, &draft) && !ledger->has_closed) return change_end(ledger, RT_OK);
-    managed_draft_write(&draft, change_end);
+    managed_draft_write(&ledger->work->draft, change_end);
 }
 
-static void change_start(struct managed_ledger *ledger) {
-    ledger->op = op_of(rt_list_pop_front(&ledger->ops));
+static void change_run(struct managed_ledger *ledger, rt_err err);
+
+static void on_page(struct managed_page_fetch *fetch, rt_err err) {
+    change_run(rt_container_of(fetch, struct managed_job_state, fetch)->owner, err);
+}
+
+static void change_run(struct managed_ledger *ledger, rt_err err) {
+    struct managed_op *op = ledger->op;
+    if (err) return change_end(ledger, err);
+    struct managed_job_state *work = managed_job_state(ledger);
+    if (!op->edit) return managed_intent_store(ledger, &(struct proto_ml_info){0}, record_delete);
+    managed_draft_begin(ledger, &work->draft);
+    bool has_changed = op->edit(op, &work->draft);
+    if (work->wanted) return managed_page_fetch(ledger, &work->fetch, work->wanted, on_page);
+    if (!has_changed && !ledger->has_closed) return change_end(ledger, RT_OK);
+    managed_pages_create(ledger, draft_write);
+}
+
+static void change_start(struct managed_ledger *ledger, struct managed_op *op) {
+    ledger->op = op;
     ledger->job = MANAGED_JOB_CHANGE;
     if (ledger->op->is_last)
         managed_current_close(ledger, change_run);
@@ -124,7 +142,10 @@ static void job_next(struct managed_ledger *ledger) {
     if (ledger->lost) return lost_run(ledger);
     if (needs_new_ledger(ledger) && !rt_timer_is_armed(&ledger->retry))
         return managed_rollover(ledger);
-    if (change_may_start(ledger)) return change_start(ledger);
+    if (change_may_start(ledger))
+        return change_start(ledger, op_of(rt_list_pop_front(&ledger->ops)));
+    struct managed_op *paging = managed_paging_begin(ledger);
+    if (paging) return change_start(ledger, paging);
     if (!close_may_start(ledger)) return;
     ledger->job = MANAGED_JOB_CLOSE;
     managed_current_close(ledger, managed_close_run);
@@ -133,6 +154,7 @@ static void job_next(struct managed_ledger *ledger) {
 static void ledger_run(struct rt_flush *flush) {
     struct managed_ledger *ledger = rt_container_of(flush, struct managed_ledger, run);
     if (managed_shadow_has_read_mirror(ledger)) managed_topic_lost(ledger, RT_ELOCKED);
+    managed_disposal_run(ledger);
     if (managed_append_run(ledger)) job_next(ledger);
 }
 

@@ -1,7 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/pages/internal.h"
 #include "runtime/log.h"
 
 static const char prefix[] = "/managed-ledgers/";
@@ -36,6 +36,7 @@ static void opened(struct managed_ledger *ledger, rt_err err) {
 
 static void spans_fill(struct managed_ledger *ledger) {
     const struct proto_ml_info *info = &ledger->info->info;
+    managed_pages_list(ledger, &ledger->info->directory);
     for (size_t i = 0; i < info->ledger_count; i++) {
         int64_t entries = info->ledgers[i].entries;
         broker_ledger_list_append(&ledger->ledger_list, info->ledgers[i].ledger,
@@ -159,7 +160,11 @@ static void recover_next(struct managed_ledger *ledger) {
                 ledger->options.recipe.password, LEDGER_RECOVER, recovered);
 }
 
-static void recover(struct managed_ledger *ledger) {
+static void recover(struct managed_ledger *ledger, rt_err err) {
+    if (err) {
+        rt_why_set(&ledger->opening->why, err, "reading the pages of %s", ledger->name);
+        return opened(ledger, err);
+    }
     struct managed_job_state *work = managed_job_state(ledger);
     managed_draft_begin(ledger, &work->draft);
     work->at = 0;
@@ -210,7 +215,9 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     ledger->version = op->version;
     ledger->made_zxid = op->made_zxid;
     managed_info_add_source(ledger, ledger->options.shadow_source);
-    if (!managed_shadow_begin(ledger, shadow_known)) recover(ledger);
+    if (managed_shadow_begin(ledger, shadow_known)) return;
+    if (!ledger->info->directory.count) return recover(ledger, RT_OK);
+    managed_tables_load(ledger, &ledger->info->directory, recover);
 }
 
 // A server that lags may lack a record that another broker has just created.

@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "broker/storage/log/ledger_dates.h"
-#include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/pages/internal.h"
 #include "broker/storage/log/thinning.h"
 
 // A shared read fetches at least SHARED_COUNT entries or SHARED_BYTES. Reads shrink as the tenant's
@@ -105,12 +105,15 @@ static void ledger_entries_take(struct managed_read *read) {
 }
 
 static struct proto_ml_ledger ledger_at(const struct managed_ledger *ledger, uint64_t ordinal) {
-    const struct proto_ml_info *info = managed_ledger_stored(ledger);
     int64_t id = broker_position_of(&ledger->ledger_list, ordinal).ledger;
-    for (size_t i = 0; i < info->ledger_count; i++) {
-        if (info->ledgers[i].ledger == id) return info->ledgers[i];
-    }
-    return (struct proto_ml_ledger){.ledger = id};
+    const struct proto_ml_ledger *row = managed_ledger_row(ledger, id);
+    return row ? *row : (struct proto_ml_ledger){.ledger = id};
+}
+
+// Returns the page that has the ledger's row, unless that is in memory.
+static const struct broker_page *page_lacking(const struct managed_ledger *ledger, int64_t id) {
+    const struct broker_page *page = managed_ledger_page(ledger, id);
+    return page && !managed_page_rows(ledger, page) ? page : NULL;
 }
 
 static struct proto_ml_ledger ledger_of(const struct managed_read *read) {
@@ -127,6 +130,13 @@ static bool next_source(struct managed_read *read, rt_err err, bool is_lost) {
     if (!is_lost && !read->doubt) read->doubt = err;
     if (err == RT_EUNREACHABLE && read->source != &managed_bookies)
         read->ledger->tiered_down_ms = managed_now_ms(read->ledger);
+    // The row has left memory during the read. Without it no source can show a loss.
+    if (page_lacking(read->ledger, ledger.ledger)) {
+        if (!read->doubt) read->doubt = RT_EUNREACHABLE;
+        if (read->is_second) return false;
+        read->source = NULL;
+        return read->is_second = true;
+    }
     // This broker cannot read the copy in tiered storage.
     if (!next && !read->doubt && ledger.offload.complete &&
         !managed_source_tiered(context, &ledger))
@@ -381,9 +391,43 @@ static bool row_suffices(struct managed_read *read, const struct proto_ml_ledger
     return read->suffices(read, &outline);
 }
 
+struct page_wait {
+    struct managed_page_fetch fetch;
+    struct managed_read *read;
+};
+
+static void on_page(struct managed_page_fetch *fetch, rt_err err) {
+    struct page_wait *wait = rt_container_of(fetch, struct page_wait, fetch);
+    struct managed_read *read = wait->read;
+    rt_free(wait);
+    if (err) return read_end_later(read, err);
+    read_restart(read);
+}
+
+static bool summary_suffices(struct managed_read *read, const struct broker_page *page) {
+    if (!read->suffices || !page->times.are_known) return false;
+    const struct managed_outline outline = {
+        .before = read->first - managed_page_before(read->ledger, page) - 1,
+        .behind = managed_page_end(read->ledger, page) - read->first,
+        .earliest_ms = page->times.earliest_ms,
+        .latest_ms = page->times.latest_ms,
+        .offsets = -1,
+        .offset = -1};
+    return read->suffices(read, &outline);
+}
+
+static void from_page(struct managed_read *read, const struct broker_page *page) {
+    if (summary_suffices(read, page)) return read_end_later(read, RT_OK);
+    struct page_wait *wait = RT_NEW(struct page_wait);
+    wait->read = read;
+    managed_page_fetch(read->ledger, &wait->fetch, page, on_page);
+}
+
 static void from_ledger(struct managed_read *read) {
     struct managed_ledger *ledger = read->ledger;
     struct proto_ml_ledger item = ledger_of(read);
+    const struct broker_page *page = page_lacking(ledger, item.ledger);
+    if (page) return from_page(read, page);
     if (row_suffices(read, &item)) return read_end_later(read, RT_OK);
     if (!read->source)
         read->source = managed_source_next(ledger->context, &item, NULL, prefers_bookies(ledger));
@@ -415,6 +459,7 @@ void managed_ledger_pause_tiered(struct managed_ledger *ledger, bool is_paused) 
 void managed_ledger_leave_tiered(struct managed_ledger *ledger) {
     ledger->has_left_tiered = true;
     managed_ledger_pause_tiered(ledger, false);
+    managed_page_fetches_cancel(ledger);
     rt_list_each (node, &ledger->handles)
         managed_handle_cancel(rt_container_of(node, struct managed_handle, link));
 }

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "broker/names.h"
-#include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/pages/internal.h"
 #include "runtime/log.h"
 
 enum { RETRY_MS = 1000 };
@@ -16,6 +16,7 @@ struct managed_shadow {
     struct rt_buf path;  // of the source topic's record; empty: the source has no valid name
     char *name;          // of its managed ledger
     const struct managed_info *source;  // that record; NULL: it does not exist
+    const struct managed_info *coming;  // its next version, while the tables are read
     struct rt_list adds;                // struct managed_add, in their order
     struct meta_record_op record;
     struct rt_arena arena;
@@ -34,6 +35,12 @@ const struct proto_ml_info *managed_ledger_stored(const struct managed_ledger *l
     return ledger->shadow->source ? &ledger->shadow->source->info : &none;
 }
 
+const struct broker_directory *managed_ledger_directory(const struct managed_ledger *ledger) {
+    static const struct broker_directory none;
+    if (!ledger->shadow) return &ledger->info->directory;
+    return ledger->shadow->source ? &ledger->shadow->source->directory : &none;
+}
+
 const char *managed_ledger_stored_name(const struct managed_ledger *ledger) {
     return ledger->shadow ? ledger->shadow->name : ledger->name;
 }
@@ -44,11 +51,10 @@ bool managed_ledger_is_shadow(const struct managed_ledger *ledger) {
 
 // THE LIST OF LEDGERS
 
-static bool info_has(const struct proto_ml_info *info, int64_t ledger) {
-    for (size_t i = 0; i < info->ledger_count; i++) {
-        if (info->ledgers[i].ledger == ledger) return true;
-    }
-    return false;
+static bool source_has(const struct managed_ledger *ledger, int64_t id) {
+    const struct broker_page *page = managed_ledger_page(ledger, id);
+    if (page) return managed_page_line(ledger, page, id);
+    return managed_ledger_row(ledger, id);
 }
 
 static const struct broker_ledger_span *span_last(const struct broker_ledger_list *list) {
@@ -78,12 +84,13 @@ void managed_shadow_learn(struct managed_ledger *ledger, struct proto_ml_positio
 static void list_follow(struct managed_shadow *self) {
     const struct proto_ml_info *info = managed_ledger_stored(self->owner);
     struct broker_ledger_list *list = &self->owner->ledger_list;
-    managed_trimmed_remove(self->owner, info);
+    managed_trimmed_remove(self->owner);
     const struct broker_ledger_span *last = span_last(list);
-    if (last && !info_has(info, last->ledger)) {
+    if (last && !source_has(self->owner, last->ledger)) {
         self->has_read_mirror |= last->entries && !self->known;
         broker_ledger_list_drop_empty(list);
     }
+    managed_pages_list(self->owner, managed_ledger_directory(self->owner));
     for (size_t i = 0; i < info->ledger_count; i++) {
         const struct proto_ml_ledger *item = &info->ledgers[i];
         last = span_last(list);
@@ -128,23 +135,24 @@ static void opening_go_on(struct managed_shadow *self) {
 // THE SOURCE TOPIC'S RECORD
 
 static rt_err source_take(struct managed_shadow *self, rt_err err) {
-    const struct managed_info *next = NULL;
-    if (err && err != RT_ENOTFOUND) return err;
-    if (!err) err = managed_info_decode(self->record.data, self->owner->name, &next, NULL);
-    if (err && err != RT_ENOTFOUND) return err;
+    const struct managed_info *next = self->coming;
+    self->coming = NULL;
+    if (err && err != RT_ENOTFOUND) {
+        managed_info_free(next);
+        return err;
+    }
     managed_info_free(self->source);
     self->source = next;
     if (!err || !self->known) list_follow(self);
     return err;
 }
 
-static void on_source(struct meta_record_op *op, rt_err err) {
-    struct managed_shadow *self = rt_container_of(op, struct managed_shadow, record);
+static void source_known(struct managed_ledger *ledger, rt_err err) {
+    struct managed_shadow *self = ledger->shadow;
     struct managed_events *events = self->owner->options.events;
     self->is_reading = false;
     if (self->is_ending) return managed_run_later(self->owner);
     err = source_take(self, err);
-    rt_arena_clear(&self->arena);
     if (self->known && err == RT_ENOTFOUND)
         rt_log_warn("managed", "the source of a shadow topic does not exist topic=%s source=%.*s",
                     self->owner->name, (int)self->path.size, (const char *)self->path.data);
@@ -158,6 +166,16 @@ static void on_source(struct meta_record_op *op, rt_err err) {
     if (self->reads_again) source_read(self);
     managed_run_later(self->owner);
     if (events && events->followed && !self->owner->is_closing) events->followed(events);
+}
+
+static void on_source(struct meta_record_op *op, rt_err err) {
+    struct managed_shadow *self = rt_container_of(op, struct managed_shadow, record);
+    struct managed_ledger *ledger = self->owner;
+    if (!err) err = managed_info_decode(op->data, ledger->name, &self->coming, NULL);
+    rt_arena_clear(&self->arena);
+    if (err || self->is_ending || !managed_tables_lack(ledger, &self->coming->directory))
+        return source_known(ledger, err);
+    managed_tables_load(ledger, &self->coming->directory, source_known);
 }
 
 static void source_read(struct managed_shadow *self) {
@@ -271,9 +289,11 @@ bool managed_shadow_end(struct managed_ledger *ledger) {
         rt_timer_cancel(&self->retry);
         meta_records_unwatch(ledger->context->records, &self->watch);
         if (self->is_reading) meta_record_cancel(&self->record);
+        managed_tables_cancel(ledger);
     }
     managed_shadow_run(ledger);
     if (self->is_reading || self->is_opening_last) return false;
+    managed_info_free(self->coming);
     managed_info_free(self->source);
     rt_buf_fini(&self->path);
     rt_free(self->name);

@@ -48,6 +48,21 @@ struct managed_size managed_ledger_size(const struct managed_ledger *ledger, siz
     return (struct managed_size){span ? span->entries : 0, bytes > 0 ? (uint64_t)bytes : 0};
 }
 
+// Within a page the estimate is from the average entry size of the page.
+static uint64_t paged_bytes_behind(const struct managed_ledger *ledger, uint64_t ordinal) {
+    const struct broker_directory *directory = managed_ledger_directory(ledger);
+    if (!directory->count) return 0;
+    int64_t id = broker_position_of(&ledger->ledger_list, ordinal + 1).ledger;
+    uint64_t sum = 0;
+    for (size_t i = directory->count; i-- && directory->pages[i].last_ledger >= id;) {
+        const struct broker_page *page = &directory->pages[i];
+        uint64_t before = page->first_ledger <= id ? managed_page_before(ledger, page) : ordinal;
+        uint64_t passed = ordinal > before ? ordinal - before : 0;
+        if (passed < page->entries) sum += page->bytes - page->bytes / page->entries * passed;
+    }
+    return sum;
+}
+
 uint64_t managed_ledger_bytes_behind(const struct managed_ledger *ledger, uint64_t ordinal) {
     const struct proto_ml_info *info = managed_ledger_stored(ledger);
     uint64_t sum = 0;
@@ -56,11 +71,11 @@ uint64_t managed_ledger_bytes_behind(const struct managed_ledger *ledger, uint64
             broker_ledger_list_find(&ledger->ledger_list, info->ledgers[i - 1].ledger);
         struct managed_size size = managed_ledger_size(ledger, i - 1);
         if (!span || !span->entries) continue;
-        if (span->before + span->entries <= ordinal) break;
+        if (span->before + span->entries <= ordinal) return sum;
         uint64_t before = ordinal > span->before ? ordinal - span->before : 0;
         sum += size.bytes - size.bytes / span->entries * before;
     }
-    return sum;
+    return sum + paged_bytes_behind(ledger, ordinal);
 }
 
 void managed_cursor_stats(const struct managed_cursor *cursor, struct managed_cursor_stats *stats) {

@@ -1,15 +1,16 @@
 // Deletes ledgers that consumers and retention need no more.
-#include "broker/storage/log/managed_internal.h"
 #include "broker/storage/log/managed_tail.h"
+#include "broker/storage/log/pages/internal.h"
 #include "broker/storage/log/thinning.h"
 
-static bool is_retained(const struct managed_options *options, const struct proto_ml_ledger *item,
-                        int64_t now_ms, int64_t left) {
-    bool is_old = options->retention_ms >= 0 && now_ms - item->closed_ms >= options->retention_ms;
+static bool is_retained(const struct managed_options *options, int64_t closed_ms, int64_t now_ms,
+                        int64_t left) {
+    bool is_old = options->retention_ms >= 0 && now_ms - closed_ms >= options->retention_ms;
     bool is_much = options->retention_bytes >= 0 && left >= options->retention_bytes;
     return !is_old && !is_much;
 }
 
+// Without the pages.
 static int64_t size_of(const struct managed_draft *draft) {
     const struct managed_ledger *ledger = draft->owner;
     // The record has 0 for the current ledger.
@@ -18,34 +19,63 @@ static int64_t size_of(const struct managed_draft *draft) {
     return size;
 }
 
-// Returns how many ledgers from the front can be deleted: no cursor needs them, and either their
-// retention time is over or the ledgers after them have at least retention_bytes. The last ledger
-// can be deleted only if it is closed.
-static size_t trim_count(const struct managed_op *op, const struct managed_draft *draft) {
-    const struct managed_ledger *ledger = draft->owner;
-    const struct proto_ml_info *info = &draft->next;
-    int64_t now_ms = (int64_t)managed_now_ms(ledger), left = size_of(draft);
-    size_t count = 0, count_max = info->ledger_count - (ledger->current && info->ledger_count);
+// Whether a ledger can be deleted: no cursor needs it, and either its retention time is over or the
+// ledgers after it, which have `left` bytes, have at least retention_bytes.
+static bool is_trimmable(const struct managed_op *op, const struct managed_ledger *ledger,
+                         int64_t id, int64_t closed_ms, int64_t left) {
+    const struct broker_ledger_span *span = broker_ledger_list_find(&ledger->ledger_list, id);
+    if (!span || span->before + span->entries > op->consumed) return false;
+    return op->ignores_retention ||
+           (op->discarded && span->before + span->entries <= op->discarded) ||
+           !is_retained(&ledger->options, closed_ms, (int64_t)managed_now_ms(ledger), left);
+}
+
+// Returns how many of the first rows can be deleted. `left` includes their bytes.
+static size_t trim_count(const struct managed_op *op, const struct managed_ledger *ledger,
+                         const struct proto_ml_ledger *rows, size_t count_max, int64_t left) {
+    size_t count = 0;
     for (; count < count_max; count++) {
-        const struct proto_ml_ledger *item = &info->ledgers[count];
-        const struct broker_ledger_span *span =
-            broker_ledger_list_find(&ledger->ledger_list, item->ledger);
-        if (!span || span->before + span->entries > op->consumed) break;
-        left -= item->size;
-        bool is_discarded = op->ignores_retention ||
-                            (op->discarded && span->before + span->entries <= op->discarded);
-        if (!is_discarded && is_retained(&ledger->options, item, now_ms, left)) break;
+        left -= rows[count].size;
+        if (!is_trimmable(op, ledger, rows[count].ledger, rows[count].closed_ms, left)) break;
     }
     return count;
 }
 
+// Only the page in which the trimming ends has to be read. Returns whether the draft has changed.
+static bool pages_trim(const struct managed_op *op, struct managed_draft *draft) {
+    const struct managed_ledger *ledger = draft->owner;
+    struct broker_directory *directory = &ledger->work->directory;
+    const size_t former_count = directory->count;
+    int64_t left = size_of(draft);
+    for (size_t i = 0; i < directory->count; i++) left += (int64_t)directory->pages[i].bytes;
+    for (; directory->count; directory->pages++, directory->count--) {
+        const struct broker_page *page = directory->pages;
+        const int64_t with_page = left;
+        left -= (int64_t)page->bytes;
+        if (is_trimmable(op, ledger, page->last_ledger, page->closed_ms, left)) continue;
+        if (!is_trimmable(op, ledger, page->first_ledger, page->first_closed_ms, with_page)) break;
+        const struct proto_ml_ledger *rows = managed_draft_page_rows(draft, page);
+        size_t count = rows ? trim_count(op, ledger, rows, page->count, with_page) : 0;
+        if (count == page->count) continue;
+        if (!count) break;
+        managed_draft_page_trim(draft, rows, count);
+        return true;
+    }
+    return directory->count < former_count;
+}
+
 static bool trim(struct managed_op *op, struct managed_draft *draft) {
-    size_t count = trim_count(op, draft);
+    const struct managed_ledger *ledger = draft->owner;
+    bool has_changed = pages_trim(op, draft);
+    if (ledger->work->directory.count) return has_changed;
+    // The last ledger can be deleted only if it is closed.
+    size_t closed = draft->next.ledger_count - (ledger->current && draft->next.ledger_count);
+    size_t count = trim_count(op, ledger, draft->ledgers, closed, size_of(draft));
     for (size_t i = 0; i < count; i++) managed_draft_delete(draft, &draft->ledgers[i], false);
     draft->ledgers += count;
     draft->next.ledgers = draft->ledgers;
     draft->next.ledger_count -= count;
-    return count > 0;
+    return has_changed || count > 0;
 }
 
 void managed_ledger_trim(struct managed_ledger *ledger, struct managed_op *op, uint64_t consumed,
@@ -58,6 +88,7 @@ void managed_ledger_discard(struct managed_ledger *ledger, struct managed_op *op
     *op = (struct managed_op){.consumed = consumed,
                               .discarded = discarded < consumed ? discarded : consumed};
     managed_caches_expire(ledger);
+    managed_page_cache_clear(ledger, true);
     managed_ledger_change(ledger, op, trim, done);
 }
 
@@ -74,7 +105,9 @@ static bool thin(struct managed_op *op, struct managed_draft *draft) {
     const struct managed_ledger *ledger = draft->owner;
     int64_t now_ms = (int64_t)managed_now_ms(ledger), left = size_of(draft);
     size_t count = draft->next.ledger_count, kept = 0;
-    uint64_t last_kept = 0;  // ordinal
+    const struct broker_directory *pages = &ledger->info->directory;  // which are never thinned
+    uint64_t last_kept =                                              // ordinal
+        pages->count ? managed_page_end(ledger, &pages->pages[pages->count - 1]) : 0;
     for (size_t i = 0; i < count; i++) {
         const struct proto_ml_ledger item = draft->ledgers[i];
         const struct broker_ledger_span *span =
@@ -82,11 +115,14 @@ static bool thin(struct managed_op *op, struct managed_draft *draft) {
         left -= item.size;
         if (i + MANAGED_UNTHINNED_LEDGERS < count && span &&
             span->before + span->entries <= thinning->last &&
-            !is_retained(&ledger->options, &item, now_ms, left) &&
+            !is_retained(&ledger->options, item.closed_ms, now_ms, left) &&
             !managed_ledger_is_tied(ledger, last_kept, span) &&
             thinning->is_consumed(thinning, span)) {
             managed_draft_delete(draft, &item, false);
-            if (kept) managed_draft_mark_gap(draft, kept - 1);
+            if (kept)
+                managed_draft_mark_gap(draft, kept - 1);
+            else
+                managed_draft_page_mark_gap(draft);
             continue;
         }
         draft->ledgers[kept++] = item;

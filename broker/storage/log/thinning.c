@@ -1,9 +1,7 @@
 // The ledgers that thinning has to keep, and the ledgers that it has dropped.
 #include "broker/storage/log/thinning.h"
 
-#include <stdlib.h>
-
-#include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/pages/internal.h"
 #include "runtime/mem.h"
 
 // TIES. Only ties between ledgers are noted, and overlapping ones are joined, so there is about one
@@ -47,14 +45,12 @@ bool managed_ledger_is_tied(const struct managed_ledger *ledger, uint64_t kept,
 // DROPPED LEDGERS: this owner has their ordinals, and the record has only ledgers before and behind
 // them.
 
-static int ledger_compare(const void *id, const void *item) {
-    int64_t a = *(const int64_t *)id, b = ((const struct proto_ml_ledger *)item)->ledger;
-    return (a > b) - (a < b);
-}
-
-static bool is_dropped(const struct proto_ml_info *info, int64_t id) {
+static bool is_dropped(const struct managed_ledger *ledger, int64_t id) {
+    const struct proto_ml_info *info = managed_ledger_stored(ledger);
+    const struct broker_page *page = managed_ledger_page(ledger, id);
+    if (page) return page->before_gap >= 0 && !managed_page_line(ledger, page, id);
     return info->ledger_count && id < info->ledgers[info->ledger_count - 1].ledger &&
-           !bsearch(&id, info->ledgers, info->ledger_count, sizeof(*info->ledgers), ledger_compare);
+           !managed_ledger_row(ledger, id);
 }
 
 uint64_t managed_ledger_thinned_upto(const struct managed_ledger *ledger, uint64_t ordinal) {
@@ -63,7 +59,7 @@ uint64_t managed_ledger_thinned_upto(const struct managed_ledger *ledger, uint64
         ordinal > broker_ledger_list_last(spans))
         return 0;
     int64_t id = broker_position_of(spans, ordinal).ledger;
-    if (!is_dropped(managed_ledger_stored(ledger), id)) return 0;
+    if (!is_dropped(ledger, id)) return 0;
     return broker_ordinal_upto(spans, (struct proto_ml_position){id, INT64_MAX});
 }
 
@@ -79,19 +75,29 @@ uint64_t managed_ledger_last_before_gap(const struct managed_ledger *ledger) {
         if (managed_info_is_before_gap(&info->ledgers[i]))
             return broker_ordinal_upto(managed_ledger_spans(ledger), end);
     }
+    const struct broker_directory *directory = managed_ledger_directory(ledger);
+    for (size_t i = directory->count; i--;) {
+        const struct proto_ml_position end = {directory->pages[i].before_gap, INT64_MAX};
+        if (end.ledger >= 0) return broker_ordinal_upto(managed_ledger_spans(ledger), end);
+    }
     return 0;
 }
 
-void managed_ledger_list_kept(const struct managed_ledger *ledger,
+void managed_ledger_list_kept(const struct managed_ledger *ledger, uint64_t first, uint64_t last,
                               struct broker_ledger_list *kept) {
     const struct broker_ledger_list *spans = managed_ledger_spans(ledger);
-    *kept =
-        (struct broker_ledger_list){.items = rt_alloc_zero(spans->count + 1, sizeof(*kept->items)),
-                                    .capacity = spans->count + 1,
-                                    .trimmed = spans->trimmed};
-    for (size_t i = 0; i < spans->count; i++) {
-        const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
-        if (!is_dropped(managed_ledger_stored(ledger), span->ledger))
-            kept->items[kept->count++] = *span;
+    struct rt_buf items = {0};
+    size_t at = 0;
+    if (spans->count)
+        at = (size_t)(broker_ledger_list_find(spans, broker_position_of(spans, first).ledger) -
+                      broker_ledger_list_at(spans, 0));
+    for (bool is_over = false; at < spans->count && !is_over; at++) {
+        const struct broker_ledger_span *span = broker_ledger_list_at(spans, at);
+        if (is_dropped(ledger, span->ledger)) continue;
+        rt_buf_append(&items, RT_BYTES(span, sizeof(*span)));
+        is_over = span->before + span->entries >= last;
     }
+    size_t count = items.size / sizeof(*kept->items);
+    *kept = (struct broker_ledger_list){
+        .items = (void *)items.data, .count = count, .capacity = count, .trimmed = spans->trimmed};
 }

@@ -43,7 +43,9 @@ static inline bool managed_ledger_has_gap_from(const struct managed_ledger *ledg
     uint64_t last = managed_ledger_last_before_gap(ledger);
     return last && last >= ordinal;
 }
-// Fills an empty list with the ledgers that were not dropped. Their ordinals may have gaps.
-void managed_ledger_list_kept(const struct managed_ledger *ledger, struct broker_ledger_list *kept);
+// Fills an empty list with the ledgers that were not dropped, from the one with the ordinal `first`
+// to the first one that reaches `last`. Their ordinals may have gaps.
+void managed_ledger_list_kept(const struct managed_ledger *ledger, uint64_t first, uint64_t last,
+                              struct broker_ledger_list *kept);
 
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/storage/log/ledger_dates.h"
+#include "broker/storage/log/pages/rows.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/offload/routes.h"
@@ -375,12 +376,13 @@ static void on_identified(struct offload_identities *identities, rt_err err) {
 
 static void attempt_new(struct offload_run *run) {
     struct offload_attempt *attempt = run->attempt;
+    const struct proto_ml_info places = managed_ledger_places(run->log, &attempt->arena);
     attempt->is_busy = true;
-    attempt->identities = (struct offload_identities){
-        .storage = run->context->offload,
-        .settings = run->settings,
-        .is_used = offload_folder_is_inherited(run->settings, managed_ledger_info(run->log)),
-        .done = on_identified};
+    attempt->identities =
+        (struct offload_identities){.storage = run->context->offload,
+                                    .settings = run->settings,
+                                    .is_used = offload_folder_is_inherited(run->settings, &places),
+                                    .done = on_identified};
     offload_identities_find(&attempt->identities);
 }
 

@@ -5,7 +5,7 @@
 
 #include "tests/sim/managed/user.h"
 
-enum { BUCKET_LEDGERS = 16 };
+enum { BUCKET_LEDGERS = 64 };
 
 struct bucket {
     struct bucket_object {

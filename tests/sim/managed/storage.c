@@ -7,6 +7,7 @@
 
 #include "bookie/client/archive.h"
 #include "broker/storage/log/intent.h"
+#include "broker/storage/log/pages/pages.h"
 #include "meta/client/records_mount.h"
 #include "meta/client/size_limit.h"
 #include "runtime/digest/crc32c.h"
@@ -286,6 +287,36 @@ void ledger_close(struct ledger *ledger, struct ledger_op *op, ledger_op_done_fn
 
 // DELETING
 
+static struct storage_record *record_of(const struct rt_buf *path);
+
+// Returns the ledgers of a topic's record, behind those of its pages.
+static struct proto_ml_info ledgers_all(const struct storage_record *topic,
+                                        struct rt_arena *arena) {
+    struct broker_record record;
+    struct rt_buf all = {0}, path = {0};
+    rt_err err = broker_record_decode(rt_buf_bytes(&topic->data), arena, &record);
+    for (size_t i = 0; !err && i < record.directory.count; i++) {
+        const struct broker_page *page = &record.directory.pages[i];
+        struct proto_ml_info rows = {0};
+        rt_buf_clear(&path);
+        broker_page_path(rt_bytes_of(topic->path + strlen("/managed-ledgers/")), BROKER_PAGE_ROWS,
+                         page->id, &path);
+        const struct storage_record *stored = record_of(&path);
+        if (!stored->is_there) the->broken = "a record names a page that does not exist";
+        if (stored->is_there)
+            err = broker_page_decode(rt_buf_bytes(&stored->data), page, arena, &rows);
+        rt_buf_append(&all, RT_BYTES(rows.ledgers, rows.ledger_count * sizeof(*rows.ledgers)));
+    }
+    assert(!err);
+    struct proto_ml_info info = record.info;
+    rt_buf_append(&all, RT_BYTES(info.ledgers, info.ledger_count * sizeof(*info.ledgers)));
+    info.ledgers = (const void *)rt_arena_copy(arena, rt_buf_bytes(&all)).data;
+    info.ledger_count = all.size / sizeof(*info.ledgers);
+    rt_buf_fini(&all);
+    rt_buf_fini(&path);
+    return info;
+}
+
 static bool record_names(const struct storage_record *record, int64_t id) {
     struct rt_arena arena = {0};
     struct proto_ml_info info = {0};
@@ -293,9 +324,9 @@ static bool record_names(const struct storage_record *record, int64_t id) {
     bool is_cursor = strstr(record->path, "/persistent/x/") != NULL, names = false;
     rt_err err = is_cursor ? proto_pb_decode(&proto_ml_cursor_message, rt_buf_bytes(&record->data),
                                              &arena, &cursor)
-                           : proto_pb_decode(&proto_ml_info_message, rt_buf_bytes(&record->data),
-                                             &arena, &info);
+                           : RT_OK;
     assert(!err);
+    if (!is_cursor) info = ledgers_all(record, &arena);
     for (size_t i = 0; i < info.ledger_count; i++) {
         const struct proto_ml_ledger *item = &info.ledgers[i];
         names |= item->ledger == id && !item->offload.bookkeeper_deleted;
@@ -318,7 +349,7 @@ void ledger_delete(struct ledger_client *client, struct ledger_op *op, int64_t i
     for (unsigned i = 0; i < STORAGE_RECORDS; i++) {
         const struct storage_record *record = &the->records[i];
         if (record->is_there && !strstr(record->path, MANAGED_INTENTS_PATH) &&
-            record_names(record, id))
+            !strstr(record->path, BROKER_PAGES_ROOT) && record_names(record, id))
             the->broken = "a ledger was deleted that a record names";
     }
     call_new(deleted, op, (void *)done, true)->id = id;
@@ -493,9 +524,7 @@ bool storage_last_recovery_has(const struct storage *storage, struct proto_ml_po
     for (unsigned i = 0; i < STORAGE_RECORDS; i++) {
         const struct storage_record *record = &storage->records[i];
         if (!is_topic(record)) continue;
-        rt_err err =
-            proto_pb_decode(&proto_ml_info_message, rt_buf_bytes(&record->data), &arena, &info);
-        assert(!err);
+        info = ledgers_all(record, &arena);
         break;
     }
     for (size_t i = 0; i < info.ledger_count && !has; i++) {

@@ -11,7 +11,7 @@
 
 #include "broker/storage/log/managed.h"
 
-enum { STORAGE_LEDGERS = 1024, STORAGE_RECORDS = 8, STORAGE_PATH_MAX = 100, STORAGE_BOOKIES = 3 };
+enum { STORAGE_LEDGERS = 1024, STORAGE_RECORDS = 64, STORAGE_PATH_MAX = 100, STORAGE_BOOKIES = 3 };
 
 struct storage_ledger {
     struct rt_buf *entries;

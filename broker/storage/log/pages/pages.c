@@ -126,6 +126,7 @@ static rt_err info_decode(struct rt_bytes stored, struct rt_arena *arena,
                           struct broker_record *record) {
     struct rt_bytes plain;
     const struct proto_ml_info *info = &record->info;
+    record->size = stored.size;
     if (broker_record_decompress(stored, arena, &plain, &record->compression) ||
         proto_pb_decode(&proto_ml_info_message, plain, arena, &record->info))
         return RT_ECORRUPT;

@@ -64,6 +64,7 @@ struct broker_record {
     struct proto_ml_info info;  // its ledgers are those behind the pages
     struct broker_directory directory;
     enum proto_ml_compression compression;
+    size_t size;  // as it was stored, without the directory
 };
 
 bool broker_record_has_pages(struct rt_bytes stored);

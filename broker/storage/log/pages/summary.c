@@ -171,7 +171,7 @@ void broker_record_build(const struct proto_ml_info *all, size_t page_ledgers, u
             broker_page_due(record, page_ledgers, broker_record_is_crowded(size, USUAL_SIZE_MAX));
         if (in_table == BROKER_TABLE_PAGES_MAX || (in_table && !count)) {
             made[built->count++] = (struct broker_built_page){
-                BROKER_PAGE_TABLE, table, broker_table_encode(blocks, in_table, arena)};
+                BROKER_PAGE_TABLE, table, broker_page_table_encode(blocks, in_table, arena)};
             in_table = 0;
         }
         if (!count) break;

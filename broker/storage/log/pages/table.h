@@ -13,21 +13,25 @@ struct broker_table_line {
 };
 
 struct broker_table_block {
-    int64_t last_ledger;  // identifies the page
+    int64_t last_ledger;      // identifies the page
+    uint64_t count, entries;  // of all its lines
     struct rt_bytes lines;
 };
 
 struct broker_table_block broker_block_make(const struct proto_ml_ledger *rows, size_t count,
                                             struct rt_arena *arena);
+// Whether the block has these many ledgers and entries from `first_ledger` on.
+bool broker_block_matches(const struct broker_table_block *block, int64_t first_ledger,
+                          uint64_t count, uint64_t entries);
 // Decodes the lines from `first_ledger` on, and returns their number, which is at most count_max.
 size_t broker_block_decode(const struct broker_table_block *block, int64_t first_ledger,
                            struct broker_table_line *lines, size_t count_max);
 
-struct rt_bytes broker_table_encode(const struct broker_table_block *blocks, size_t count,
-                                    struct rt_arena *arena);
-// Returns a reader for broker_table_next, which has failed if the table is damaged.
-struct rt_reader broker_table_open(struct rt_bytes stored);
+struct rt_bytes broker_page_table_encode(const struct broker_table_block *blocks, size_t count,
+                                         struct rt_arena *arena);
+// Returns a reader for broker_page_table_next, which has failed if the table is damaged.
+struct rt_reader broker_page_table_open(struct rt_bytes stored);
 // Returns false at the end.
-bool broker_table_next(struct rt_reader *r, struct broker_table_block *block);
+bool broker_page_table_next(struct rt_reader *r, struct broker_table_block *block);
 
 #endif
