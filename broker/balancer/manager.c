@@ -1,8 +1,10 @@
 #include "broker/balancer/manager.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "broker/balancer/history.h"
+#include "broker/cluster/owners/groups.h"
 #include "broker/cluster/placement/rounds.h"
 #include "broker/cluster/placement/shedding.h"
 #include "broker/cluster/placement/splitting.h"
@@ -100,7 +102,9 @@ static void on_moved(struct broker_load_request *request, int status) {
         struct broker_load_bundle *bundle = broker_load_bundle_get(cluster, move->bundle);
         rt_log_warn("broker", "a bundle was not moved bundle=%s from=%s to=%s status=%d",
                     move->bundle, move->from, move->to, status);
-        broker_load_not_moved(bundle, broker_load_member_find(cluster, move->from));
+        broker_load_not_moved(bundle, broker_load_member_find(cluster, move->from),
+                              broker_load_member_find(cluster, move->to),
+                              rt_loop_now(manager->loop));
     }
     move_free(move);
     manager->sending--;
@@ -157,7 +161,15 @@ static void move_begin(struct broker_load_manager *manager, struct broker_load_m
     broker_load_moved(planned, rt_loop_now(manager->loop));
 }
 
-// SPLITTING. The owner keeps both halves; they may move in the next rounds.
+// SPLITTING. The owner keeps all parts; they may move in the next rounds.
+
+// Returns a JSON array; NULL: the bundle is split in the middle.
+static const char *cuts_print(const struct broker_load_split *split, struct rt_arena *arena) {
+    const char *text = "";
+    for (unsigned i = 0; i < split->cut_count; i++)
+        text = rt_arena_print(arena, "%s%s%" PRIu32, text, i ? "," : "", split->cuts[i].at);
+    return split->cut_count ? rt_arena_print(arena, "[%s]", text) : NULL;
+}
 
 static void split_begin(struct broker_load_manager *manager, struct broker_load_split *planned) {
     struct rt_arena arena = {0};
@@ -167,13 +179,16 @@ static void split_begin(struct broker_load_manager *manager, struct broker_load_
                                       bundle->at->id, planned->reason);
     rt_log_info("broker", "load manager: %s", text);
     decision_keep(manager, text);
-    bundle->split_ns = rt_loop_now(manager->loop);
+    broker_load_split_begin(&peers_of(manager)->cluster, planned, rt_loop_now(manager->loop));
     move->manager = manager;
     move->bundle = rt_arena_text(&arena, rt_bytes_of(bundle->name));
     move->from = rt_arena_text(&arena, rt_bytes_of(bundle->at->id));
     move->request = (struct broker_load_request){
         .method = "PUT",
-        .path = rt_arena_print(&arena, "/admin/v2/namespaces/%s/split?unload=false", move->bundle),
+        .path = rt_arena_print(&arena, "/admin/v2/namespaces/%s/split?unload=false%s", move->bundle,
+                               planned->cut_count ? "&splitAlgorithmName=specified_positions_divide"
+                                                  : ""),
+        .body = cuts_print(planned, &arena),
         .done = on_moved};
     move->arena = arena;
     rt_list_push_back(&manager->queue, &move->link);
@@ -188,6 +203,10 @@ static void splits_begin(struct broker_load_manager *manager, struct rt_arena *a
 
 // PLANNING
 
+static size_t bundles_of(void *owners, const char *space) {
+    return broker_owners_bundles_of(owners, space);
+}
+
 static struct broker_load_plan plan_new(const struct broker_load_manager *manager,
                                         struct rt_arena *arena, struct broker_load_rounds *rounds) {
     struct broker_peers *peers = peers_of(manager);
@@ -195,7 +214,9 @@ static struct broker_load_plan plan_new(const struct broker_load_manager *manage
                                     .settings = manager->options.settings,
                                     .rules = &peers->rules,
                                     .now_ns = rt_loop_now(manager->loop),
-                                    .arena = arena};
+                                    .arena = arena,
+                                    .bundles_of = bundles_of,
+                                    .context = manager->options.owners};
     broker_load_rounds_plan(rounds, &plan);
     return plan;
 }
@@ -212,11 +233,13 @@ static void round_run(struct broker_load_manager *manager) {
     struct broker_load_cluster *cluster = &peers_of(manager)->cluster;
     broker_load_rounds_begin(&manager->rounds, cluster, manager->options.settings,
                              rt_loop_now(manager->loop));
-    if (manager->options.settings->splits) splits_begin(manager, &arena);
+    if (manager->options.settings->splits && !manager->rounds.is_quick)
+        splits_begin(manager, &arena);
     if (manager->options.settings->sheds && rt_list_is_empty(&manager->queue)) {
         const struct broker_load_plan plan = plan_new(manager, &arena, &manager->rounds);
         for (size_t i = 0; i < plan.count; i++)
             move_begin(manager, &plan.moves[i], is_first_of_source(&plan, i));
+        for (size_t i = 0; i < plan.split_count; i++) split_begin(manager, &plan.splits[i]);
     }
     rt_arena_fini(&arena);
     queue_run(manager);
@@ -267,6 +290,7 @@ json_t *broker_load_manager_explain(struct broker_load_manager *manager) {
     struct rt_arena arena = {0};
     struct broker_load_rounds rounds = manager->rounds;
     json_t *planned = json_array(), *decisions = json_array();
+    rounds.is_quick = false;
     const struct broker_load_plan plan = plan_new(manager, &arena, &rounds);
     for (size_t i = 0; i < plan.count; i++) {
         const struct broker_load_move *move = &plan.moves[i];

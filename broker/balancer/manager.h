@@ -1,6 +1,6 @@
 // The load manager of the leader: makes a plan once a minute and after a broker has joined, and
-// moves bundles by requests to their owners, as Pulsar's leader does. Brokers that are not the
-// leader do nothing here.
+// moves and splits bundles by requests to their owners, as Pulsar's leader does. Brokers that are
+// not the leader do nothing here.
 //
 // Loop: that of the owners.
 #ifndef GEMINGA_BROKER_BALANCER_MANAGER_H
@@ -14,6 +14,7 @@ struct broker_load_manager;
 // A request to the admin API of a broker.
 struct broker_load_request {
     const char *method, *path;                                      // the path has the query
+    const char *body;                                               // NULL: none
     struct broker_urls urls;                                        // of the broker
     void (*done)(struct broker_load_request *request, int status);  // 0: no answer
 };

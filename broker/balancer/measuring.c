@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/topic/sampled.h"
+
 // loadBalancerReportUpdateMinIntervalMillis. With very many topics a round takes milliseconds on
 // each loop, so it is repeated less often.
 enum { ROUND_MS = 5000, TOPICS_PER_MS = 4, TOPICS_AT_ONCE = 2000, STEP_MS = 1 };
@@ -41,7 +43,36 @@ static struct broker_load_stats *stats_of(const struct broker_bundle_place *plac
     return broker_range_has(&places[low - 1].range, name->full) ? &stats[low - 1] : NULL;
 }
 
-static void topic_add(const struct broker_topic *topic, struct broker_load_stats *stats) {
+static void spot_add(struct broker_measuring *measuring, const struct broker_load_stats *stats,
+                     const struct broker_name *name, double work) {
+    if (work <= 0) return;
+    const struct broker_load_spot spot = {.bundle = (uint32_t)(stats - measuring->stats),
+                                          .hash = broker_bundle_hash(name->full),
+                                          .work = work / measuring->seconds};
+    rt_buf_append(&measuring->spots, RT_BYTES((const uint8_t *)&spot, sizeof(spot)));
+}
+
+void broker_measuring_add(struct broker_measuring *measuring, const struct broker_name *name,
+                          double work) {
+    const struct broker_load_stats *stats =
+        stats_of(measuring->places, measuring->count, measuring->stats, name);
+    if (stats) spot_add(measuring, stats, name, work);
+}
+
+static double work_read(struct broker_traffic *traffic) {
+    if (!traffic) return 0;
+    union broker_sampled *sampled = broker_traffic_sampled(traffic);
+    double sum = broker_load_work((double)traffic->messages.count, (double)traffic->bytes.count);
+    return broker_load_meter_read(&sampled->topic.meter, sum + sampled->topic.work);
+}
+
+// The topics of the leader do not move with their bundle.
+static void topic_add(struct broker_measuring *measuring, const struct broker_topic *topic) {
+    double work = work_read(topic->in) + work_read(topic->out);
+    struct broker_load_stats *stats =
+        stats_of(measuring->places, measuring->count, measuring->stats, &topic->name);
+    if (!stats) return;
+    if (!broker_name_is_of_leader(&topic->name)) spot_add(measuring, stats, &topic->name, work);
     const struct broker_subscription *item = topic->subscriptions;
     uint64_t now_ns = rt_loop_now(topic->loop);
     stats->topics++;
@@ -57,6 +88,7 @@ static void topic_add(const struct broker_topic *topic, struct broker_load_stats
 
 static void round_end(struct broker_measuring *measuring) {
     rt_arena_clear(&measuring->arena);
+    rt_buf_fini(&measuring->spots);
     measuring->is_busy = false;
     if (measuring->closed) {
         rt_arena_fini(&measuring->arena);
@@ -75,9 +107,10 @@ static void usage_known(struct rt_work *work) {
                       &rt_loop_machine(measuring->loop)->budget, usage);
     measuring->before = measuring->now;
     measuring->before_ns = measuring->now_ns;
+    double pinned = broker_load_meter_read(&measuring->pinned, measuring->pinned_sum);
     if (!measuring->closed)
         broker_owners_measured(measuring->owners, usage, measuring->names, measuring->stats,
-                               measuring->count, 0);
+                               measuring->count, pinned / measuring->seconds);
     round_end(measuring);
 }
 
@@ -92,6 +125,9 @@ static void visits_over(struct rt_task *task) {
     struct broker_measuring *measuring = rt_container_of(task, struct broker_measuring, travel);
     measuring->topics = 0;
     for (size_t i = 0; i < measuring->count; i++) measuring->topics += measuring->stats[i].topics;
+    broker_load_spots_sum((void *)measuring->spots.data,
+                          measuring->spots.size / sizeof(struct broker_load_spot),
+                          measuring->stats);
     rt_work_submit(&measuring->reading, measuring->loop, usage_read, usage_known,
                    "broker.host_usage");
 }
@@ -108,10 +144,7 @@ static void visit_step(struct rt_timer *timer) {
     struct broker_measuring *measuring = rt_container_of(timer, struct broker_measuring, step);
     struct broker_walk *walk = &measuring->walk;
     for (unsigned i = 0; i < TOPICS_AT_ONCE && walk->next; i++, walk->next = walk->next->hh.next) {
-        if (walk->next->state != BROKER_TOPIC_READY) continue;
-        struct broker_load_stats *found =
-            stats_of(measuring->places, measuring->count, measuring->stats, &walk->next->name);
-        if (found) topic_add(walk->next, found);
+        if (walk->next->state == BROKER_TOPIC_READY) topic_add(measuring, walk->next);
     }
     if (walk->next) return rt_timer_after(timer, STEP_MS * RT_NS_PER_MS);
     broker_walk_end(measuring->shards[measuring->shard++], walk);
@@ -121,6 +154,7 @@ static void visit_step(struct rt_timer *timer) {
 static void visit(struct rt_task *task) {
     struct broker_measuring *measuring = rt_container_of(task, struct broker_measuring, travel);
     struct broker_topics *topics = measuring->shards[measuring->shard];
+    measuring->pinned_sum += measuring->visit(measuring, measuring->shard);
     measuring->walk.next = topics->items;
     broker_walk_add(topics, &measuring->walk);
     rt_timer_init(&measuring->step, topics->loop, visit_step, "broker.measuring");
@@ -152,6 +186,11 @@ static void fire(struct rt_timer *timer) {
         if (!place_read(measuring->names[i], place))
             place->space = rt_bytes_of(measuring->names[i]);
     }
+    uint64_t now_ns = rt_loop_now(measuring->loop);
+    measuring->seconds = (double)(now_ns - measuring->began_ns[0]) / RT_NS_PER_S;
+    measuring->began_ns[0] = measuring->began_ns[1];
+    measuring->began_ns[1] = now_ns;
+    measuring->pinned_sum = 0;
     measuring->shard = 0;
     measuring->is_busy = true;
     travel(measuring);
@@ -159,6 +198,7 @@ static void fire(struct rt_timer *timer) {
 
 void broker_measuring_open(struct broker_measuring *measuring, struct rt_loop *loop) {
     measuring->loop = loop;
+    measuring->began_ns[0] = measuring->began_ns[1] = rt_loop_now(loop);
     rt_timer_init(&measuring->timer, loop, fire, "broker.measuring");
     rt_timer_after(&measuring->timer, ROUND_MS * RT_NS_PER_MS);
 }

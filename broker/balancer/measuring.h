@@ -9,6 +9,7 @@
 #define GEMINGA_BROKER_BALANCER_MEASURING_H
 
 #include "broker/balancer/host_usage.h"
+#include "broker/cluster/placement/work.h"
 #include "broker/topic/topic.h"
 #include "runtime/work.h"
 
@@ -17,6 +18,9 @@ struct broker_measuring {
     struct broker_topics *const *shards;  // borrowed; one for each loop
     unsigned shard_count;
     double gigabits;  // loadBalancerOverrideBrokerNicSpeedGbps; 0: not set
+    // Called on the loop of each shard, once in a round. Adds the work that belongs to no topic by
+    // broker_measuring_add, and returns the sum of all work of the loop that was in no bundle.
+    double (*visit)(struct broker_measuring *measuring, unsigned shard);
 
     struct rt_loop *loop;  // private from here
     struct rt_timer timer;
@@ -30,6 +34,11 @@ struct broker_measuring {
     struct broker_load_stats *stats;
     size_t count;
     uint64_t topics;
+    struct rt_buf spots;   // struct broker_load_spot
+    uint64_t began_ns[2];  // of the last two rounds, the older one first
+    double seconds;        // since the older one, which is the time that meters cover
+    double pinned_sum;
+    struct broker_load_meter pinned;
     unsigned shard;
     struct broker_walk walk;  // over the topics of this shard
     struct rt_timer step;     // on its loop
@@ -38,6 +47,9 @@ struct broker_measuring {
 };
 
 void broker_measuring_open(struct broker_measuring *measuring, struct rt_loop *loop);
+// Within `visit`: adds the reading of a meter to the bundle of the topic `name`.
+void broker_measuring_add(struct broker_measuring *measuring, const struct broker_name *name,
+                          double work);
 void broker_measuring_close(struct broker_measuring *measuring, struct rt_task *closed);
 
 #endif

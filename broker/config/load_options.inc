@@ -12,7 +12,8 @@
     TIME("loadBalancerSheddingIntervalMinutes", load.shedding_min, "1", MINUTE, DYNAMIC,
          "Interval at which the leader of the brokers looks for bundles to move."),
     TIME("loadBalancerSheddingGracePeriodMinutes", load.hold_min, "30", MINUTE, DYNAMIC,
-         "Time for which a moved bundle stays with its new broker."),
+         "Time for which a moved bundle stays with its new broker. Up to 30, it may go earlier to a "
+         "broker that is new or empty."),
     TIME(
         "namespaceBundleUnloadingTimeoutMs", load.unload_ms, "60000", MS, DYNAMIC,
         "Longest time that a broker takes to close the topics of a bundle before other brokers may "
@@ -40,7 +41,8 @@
     BOOL("loadBalancerDistributeBundlesEvenlyEnabled", load.spreads_namespaces, "true", DYNAMIC,
          "Spread the bundles of each namespace evenly."),
     BOOL("loadBalancerAutoBundleSplitEnabled", load.splits, "true", DYNAMIC,
-         "Split bundles that exceed one of the following limits."),
+         "Split bundles that exceed one of the following limits, and busy ones so that each broker "
+         "can have a share."),
     INT("loadBalancerNamespaceBundleMaxTopics", load.bundle_topics_max, "1000", 1, INT32_MAX,
         DYNAMIC, "Maximum number of topics in a bundle."),
     INT("loadBalancerNamespaceBundleMaxSessions", load.bundle_sessions_max, "1000", -1, INT32_MAX,

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "broker/balancer/measuring.h"
+#include "broker/coordinators/transactions/coordinators.h"
+#include "broker/service/service.h"
 
 #define MINUTE_NS (60 * RT_NS_PER_S)
 #define MIB (1024.0 * 1024)
@@ -30,6 +32,7 @@ void broker_load_configure(const struct broker_config *config,
     settings->spreads_namespaces = load->spreads_namespaces;
     settings->shedding_ns = (load->shedding_min ? load->shedding_min : 1) * MINUTE_NS;
     settings->hold_ns = load->hold_min * MINUTE_NS;
+    settings->holds_yield = settings->hold_ns <= broker_load_defaults.hold_ns;
     settings->unload_ms = load->unload_ms;
     settings->weights[BROKER_LOAD_CPU] = fraction(load->weight_cpu);
     settings->weights[BROKER_LOAD_DIRECT_MEMORY] = fraction(load->weight_direct_memory);
@@ -52,6 +55,21 @@ void broker_load_configure(const struct broker_config *config,
     settings->namespace_bundles_max = (uint64_t)load->namespace_bundles_max;
     settings->report_ns_max = load->report_max_min * MINUTE_NS;
     settings->report_change = (double)load->report_percent / 100;
+}
+
+// WORK outside of topics
+
+static void coordinator_add(void *measuring, const struct broker_name *name, double work) {
+    broker_measuring_add(measuring, name, work);
+}
+
+static double shard_visit(struct broker_measuring *measuring, unsigned shard) {
+    const struct broker_balance *balance =
+        rt_container_of(measuring, struct broker_balance, measuring);
+    const struct broker_service *service = balance->options.services[shard];
+    struct txn_coordinators *coordinators = balance->options.shards[shard]->coordinators;
+    if (coordinators) txn_coordinators_measure(coordinators, coordinator_add, measuring);
+    return broker_load_work((double)service->pinned_messages, (double)service->pinned_bytes);
 }
 
 // REQUESTS to other brokers
@@ -84,6 +102,8 @@ static void request_send(void *context, struct broker_load_request *request) {
         .method = request->method,
         .url = rt_arena_text(&sent->arena, rt_bytes_of(url)),
         .path = rt_arena_text(&sent->arena, rt_bytes_of(request->path))};
+    if (request->body)
+        sent->peer.request_body = rt_arena_copy(&sent->arena, rt_bytes_of(request->body));
     rt_list_push_back(&balance->outgoing, &sent->link);
     broker_peer_request_send(&sent->peer, peers, balance->options.loop, &sent->arena);
 }
@@ -98,6 +118,7 @@ struct broker_balance *broker_balance_open(const struct broker_balance_options *
         (struct broker_measuring){.owners = options->owners,
                                   .shards = options->shards,
                                   .shard_count = options->shard_count,
+                                  .visit = shard_visit,
                                   .gigabits = fraction(options->config->load.nic_gigabits)};
     broker_measuring_open(&balance->measuring, options->loop);
     if (!options->peers) return balance;

@@ -23,6 +23,7 @@ struct broker_balance_options {
     const struct broker_peer_client
         *peers;                     // sends requests to other brokers; NULL: nothing is moved
     struct broker_topics **shards;  // taken over (rt_free); one for each loop
+    struct broker_service *const *services;  // borrowed; those of the shards
     unsigned shard_count;
 };
 struct broker_balance *broker_balance_open(const struct broker_balance_options *options);

@@ -119,6 +119,7 @@ void node_balance_open(struct broker_node *node) {
                                                    .config = node->config,
                                                    .peers = peers,
                                                    .shards = node_shards(node),
+                                                   .services = node->services,
                                                    .shard_count = node->part_count};
     node->balance = broker_balance_open(&options);
 }

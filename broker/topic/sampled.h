@@ -1,15 +1,18 @@
-// What the last sample of a topic or subscription has seen (broker/parts/trends). It is allocated
-// with the counters of traffic, so an idle topic has none.
+// What the last sample of a topic or subscription has seen (broker/parts/trends, and
+// broker/balancer). It is allocated with the counters of traffic, so an idle topic has none.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_SAMPLED_H
 #define GEMINGA_BROKER_TOPIC_SAMPLED_H
 
+#include "broker/cluster/placement/work.h"
 #include "broker/topic/stats.h"
 
 union broker_sampled {
     struct {
         uint64_t messages, bytes;
+        double work;  // done for the topic without an entry, such as by its state machine
+        struct broker_load_meter meter;
     } topic;
     struct {
         uint64_t progress;

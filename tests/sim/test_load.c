@@ -16,6 +16,7 @@ static struct {
 } requests[REQUESTS];
 static unsigned request_count, moves, seconds;
 static unsigned changed_at;  // in seconds: a bundle was moved, or the load has changed
+static unsigned joined_at;   // in seconds: a broker has started
 static unsigned long long current_seed;
 static unsigned moved_at[STAGE_BUNDLES];    // in seconds; 0: never
 static double (*load_of)(unsigned bundle);  // messages per second
@@ -36,6 +37,7 @@ static void booted(struct process *broker) {
     for (unsigned i = 0; i < request_count; i++) {  // those of its former life
         if (requests[i].leader == broker) requests[i].request = NULL;
     }
+    joined_at = seconds;
     broker->manager = broker_load_manager_open(broker->loop, &options);
 }
 
@@ -54,7 +56,7 @@ static void measure_act(struct process *broker) {
         cr_assert(broker_range_parse(strrchr(names[i], '/') + 1, &range));
         double load = load_of(bundle_at(range.low));
         stats[i] = (struct broker_load_stats){
-            .traffic = {.messages_in = load, .bytes_in = 200 * load}, .topics = 6};
+            .traffic = {.messages_in = load, .bytes_in = 200 * load}, .topics = 6, .work = load};
         usage[0].used += load / 100;
     }
     broker_owners_measured(broker->owners, usage, names, stats, count, 0);
@@ -89,7 +91,7 @@ static void carry_out(struct process *leader, struct broker_load_request *reques
     if (!rt_sim_is_running(brokers[from].node) || !rt_sim_is_running(brokers[to].node)) return;
     cr_assert(broker_range_parse(range, &act.range));
     unsigned bundle = bundle_at(act.range.low);
-    cr_expect(!moved_at[bundle] || seconds - moved_at[bundle] >= 1800,
+    cr_expect(!moved_at[bundle] || seconds - moved_at[bundle] >= 1800 || seconds - joined_at <= 61,
               "seed %llu: bundle %u moved twice", current_seed, bundle);
     moved_at[bundle] = changed_at = seconds;
     moves++;
@@ -178,7 +180,8 @@ Test(sim_load, a_broker_that_joins_an_idle_cluster_gets_bundles) {
     world_close(&world);
 }
 
-// Each hour other bundles are busy. carry_out() checks that none moves twice within 30 minutes.
+// Each hour other bundles are busy. carry_out() checks that none moves twice within 30 minutes,
+// except in the minute after a broker has joined.
 static double shifting(unsigned bundle) {
     return 10 + 10 * ((bundle * 7 + seconds / 3600 * 13) % 20);
 }

@@ -20,6 +20,8 @@ enum {
     VIEWS = 2,  // the first leader and its successor: brokers 0 and 1
     STEP_S = 5,
     HOLD_S = 1800,
+    SPREADING_S = 60,  // after a join, holds yield
+    RETRY_S = 32,      // by which a failed move may put off the join of its destination
     SHIFTING_S = 2 * 3600,
     STILL_S = HOLD_S + 600,  // without a move: no bundle is held any more, and none has to move
     SETTLING_S = 3 * STILL_S,
@@ -29,6 +31,7 @@ struct broker {
     char id[16];
     bool is_running;
     unsigned starts_s;  // if it is not running
+    unsigned new_until_s;
     unsigned report_s;  // when its next report arrives; 0: none is due
     struct broker_load_totals reported;
 };
@@ -89,7 +92,9 @@ static void measure(struct model *model, unsigned broker, struct measurement *ta
         double rate = model->bundles[i].rate * noise;
         taken->names[taken->count] = model->bundles[i].name;
         taken->stats[taken->count] = (struct broker_load_stats){
-            .traffic = {.messages_in = rate, .bytes_in = rate * model->message_bytes}, .topics = 6};
+            .traffic = {.messages_in = rate, .bytes_in = rate * model->message_bytes},
+            .topics = 6,
+            .work = rate};
         broker_load_totals_add(&taken->totals, &taken->stats[taken->count++]);
     }
     double cpu = 5 + taken->totals.messages * model->cpu_per_message;
@@ -125,6 +130,7 @@ static void broker_step(struct model *model, unsigned index) {
     struct measurement taken;
     if (!broker->is_running && model->now_s < broker->starts_s) return;
     bool has_to_report = !broker->is_running || broker->report_s == model->now_s;
+    if (!broker->is_running) broker->new_until_s = model->now_s + SPREADING_S;
     broker->is_running = true;
     if (!has_to_report && model->now_s % 30 >= STEP_S) return;
     measure(model, index, &taken);
@@ -156,24 +162,35 @@ static void broker_kill(struct model *model) {
         broker_load_cluster_leave(&model->views[i].cluster, broker->id, now_ns(model));
     for (unsigned i = 0; i < model->bundle_count; i++) {
         struct bundle *bundle = &model->bundles[i];
-        // If its source or its destination dies before a report shows a move, other brokers see a
-        // fail-over or nothing. They do not hold the bundle then.
-        if ((bundle->reporter == index) != (bundle->owner == index)) bundle->moved_s = 0;
+        // A hold ends with its broker. If the source dies before a report shows a move, other
+        // brokers see a fail-over, and do not hold the bundle.
+        if (bundle->reporter == index || bundle->owner == index) bundle->moved_s = 0;
         if (bundle->owner == index) bundle_place(model, bundle);
     }
 }
 
 // THE LEADER
 
+static bool is_spreading(const struct model *model) {
+    for (unsigned i = 0; i < BROKERS; i++) {
+        if (model->now_s < model->brokers[i].new_until_s) return true;
+    }
+    return false;
+}
+
 static void move_carry_out(struct model *model, struct broker_load_move *move) {
     struct bundle *bundle = model->bundles;
     while (strcmp(bundle->name, move->bundle->name) != 0) bundle++;
     broker_load_moved(move, now_ns(model));
-    if (model->now_s < SHIFTING_S && below(model, 20) == 0)
-        return broker_load_not_moved(move->bundle, move->from);
+    if (model->now_s < SHIFTING_S && below(model, 20) == 0) {
+        struct broker *to = &model->brokers[broker_of(model, move->to)];
+        if (model->now_s < to->new_until_s) to->new_until_s = model->now_s + RETRY_S + SPREADING_S;
+        return broker_load_not_moved(move->bundle, move->from, move->to, now_ns(model));
+    }
     cr_assert_eq(broker_of(model, move->from), bundle->owner, "seed %llu: %s is elsewhere",
                  model->seed, bundle->name);
-    cr_assert(!bundle->moved_s || model->now_s - bundle->moved_s >= HOLD_S,
+    cr_assert(!bundle->moved_s || model->now_s - bundle->moved_s >= HOLD_S || is_spreading(model) ||
+                  move->to->has.is_empty,
               "seed %llu: %s moved at %u s and at %u s", model->seed, bundle->name, bundle->moved_s,
               model->now_s);
     report_later(model, bundle->owner);
@@ -253,7 +270,7 @@ static void expect_even(const struct model *model, double part) {
                            model->seed, i, loads[i], mean);
 }
 
-Test(sim_load_decisions, ten_brokers_converge_and_no_bundle_moves_twice_within_its_hold_time,
+Test(sim_load_decisions, ten_brokers_converge_and_holds_yield_only_to_new_and_empty_brokers,
      .description = TEST_SEEDED) {
     static struct model model;
     static const uint64_t known[] = {849, 11779, 20760, 31012};

@@ -1,6 +1,8 @@
 // Anti-affinity groups of the namespaces that have bundles. They are in the same record as the
 // bundle ranges, so reading these is enough. They are read only by the leader, and by a broker that
 // has to place a bundle of a group itself.
+#include "broker/cluster/owners/groups.h"
+
 #include <string.h>
 
 #include "broker/cluster/owners/owners_internal.h"
@@ -64,4 +66,10 @@ bool owners_groups_know(struct broker_owners *owners, const char *bundle) {
         broker_bundle_ranges_known(&owners->bounds, rt_bytes_of(space->name));
     if (known) group_set(space, known->group);
     return !space->group || broker_owners_know_groups(owners);
+}
+
+size_t broker_owners_bundles_of(const struct broker_owners *owners, const char *space) {
+    const struct broker_bundle_ranges_space *known =
+        broker_bundle_ranges_known(&owners->bounds, rt_bytes_of(space));
+    return known ? broker_bundles_count(known->bundles) : 0;
 }

@@ -6,7 +6,9 @@
 #include "broker/cluster/owners/owners_internal.h"
 #include "runtime/log.h"
 
-enum { REPORT_MS = 1000 };
+// EAGER_MS: for so long after a broker has joined or left, each measurement is reported. The load
+// may have shifted between bundles since the last report, and a new leader may lack that report.
+enum { REPORT_MS = 1000, EAGER_MS = 15000 };
 
 // QUESTIONS
 
@@ -183,9 +185,11 @@ static void report_print(struct broker_owners *owners, struct rt_buf *report) {
                                      .usage = owners->usage,
                                      .bundles = names,
                                      .stats = stats,
-                                     .bundle_count = count};
+                                     .bundle_count = count,
+                                     .pinned = owners->pinned};
     owners->reported = (struct broker_load_totals){
         .usage = broker_load_usage_of(owners->usage, owners->peers.settings),
+        .work = owners->pinned,
         .at_ns = rt_loop_now(owners->loop)};
     for (size_t i = 0; i < count; i++) {
         struct owned *owned = NULL;
@@ -233,7 +237,8 @@ void broker_owners_measured(struct broker_owners *owners, const struct broker_lo
         broker_load_totals_add(&now, &stats[i]);
     }
     if (!owners->is_started || owners->is_stopping) return;
-    if (broker_load_report_is_due(owners->peers.settings, &owners->reported, &now))
+    if (now.at_ns < owners->eager_until_ns ||
+        broker_load_report_is_due(owners->peers.settings, &owners->reported, &now))
         owners_report_later(owners);
 }
 
@@ -337,6 +342,8 @@ static void on_peers(struct broker_peers *peers) {
     struct owned *owned, *next;
     size_t brokers = HASH_COUNT(peers->cluster.members);
     if (brokers < owners->brokers) broker_adoption_soon(&owners->adoption);
+    if (brokers != owners->brokers && brokers > 1)
+        owners->eager_until_ns = rt_loop_now(owners->loop) + EAGER_MS * RT_NS_PER_MS;
     owners->brokers = brokers;
     releases_compare(owners);
     hand_over_later(owners);

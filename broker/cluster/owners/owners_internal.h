@@ -57,6 +57,7 @@ struct broker_owners {
     struct broker_load_usage usage[BROKER_LOAD_RESOURCES];
     double pinned;
     struct broker_load_totals reported;  // in the last load report
+    uint64_t eager_until_ns;             // until then each measurement is reported
     uint64_t began_ms;
     bool is_started, is_stopping;
     bool is_aside;       // aside.h

@@ -28,12 +28,16 @@ static void peer_free(struct broker_peer *peer) {
     rt_free(peer);
 }
 
+static json_int_t start_of(const struct broker_peer *peer) {
+    return json_integer_value(json_object_get(peer->record, "startTimestamp"));
+}
+
 // Brokers look for the other load manager before they register, but two that start at once do not
 // see each other then. Both come to the same result about which one ends.
 static void manager_compare(const struct broker_peer *peer) {
     struct broker_peers *peers = peer->peers;
     const char *manager = json_string_value(json_object_get(peer->record, "loadManagerClassName"));
-    int64_t began_ms = json_integer_value(json_object_get(peer->record, "startTimestamp"));
+    int64_t began_ms = start_of(peer);
     if (!manager || (strcmp(manager, BROKER_EXTENSIBLE_MANAGER) == 0) == peers->is_extensible)
         return;
     bool is_older = began_ms != peers->began_ms ? began_ms < peers->began_ms
@@ -45,6 +49,7 @@ static void peer_take(struct broker_peer *peer, struct rt_bytes record, int64_t 
     struct broker_peers *peers = peer->peers;
     const struct broker_registration *registration = peers->registration;
     struct broker_urls urls;
+    json_int_t former_start = start_of(peer);
     json_decref(peer->record);
     peer->record = NULL;
     if (broker_json_parse(record, &peer->record, NULL) || !json_is_object(peer->record)) return;
@@ -53,6 +58,9 @@ static void peer_take(struct broker_peer *peer, struct rt_bytes record, int64_t 
         !is_self(peers, peer) && broker_registration_has_left(registration, &urls, made_ms);
     if (peer->is_former) return;
     if (!is_self(peers, peer)) manager_compare(peer);
+    // A broker can restart between two listings.
+    if (former_start && former_start != start_of(peer))
+        broker_load_cluster_leave(&peers->cluster, peer->id, rt_loop_now(peers->loop));
     if (peers->is_extensible)
         broker_load_cluster_join(&peers->cluster, peer->id);
     else
@@ -347,6 +355,7 @@ void broker_peers_promise(struct broker_peers *peers, const char *name,
     struct broker_load_bundle *bundle = broker_load_bundle_get(&peers->cluster, name);
     if (!member) return;
     bundle->moved_ns = rt_loop_now(peers->loop);
+    bundle->holder = member;
     broker_load_bundle_promise(bundle, member, bundle->moved_ns);
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/cluster/placement/weights.h"
 #include "broker/config/config.h"
 
 // WRITING
@@ -82,6 +83,8 @@ void broker_registration_report(const struct broker_registration *registration,
     if (registration->protocols && registration->protocols->listener)
         json_object_set_new(report, "protocols", protocols_json(registration->protocols));
     broker_load_report_add(report, load->usage, load->bundles, load->stats, load->bundle_count);
+    if (load->pinned > 0)
+        json_object_set_new(report, BROKER_LOAD_PINNED_FIELD, json_real(load->pinned));
     record_print(report, record);
 }
 

@@ -2,6 +2,9 @@
 
 #include <string.h>
 
+#include "broker/cluster/placement/weights.h"
+#include "broker/cluster/placement/work.h"
+
 // A promise that was not kept for so long is forgotten: the broker may have refused the bundle.
 #define PROMISE_NS (UINT64_C(30) * 1000000000)
 
@@ -128,9 +131,15 @@ static void bundle_free(struct broker_load_cluster *cluster, struct broker_load_
     rt_free(bundle);
 }
 
+static void bundle_put(struct broker_load_bundle *bundle, struct broker_load_member *at,
+                       uint64_t now_ns) {
+    if (bundle->at != at && bundle->is_reported) bundle->arrived_ns = now_ns;
+    bundle->at = at;
+}
+
 void broker_load_bundle_promise(struct broker_load_bundle *bundle, struct broker_load_member *to,
                                 uint64_t now_ns) {
-    bundle->at = to;
+    bundle_put(bundle, to, now_ns);
     bundle->is_promised = true;
     bundle->promised_ns = now_ns;
 }
@@ -148,6 +157,9 @@ void broker_load_cluster_leave(struct broker_load_cluster *cluster, const char *
     if (!member) return;
     HASH_ITER (hh, cluster->bundles, bundle, next) {
         if (bundle->at == member) broker_load_bundle_free(bundle, now_ns);
+        if (bundle->holder != member) continue;
+        bundle->holder = NULL;
+        bundle->moved_ns = 0;
     }
     HASH_DEL(cluster->members, member);
     rt_free(member);
@@ -191,10 +203,13 @@ static void bundle_seen(struct broker_load_bundle *bundle, struct broker_load_me
     bundle->seen_by = at;
     if (is_elsewhere && now_ns - bundle->promised_ns < PROMISE_NS) return;
     // Another broker may have been the leader and moved it. Then it has to stay for a while, too.
-    if (bundle->at != at && (bundle->at || bundle->was_given_up)) bundle->moved_ns = now_ns;
-    bundle->was_given_up = false;
-    bundle->at = at;
-    bundle->is_promised = false;
+    if (bundle->at != at && (bundle->at || bundle->was_given_up)) {
+        bundle->moved_ns = now_ns;
+        bundle->holder = at;
+    }
+    if (bundle->is_promised && bundle->at == at && bundle->holder == at) at->retries = 0;
+    bundle_put(bundle, at, now_ns);
+    bundle->was_given_up = bundle->is_promised = bundle->is_expected = false;
 }
 
 static void bundle_sample(struct broker_load_bundle *bundle) {
@@ -208,8 +223,27 @@ void broker_load_cluster_sample(struct broker_load_cluster *cluster) {
     }
 }
 
+// Cuts are taken up to the first one that is out of order.
+static void work_read(const json_t *object, struct broker_load_stats *stats) {
+    const json_t *cuts = json_object_get(object, BROKER_LOAD_CUTS_FIELD);
+    json_int_t last_at = 0, last_below = 0;
+    stats->work = json_object_get(object, BROKER_LOAD_WORK_FIELD)
+                      ? number_of(object, BROKER_LOAD_WORK_FIELD)
+                      : broker_load_work(broker_load_messages(&stats->traffic),
+                                         broker_load_bytes(&stats->traffic));
+    for (stats->cut_count = 0; stats->cut_count < BROKER_LOAD_CUTS; stats->cut_count++) {
+        const json_t *cut = json_array_get(cuts, stats->cut_count);
+        json_int_t at = json_integer_value(json_array_get(cut, 0));
+        json_int_t below = json_integer_value(json_array_get(cut, 1));
+        if (at <= last_at || at >= UINT32_MAX || below < last_below || below > 1000) return;
+        stats->cuts[stats->cut_count] = (struct broker_load_cut){(uint32_t)at, (float)below / 1000};
+        last_at = at;
+        last_below = below;
+    }
+}
+
 static void stats_take(struct broker_load_cluster *cluster, struct broker_load_member *member,
-                       const json_t *all) {
+                       const json_t *all, uint64_t now_ns) {
     const char *name;
     const json_t *stats;
     json_object_foreach((json_t *)all, name, stats) {
@@ -219,6 +253,8 @@ static void stats_take(struct broker_load_cluster *cluster, struct broker_load_m
         bundle->stats.topics = (uint64_t)number_of(stats, "topics");
         bundle->stats.producers = (uint64_t)number_of(stats, "producerCount");
         bundle->stats.consumers = (uint64_t)number_of(stats, "consumerCount");
+        work_read(stats, &bundle->stats);
+        broker_load_bundle_weigh(bundle, now_ns);
         bundle->is_reported = true;
         if (!bundle->usual.samples) bundle_sample(bundle);
     }
@@ -241,6 +277,8 @@ void broker_load_cluster_report(struct broker_load_cluster *cluster, const char 
     broker_load_traffic_read(report, &member->traffic);
     member->topics = (uint64_t)number_of(report, "numTopics");
     member->reported_ms = (uint64_t)number_of(report, "lastUpdate");
+    if (member->reported_ms && !member->joined_ns) member->joined_ns = now_ns;
+    broker_load_weight_set(&member->pinned, number_of(report, BROKER_LOAD_PINNED_FIELD));
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         if (name) bundle_seen(broker_load_bundle_get(cluster, name), member, now_ns);
@@ -254,7 +292,7 @@ void broker_load_cluster_report(struct broker_load_cluster *cluster, const char 
         broker_load_bundle_free(bundle, now_ns);
         bundle->was_given_up = true;
     }
-    stats_take(cluster, member, json_object_get(report, "lastStats"));
+    stats_take(cluster, member, json_object_get(report, "lastStats"), now_ns);
 }
 
 // WRITING REPORTS
@@ -264,6 +302,8 @@ void broker_load_totals_add(struct broker_load_totals *totals,
     totals->messages += broker_load_messages(&stats->traffic);
     totals->bytes += broker_load_bytes(&stats->traffic);
     totals->bundles++;
+    totals->topics += (double)stats->topics;
+    totals->work += stats->work;
 }
 
 static bool has_changed(double before, double now, double part) {
@@ -274,11 +314,14 @@ static bool has_changed(double before, double now, double part) {
 bool broker_load_report_is_due(const struct broker_load_settings *settings,
                                const struct broker_load_totals *last,
                                const struct broker_load_totals *now) {
+    enum { LITTLE_WORK = 20 };  // is added, so that single messages cause no report
     double part = settings->report_change, usage = now->usage - last->usage;
     return now->at_ns - last->at_ns > settings->report_ns_max || usage > part || usage < -part ||
            has_changed(last->messages, now->messages, part) ||
            has_changed(last->bytes, now->bytes, part) ||
-           has_changed(last->bundles, now->bundles, part);
+           has_changed(last->bundles, now->bundles, part) ||
+           has_changed(last->topics, now->topics, part) ||
+           has_changed(last->work + LITTLE_WORK, now->work + LITTLE_WORK, part);
 }
 
 static void traffic_add(json_t *object, const struct broker_load_traffic *traffic) {
@@ -288,6 +331,16 @@ static void traffic_add(json_t *object, const struct broker_load_traffic *traffi
     json_object_set_new(object, "msgThroughputOut", json_real(traffic->bytes_out));
 }
 
+static void work_add(json_t *object, const struct broker_load_stats *stats) {
+    json_object_set_new(object, BROKER_LOAD_WORK_FIELD, json_real(stats->work));
+    if (!stats->cut_count) return;
+    json_t *cuts = json_array();
+    for (unsigned i = 0; i < stats->cut_count; i++)
+        json_array_append_new(cuts, json_pack("[I, i]", (json_int_t)stats->cuts[i].at,
+                                              (int)(stats->cuts[i].below * 1000)));
+    json_object_set_new(object, BROKER_LOAD_CUTS_FIELD, cuts);
+}
+
 static json_t *stats_json(const struct broker_load_stats *stats) {
     json_t *object = json_object();
     traffic_add(object, &stats->traffic);
@@ -295,6 +348,7 @@ static json_t *stats_json(const struct broker_load_stats *stats) {
     json_object_set_new(object, "producerCount", json_integer((json_int_t)stats->producers));
     json_object_set_new(object, "topics", json_integer((json_int_t)stats->topics));
     json_object_set_new(object, "cacheSize", json_integer(0));
+    work_add(object, stats);
     return object;
 }
 

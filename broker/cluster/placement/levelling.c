@@ -1,64 +1,106 @@
 #include "broker/cluster/placement/levelling.h"
 
-#include <string.h>
+// Shares are counted so that the mean of the brokers is 1.
+#define UNEVEN 0.4   // gap between two brokers for which a plan is made
+#define EVEN 0.2     // gap that a plan leaves
+#define STARVED 0.5  // share of a new broker that is helped at once
+#define EMPTY 0.25
+#define PART_OF_GAP 0.7  // the most that one move may have
+#define WORTHWHILE 0.1   // the least that a plan moves, and that a split cuts off
+#define GRAIN 0.55       // of the parts of a split
+#define LEAST_GAIN 0.01  // smaller improvements are not worth a move
+#define LEAST_GAP 0.1    // enough for the average bundle, however small it is
 
-#define IDLE_MESSAGES 1.0  // per second: below this the traffic of the cluster says nothing
-#define UNEVEN 0.25        // difference from the mean, as a part of it
-#define STARVED 0.5
-#define LEAST_GAIN 0.01  // of the square of the mean: smaller improvements are not worth a move
-#define LEAST_DIFFERENCE 0.1  // of the mean: enough for the average bundle, however small it is
-enum { ROUNDS = 3 };
+// Work per second. Bundles and topics count as a little work, so that idle ones are spread.
+#define BROKER_WORK 2.0  // for each broker; single messages in an idle cluster change little
+#define TOPIC_WORK 0.1
+#define BUSY 10.0  // mean of the brokers from which bundles are split
 
-struct totals {
-    double messages, bytes, topics, bundles;
+#define SPLIT_AGAIN_NS (UINT64_C(60) * 1000000000)
+// Values of `rounds`: from which a plan is made, and after a plan that had no room for all moves.
+enum { ROUNDS = 3, UNFINISHED = ROUNDS + 1, SPLITS_MAX = 10 };
+
+struct levelling {
+    struct broker_load_plan *plan;
+    double brokers, work;  // their number, and all their work
+    double uneven;         // the gap for which a plan is made
+    double helped;         // shares that the plan moves over such gaps
+    bool is_spreading, is_urgent;
+    bool is_partial;  // more bundles could move than one plan may have
 };
 
-static double part(double value, double all) {
-    return all > 0 ? value / all : 0;
+// SHARES
+
+static double smaller(double a, double b) {
+    return a < b ? a : b;
 }
 
-static double share_of(const struct broker_load_bundle *bundle, const struct totals *all) {
-    const struct broker_load_traffic *traffic = &bundle->stats.traffic;
-    double number = part((double)bundle->stats.topics, all->topics) * 0.75 + 0.25 / all->bundles;
-    double messages = part(broker_load_messages(traffic), all->messages);
-    double bytes = part(broker_load_bytes(traffic), all->bytes);
-    if (all->messages < IDLE_MESSAGES) return number;
-    return 0.4 * messages + 0.4 * bytes + 0.2 * number;
+static double work_of(const struct levelling *self, const struct broker_load_weight *weight) {
+    return self->is_spreading ? weight->now : weight->lasting;
 }
 
 // Sets the share of each bundle and each broker.
-static void shares_count(const struct broker_load_plan *plan) {
-    struct broker_load_member *member = plan->cluster->members;
-    struct broker_load_bundle *first = plan->cluster->bundles;
-    struct totals all = {0};
-    for (; member; member = member->hh.next) member->has = (struct broker_load_has){0};
-    for (const struct broker_load_bundle *bundle = first; bundle; bundle = bundle->hh.next) {
+static void shares_count(struct levelling *self) {
+    struct broker_load_member *member, *members = self->plan->cluster->members;
+    struct broker_load_bundle *bundle, *bundles = self->plan->cluster->bundles;
+    double topics = 0, count = 0;
+    for (member = members; member; member = member->hh.next)
+        self->work += work_of(self, &member->pinned);
+    for (bundle = bundles; bundle; bundle = bundle->hh.next) {
         if (!bundle->at) continue;
-        all.messages += broker_load_messages(&bundle->stats.traffic);
-        all.bytes += broker_load_bytes(&bundle->stats.traffic);
-        all.topics += (double)bundle->stats.topics;
-        all.bundles++;
+        self->work += work_of(self, &bundle->weight);
+        topics += bundle->topics;
+        count++;
     }
-    for (struct broker_load_bundle *bundle = first; bundle; bundle = bundle->hh.next) {
+    double per_work =
+        self->brokers / (self->work + BROKER_WORK * self->brokers + TOPIC_WORK * topics);
+    double rest = self->brokers - per_work * self->work;
+    for (member = members; member; member = member->hh.next)
+        member->has = (struct broker_load_has){.share = per_work * work_of(self, &member->pinned)};
+    for (bundle = bundles; bundle; bundle = bundle->hh.next) {
         if (!bundle->at) continue;
-        bundle->share = share_of(bundle, &all);
+        double number = topics > 0 ? 0.75 * bundle->topics / topics + 0.25 / count : 1 / count;
+        bundle->share = per_work * work_of(self, &bundle->weight) + rest * number;
         bundle->at->has.share += bundle->share;
-        bundle->at->has.bundles++;
     }
+    for (member = members; member; member = member->hh.next)
+        member->has.is_empty = member->has.share < EMPTY;
 }
 
-// Whether the load is so uneven that bundles should move now.
-static bool is_due(const struct broker_load_plan *plan, double mean, unsigned *rounds) {
-    bool is_uneven = false, is_starved = false;
-    for (const struct broker_load_member *member = plan->cluster->members; member;
-         member = member->hh.next) {
-        double ratio = member->has.share / mean;
-        is_uneven |= ratio < 1 - UNEVEN || ratio > 1 + UNEVEN;
-        is_starved |= ratio < STARVED;
-    }
-    *rounds = is_uneven ? *rounds + 1 : 0;
-    return is_starved || *rounds >= ROUNDS;
+// Brokers that isolation policies keep far above the mean have more noise, so their gap counts
+// less.
+static bool is_gap(const struct broker_load_member *from, const struct broker_load_member *to,
+                   double least) {
+    double level = (from->has.share + to->has.share) / 2;
+    return from->has.share - to->has.share >= least * (level > 1 ? level : 1);
 }
+
+static bool is_uneven(const struct levelling *self) {
+    const struct broker_load_member *member = self->plan->cluster->members;
+    const struct broker_load_member *most = member, *least = member;
+    for (; member; member = member->hh.next) {
+        if (member->has.share > most->has.share) most = member;
+        if (member->has.share < least->has.share) least = member;
+    }
+    return is_gap(most, least, self->uneven);
+}
+
+static void help_count(struct levelling *self, const struct broker_load_member *from,
+                       const struct broker_load_member *to, double share) {
+    if (!is_gap(from, to, self->uneven)) return;
+    self->helped += share;
+    self->is_urgent |= self->is_spreading && to->has.share < STARVED;
+}
+
+static const char *reason_of(const struct broker_load_plan *plan,
+                             const struct broker_load_member *from,
+                             const struct broker_load_member *to) {
+    double percent = 100.0 / HASH_COUNT(plan->cluster->members);
+    return rt_arena_print(plan->arena, "has %.0f%% of the load, %s has %.0f%%",
+                          percent * from->has.share, to->id, percent * to->has.share);
+}
+
+// MOVES
 
 static struct broker_load_member *poorest(const struct broker_load_plan *plan) {
     struct broker_load_member *best = NULL, *member = plan->cluster->members;
@@ -69,12 +111,6 @@ static struct broker_load_member *poorest(const struct broker_load_plan *plan) {
     return best;
 }
 
-static double least_gain(const struct broker_load_plan *plan, double mean) {
-    double size = 1.0 / HASH_COUNT(plan->cluster->bundles), least = LEAST_GAIN * mean * mean;
-    double least_small = LEAST_DIFFERENCE * mean * size;
-    return least_small < least ? least_small : least;
-}
-
 // Returns the bundle whose move to this broker brings the shares nearest to each other.
 static struct broker_load_bundle *best_for(const struct broker_load_plan *plan,
                                            struct broker_load_member *to, double least) {
@@ -82,8 +118,10 @@ static struct broker_load_bundle *best_for(const struct broker_load_plan *plan,
     double most = least;
     for (; bundle; bundle = bundle->hh.next) {
         if (!bundle->at) continue;
-        double gain = bundle->share * (bundle->at->has.share - to->has.share - bundle->share);
-        if (gain <= most || !broker_load_may_move(plan, bundle)) continue;
+        double gap = bundle->at->has.share - to->has.share;
+        double gain = bundle->share * (gap - bundle->share);
+        if (gain <= most || bundle->share > PART_OF_GAP * gap) continue;
+        if (!is_gap(bundle->at, to, EVEN) || !broker_load_may_move_to(plan, bundle, to)) continue;
         if (!broker_load_may_get(plan, bundle, to)) continue;
         most = gain;
         best = bundle;
@@ -91,25 +129,112 @@ static struct broker_load_bundle *best_for(const struct broker_load_plan *plan,
     return best;
 }
 
-void broker_load_level(struct broker_load_plan *plan, unsigned *rounds) {
-    unsigned count = HASH_COUNT(plan->cluster->members);
+static void moves_plan(struct levelling *self) {
+    struct broker_load_plan *plan = self->plan;
+    double average = self->brokers / HASH_COUNT(plan->cluster->bundles);
+    double least = smaller(LEAST_GAIN, LEAST_GAP * average);
     struct broker_load_member *to;
-    if (count < 2 || !plan->cluster->bundles) return;
-    double mean = 1.0 / count;
-    shares_count(plan);
-    if (!is_due(plan, mean, rounds)) return;
-    double least = least_gain(plan, mean);
     while (plan->count < plan->count_max && (to = poorest(plan))) {
         struct broker_load_bundle *bundle = best_for(plan, to, least);
         if (!bundle) {
             to->has.is_settled = true;
             continue;
         }
-        broker_load_plan_add(plan, bundle, to,
-                             rt_arena_print(plan->arena, "has %.0f%% of the load, %s has %.0f%%",
-                                            100 * bundle->at->has.share, to->id,
-                                            100 * to->has.share));
+        broker_load_plan_add(plan, bundle, to, reason_of(plan, bundle->at, to));
+        help_count(self, bundle->at, to, bundle->share);
+        self->is_partial |= bundle->space->group || plan->count == plan->count_max;
         bundle->at->has.share -= bundle->share;
         to->has.share += bundle->share;
     }
+}
+
+// SPLITS narrow the gaps that the planned moves would leave.
+
+// `moves` are no longer part of the plan.
+static struct broker_load_member *place_after(const struct broker_load_bundle *bundle,
+                                              const struct broker_load_move *moves, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        if (moves[i].bundle == bundle) return moves[i].to;
+    }
+    return bundle->at;
+}
+
+// Returns the poorest broker that is far below `from` and may have a part of the bundle.
+static struct broker_load_member *taker_of(const struct broker_load_plan *plan,
+                                           const struct broker_load_bundle *bundle,
+                                           const struct broker_load_member *from) {
+    struct broker_load_member *best = NULL, *to = plan->cluster->members;
+    for (; to; to = to->hh.next) {
+        if (!is_gap(from, to, UNEVEN) || (best && to->has.share >= best->has.share)) continue;
+        if (!broker_load_may_move_to(plan, bundle, to)) continue;
+        if (to == bundle->at || broker_load_may_get(plan, bundle, to)) best = to;
+    }
+    return best;
+}
+
+// How many more bundles the namespace may get.
+static size_t room_of(const struct broker_load_plan *plan, const struct broker_load_space *space) {
+    size_t count = broker_load_space_count(space);
+    size_t stored = plan->bundles_of ? plan->bundles_of(plan->context, space->name) : 0;
+    if (stored > count) count = stored;
+    for (size_t i = 0; i < plan->split_count; i++) {
+        if (plan->splits[i].bundle->space == space) count += plan->splits[i].cut_count;
+    }
+    size_t most = plan->settings->namespace_bundles_max;
+    return count < most ? most - count : 0;
+}
+
+// Of the small bundles of a broker, one is enough.
+static void split_plan(struct levelling *self, struct broker_load_bundle *bundle,
+                       struct broker_load_member *from) {
+    struct broker_load_plan *plan = self->plan;
+    if (bundle->share <= GRAIN && (self->is_partial || from->has.is_settled)) return;
+    const struct broker_load_member *to = taker_of(plan, bundle, from);
+    if (!to) return;
+    double gap = from->has.share - to->has.share;
+    const struct broker_load_grain grain = {.wanted = smaller(GRAIN, gap / 2) / bundle->share,
+                                            .least = WORTHWHILE / bundle->share,
+                                            .most = PART_OF_GAP * gap / bundle->share};
+    struct broker_load_split split = {.bundle = bundle};
+    if (!broker_load_cuts_choose(&split, grain, room_of(plan, bundle->space))) return;
+    split.reason = reason_of(plan, from, to);
+    plan->splits[plan->split_count++] = split;
+    from->has.is_settled = true;
+    help_count(self, from, to, WORTHWHILE);
+}
+
+// The splits replace the moves: the parts are spread better than whole bundles.
+static void splits_plan(struct levelling *self) {
+    struct broker_load_plan *plan = self->plan;
+    struct broker_load_bundle *bundle = plan->cluster->bundles;
+    size_t move_count = plan->count;
+    for (; plan->count; plan->count--) plan->moves[plan->count - 1].bundle->is_planned = false;
+    for (struct broker_load_member *item = plan->cluster->members; item; item = item->hh.next)
+        item->has.is_settled = false;
+    plan->splits = rt_arena_zero(plan->arena, SPLITS_MAX, sizeof(*plan->splits));
+    for (; bundle && plan->split_count < SPLITS_MAX; bundle = bundle->hh.next) {
+        bool has_failed = bundle->split_ns && plan->now_ns - bundle->split_ns < SPLIT_AGAIN_NS;
+        if (bundle->at && bundle->stats.cut_count && bundle->share > 2 * WORTHWHILE && !has_failed)
+            split_plan(self, bundle, place_after(bundle, plan->moves, move_count));
+    }
+    if (!plan->split_count) plan->count = move_count;
+}
+
+void broker_load_level(struct broker_load_plan *plan, unsigned *rounds) {
+    struct levelling self = {.plan = plan,
+                             .brokers = HASH_COUNT(plan->cluster->members),
+                             .uneven = *rounds == UNFINISHED ? EVEN : UNEVEN,
+                             .is_spreading =
+                                 broker_load_is_spreading(plan->joined_ns, plan->now_ns)};
+    if (self.brokers >= 2 && plan->cluster->bundles) {
+        shares_count(&self);
+        if (is_uneven(&self)) moves_plan(&self);
+        if (plan->settings->splits && self.work >= BUSY * self.brokers) splits_plan(&self);
+    }
+    bool helps = self.helped >= WORTHWHILE || (self.helped > 0 && self.is_partial);
+    *rounds = helps ? *rounds + 1 : 0;
+    if (helps && (self.is_urgent || *rounds >= ROUNDS))
+        *rounds = self.is_partial || plan->split_count ? UNFINISHED : ROUNDS;
+    else
+        plan->count = plan->split_count = 0;
 }

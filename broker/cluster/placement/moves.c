@@ -2,16 +2,28 @@
 
 #include <string.h>
 
+#include "broker/cluster/placement/weights.h"
+
 // The search for each move looks at all bundles. LOOKS_MAX limits the time of a plan, in which the
 // loop does nothing else, to about a second.
 enum { MOVES_MIN = 8, PART_OF_ALL = 10, LOOKS_MAX = 4000000 };
+
+uint64_t broker_load_last_join(const struct broker_load_cluster *cluster) {
+    uint64_t last_ns = 0;
+    for (const struct broker_load_member *member = cluster->members; member;
+         member = member->hh.next) {
+        if (member->joined_ns > last_ns) last_ns = member->joined_ns;
+    }
+    return last_ns;
+}
 
 void broker_load_plan_begin(struct broker_load_plan *plan) {
     struct broker_load_bundle *bundle = plan->cluster->bundles;
     size_t count = HASH_COUNT(bundle), most = count / PART_OF_ALL;
     if (count && most > LOOKS_MAX / count) most = LOOKS_MAX / count;
     for (; bundle; bundle = bundle->hh.next) bundle->is_planned = false;
-    plan->count = 0;
+    plan->count = plan->split_count = 0;
+    plan->joined_ns = broker_load_last_join(plan->cluster);
     plan->count_max = most > MOVES_MIN ? most : MOVES_MIN;
     plan->moves = rt_arena_zero(plan->arena, plan->count_max, sizeof(*plan->moves));
 }
@@ -55,12 +67,38 @@ static bool is_group_planned(const struct broker_load_plan *plan,
     return false;
 }
 
+static bool is_held(const struct broker_load_plan *plan, const struct broker_load_bundle *bundle) {
+    return bundle->moved_ns && plan->now_ns - bundle->moved_ns < plan->settings->hold_ns;
+}
+
+static bool is_movable(const struct broker_load_plan *plan,
+                       const struct broker_load_bundle *bundle) {
+    return bundle->at && bundle->is_reported && !bundle->is_promised && !bundle->is_planned &&
+           !is_private(bundle) && !is_group_planned(plan, bundle) &&
+           !is_listed(plan->settings->excluded, bundle);
+}
+
 bool broker_load_may_move(const struct broker_load_plan *plan,
                           const struct broker_load_bundle *bundle) {
-    bool is_held = bundle->moved_ns && plan->now_ns - bundle->moved_ns < plan->settings->hold_ns;
-    return bundle->at && bundle->is_reported && !bundle->is_promised && !bundle->is_planned &&
-           !is_held && !is_private(bundle) && !is_group_planned(plan, bundle) &&
-           !is_listed(plan->settings->excluded, bundle);
+    return !is_held(plan, bundle) && is_movable(plan, bundle);
+}
+
+// A move is corrected only for a broker that has joined since, or once its effect was measured. A
+// broker that is empty because moves to it fail ends no hold.
+static bool hold_yields(const struct broker_load_plan *plan,
+                        const struct broker_load_bundle *bundle,
+                        const struct broker_load_member *to) {
+    bool is_waiting = to->has.is_empty && !to->retries;
+    return plan->settings->holds_yield &&
+           (is_waiting || broker_load_is_spreading(plan->joined_ns, plan->now_ns)) &&
+           (bundle->moved_ns < plan->joined_ns ||
+            plan->now_ns - bundle->moved_ns >= BROKER_LOAD_SETTLING_NS);
+}
+
+bool broker_load_may_move_to(const struct broker_load_plan *plan,
+                             const struct broker_load_bundle *bundle,
+                             const struct broker_load_member *to) {
+    return (!is_held(plan, bundle) || hold_yields(plan, bundle, to)) && is_movable(plan, bundle);
 }
 
 // Whether a move leaves the namespaces of the bundle's anti-affinity group as well separated as
@@ -83,8 +121,8 @@ bool broker_load_may_get(const struct broker_load_plan *plan,
         usage <= broker_load_usage(bundle->at, plan->settings) + plan->settings->threshold;
     bool suits = broker_load_suits(plan->rules, bundle, to) ||
                  !broker_load_suits(plan->rules, bundle, bundle->at);
-    return to != bundle->at && to->reported_ms && has_room && suits &&
-           to->topics + bundle->stats.topics <= plan->settings->topics_max &&
+    return to != bundle->at && to->reported_ms && plan->now_ns >= to->joined_ns && has_room &&
+           suits && to->topics + bundle->stats.topics <= plan->settings->topics_max &&
            broker_load_permits(plan->rules, plan->cluster, bundle, to) &&
            keeps_apart(plan, bundle, to);
 }

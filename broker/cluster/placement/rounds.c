@@ -2,6 +2,7 @@
 
 #include "broker/cluster/placement/levelling.h"
 #include "broker/cluster/placement/shedding.h"
+#include "broker/cluster/placement/weights.h"
 #include "runtime/loop.h"
 
 enum {
@@ -9,15 +10,21 @@ enum {
     // A new leader waits for reports that show the last moves of the former one. Otherwise it
     // would move those bundles again.
     ELECTED_MS = 20000,
+    QUICK_MS = 5000,
     SAMPLE_MS = 60000,
     FORGET_MS = 3600000,
 };
 
 bool broker_load_rounds_tick(struct broker_load_rounds *rounds, struct broker_load_cluster *cluster,
                              bool leads, uint64_t now_ns) {
-    size_t brokers = HASH_COUNT(cluster->members);
-    if (brokers > rounds->brokers) rounds->next_ns = now_ns + JOINED_MS * RT_NS_PER_MS;
-    rounds->brokers = brokers;
+    uint64_t joined_ns = broker_load_last_join(cluster);
+    if (joined_ns > rounds->joined_ns)
+        rounds->next_ns = rounds->quick_ns = joined_ns + JOINED_MS * RT_NS_PER_MS;
+    rounds->joined_ns = joined_ns;
+    if (now_ns >= rounds->weigh_ns) {
+        broker_load_weights_sample(cluster, now_ns);
+        rounds->weigh_ns = now_ns + BROKER_LOAD_SAMPLE_NS;
+    }
     if (now_ns >= rounds->sample_ns) {
         uint64_t kept_ns = FORGET_MS * RT_NS_PER_MS;
         broker_load_cluster_sample(cluster);
@@ -25,18 +32,26 @@ bool broker_load_rounds_tick(struct broker_load_rounds *rounds, struct broker_lo
         rounds->sample_ns = now_ns + SAMPLE_MS * RT_NS_PER_MS;
     }
     if (!leads) rounds->waits_until_ns = now_ns + ELECTED_MS * RT_NS_PER_MS;
-    return now_ns >= rounds->next_ns && now_ns >= rounds->waits_until_ns;
+    bool is_quick = rounds->goes_on || broker_load_is_spreading(joined_ns, now_ns);
+    bool is_due = now_ns >= rounds->next_ns || (is_quick && now_ns >= rounds->quick_ns);
+    return is_due && now_ns >= rounds->waits_until_ns && !broker_load_splits_await(cluster, now_ns);
 }
 
 void broker_load_rounds_begin(struct broker_load_rounds *rounds,
                               struct broker_load_cluster *cluster,
                               const struct broker_load_settings *settings, uint64_t now_ns) {
+    rounds->quick_ns = now_ns + QUICK_MS * RT_NS_PER_MS;
+    rounds->is_quick = now_ns < rounds->next_ns;
+    rounds->goes_on = false;
+    if (rounds->is_quick) return;
     rounds->next_ns = now_ns + settings->shedding_ns;
     broker_load_remember(cluster, settings);
 }
 
 void broker_load_rounds_plan(struct broker_load_rounds *rounds, struct broker_load_plan *plan) {
     broker_load_plan_begin(plan);
-    broker_load_shed(plan);
-    if (!plan->count) broker_load_level(plan, &rounds->uneven);
+    if (!rounds->is_quick) broker_load_shed(plan);
+    if (plan->count) return;
+    broker_load_level(plan, &rounds->uneven);
+    rounds->goes_on = plan->count || plan->split_count;
 }

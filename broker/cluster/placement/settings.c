@@ -9,6 +9,7 @@ const struct broker_load_settings broker_load_defaults = {
     .spreads_namespaces = true,
     .shedding_ns = MINUTE_NS,
     .hold_ns = 30 * MINUTE_NS,
+    .holds_yield = true,
     .unload_ms = 60000,
     .weights =
         {[BROKER_LOAD_CPU] = 1, [BROKER_LOAD_BANDWIDTH_IN] = 1, [BROKER_LOAD_BANDWIDTH_OUT] = 1},

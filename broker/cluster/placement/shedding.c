@@ -1,6 +1,8 @@
 #include "broker/cluster/placement/shedding.h"
 
 #define MARGIN 0.05  // a broker is relieved to this much below the limit
+#define RETRY_NS (UINT64_C(2) * 1000000000)
+enum { RETRIES_MAX = 5 };
 
 void broker_load_remember(struct broker_load_cluster *cluster,
                           const struct broker_load_settings *settings) {
@@ -94,10 +96,18 @@ void broker_load_moved(struct broker_load_move *move, uint64_t now_ns) {
     move->from->remembered -= usage;
     move->to->remembered += usage;
     move->bundle->moved_ns = now_ns;
+    move->bundle->holder = move->to;
     broker_load_bundle_promise(move->bundle, move->to, now_ns);
 }
 
-void broker_load_not_moved(struct broker_load_bundle *bundle, struct broker_load_member *from) {
+// A new broker may not be reachable yet, for example before its name resolves. It then counts as
+// joining a little later, so that the holds of the failed moves yield to it.
+void broker_load_not_moved(struct broker_load_bundle *bundle, struct broker_load_member *from,
+                           struct broker_load_member *to, uint64_t now_ns) {
     bundle->is_promised = false;
     bundle->at = from;
+    if (!to || to->joined_ns > now_ns || to->retries == RETRIES_MAX) return;
+    if (broker_load_is_spreading(to->joined_ns, now_ns))
+        to->joined_ns = now_ns + (RETRY_NS << to->retries);
+    to->retries++;
 }

@@ -14,6 +14,8 @@ void broker_load_shed(struct broker_load_plan *plan);
 // A planned move is carried out: corrects the usage that is remembered of both brokers.
 void broker_load_moved(struct broker_load_move *move, uint64_t now_ns);
 // The request for a move has failed, so the bundle most likely still is at its former broker.
-void broker_load_not_moved(struct broker_load_bundle *bundle, struct broker_load_member *from);
+// `from` and `to` are NULL if these brokers have left.
+void broker_load_not_moved(struct broker_load_bundle *bundle, struct broker_load_member *from,
+                           struct broker_load_member *to, uint64_t now_ns);
 
 #endif

@@ -1,9 +1,16 @@
 #include "broker/cluster/placement/splitting.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "broker/cluster/placement/weights.h"
+
 #define PATIENCE_NS (UINT64_C(600) * 1000000000)
+#define AWAITED_NS (UINT64_C(15) * 1000000000)
 #define MIB (1024.0 * 1024)
+
+// LIMITS OF A BUNDLE
 
 // Returns why the bundle has to be split; NULL: it is small enough. A single topic cannot be split.
 static const char *reason_of(const struct broker_load_bundle *bundle,
@@ -22,11 +29,10 @@ static const char *reason_of(const struct broker_load_bundle *bundle,
     return NULL;
 }
 
-static uint64_t siblings_count(const struct broker_load_cluster *cluster,
-                               const struct broker_load_bundle *bundle) {
-    uint64_t count = 0;
-    for (const struct broker_load_bundle *other = cluster->bundles; other; other = other->hh.next)
-        count += other->at && other->space == bundle->space;
+size_t broker_load_space_count(const struct broker_load_space *space) {
+    size_t count = 0;
+    rt_list_each (node, &space->bundles)
+        count += rt_container_of(node, struct broker_load_bundle, sibling)->at != NULL;
     return count;
 }
 
@@ -43,8 +49,90 @@ size_t broker_load_find_splits(const struct broker_load_cluster *cluster,
         for (size_t i = 0; i < count && reason; i++) {
             if (splits[i].bundle->space == bundle->space) reason = NULL;
         }
-        if (!reason || siblings_count(cluster, bundle) >= settings->namespace_bundles_max) continue;
-        splits[count++] = (struct broker_load_split){bundle, reason};
+        if (!reason || broker_load_space_count(bundle->space) >= settings->namespace_bundles_max)
+            continue;
+        splits[count++] = (struct broker_load_split){.bundle = bundle, .reason = reason};
     }
     return count;
+}
+
+// CUTS
+
+// The fraction of the work below a cut. The end of the bundle follows the last one.
+static double below_of(const struct broker_load_cut *cuts, unsigned count, unsigned index) {
+    return index < count ? (double)cuts[index].below : 1;
+}
+
+// Bundles are never joined again, so no cut is made for a part with next to no work.
+bool broker_load_cuts_choose(struct broker_load_split *split, struct broker_load_grain grain,
+                             size_t count_max) {
+    const struct broker_load_stats *stats = &split->bundle->stats;
+    double begin = 0;
+    bool is_of_use = false;
+    split->cut_count = 0;
+    for (unsigned i = 0; i < stats->cut_count && split->cut_count < count_max; i++) {
+        double end = (double)stats->cuts[i].below;
+        if (below_of(stats->cuts, stats->cut_count, i + 1) - begin <= grain.wanted) continue;
+        if (end - begin < grain.least || 1 - end < grain.least) continue;
+        split->cuts[split->cut_count++] = stats->cuts[i];
+        is_of_use |= end - begin <= grain.most;
+        begin = end;
+    }
+    return split->cut_count && (is_of_use || 1 - begin <= grain.most);
+}
+
+// SPLITS UNDER WAY
+
+// The topics stay open, so a part settles with its first measurement, or with the whole.
+static void part_expect(struct broker_load_cluster *cluster, const struct broker_load_bundle *whole,
+                        const uint32_t range[2], double width, double fraction, uint64_t now_ns) {
+    struct rt_arena arena = {0};
+    struct broker_load_bundle *part =
+        broker_load_bundle_get(cluster, rt_arena_print(&arena, "%s/0x%08" PRIx32 "_0x%08" PRIx32,
+                                                       whole->space->name, range[0], range[1]));
+    rt_arena_fini(&arena);
+    if (part->at) return;
+    part->weight = (struct broker_load_weight){
+        whole->weight.now * fraction, whole->weight.lasting * fraction, whole->weight.samples};
+    part->topics = whole->topics * width;
+    part->stats = (struct broker_load_stats){.topics = 0};
+    part->is_reported = part->is_expected = true;
+    broker_load_bundle_promise(part, whole->at, now_ns);
+    uint64_t settled_ns = now_ns > BROKER_LOAD_SETTLING_NS ? now_ns - BROKER_LOAD_SETTLING_NS : 1;
+    part->arrived_ns = whole->arrived_ns > settled_ns ? whole->arrived_ns : settled_ns;
+}
+
+void broker_load_split_begin(struct broker_load_cluster *cluster,
+                             const struct broker_load_split *split, uint64_t now_ns) {
+    struct broker_load_bundle *whole = split->bundle;
+    const char *text = strrchr(whole->name, '/'), *high_text = text ? strchr(text, '_') : NULL;
+    whole->split_ns = now_ns;
+    if (!high_text) return;
+    uint32_t low = (uint32_t)strtoul(text + 1, NULL, 16);
+    uint32_t high = (uint32_t)strtoul(high_text + 1, NULL, 16);
+    if (high <= low) return;
+    const struct broker_load_cut middle = {low + (high - low) / 2, 0.5F};
+    const struct broker_load_cut *cuts = split->cut_count ? split->cuts : &middle;
+    unsigned count = split->cut_count ? split->cut_count : 1;
+    for (unsigned i = 0; i <= count; i++) {
+        const uint32_t range[2] = {i ? cuts[i - 1].at : low, i < count ? cuts[i].at : high};
+        double begin = i ? (double)cuts[i - 1].below : 0;
+        part_expect(cluster, whole, range, (double)(range[1] - range[0]) / (high - low),
+                    below_of(cuts, count, i) - begin, now_ns);
+    }
+}
+
+bool broker_load_splits_await(struct broker_load_cluster *cluster, uint64_t now_ns) {
+    bool waits = false;
+    for (struct broker_load_bundle *bundle = cluster->bundles; bundle; bundle = bundle->hh.next) {
+        if (!bundle->at) continue;
+        bool is_overdue = bundle->is_expected && now_ns - bundle->promised_ns >= AWAITED_NS;
+        if (is_overdue) {
+            bundle->is_expected = false;
+            broker_load_bundle_free(bundle, now_ns);
+        }
+        waits |=
+            bundle->is_expected || (bundle->split_ns && now_ns - bundle->split_ns < AWAITED_NS);
+    }
+    return waits;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/cluster/placement/weights.h"
 #include "broker/cluster/unit_table/topic_reader.h"
 #include "broker/cluster/unit_table/topic_writer.h"
 #include "broker/names.h"
@@ -10,7 +11,7 @@
 // CONVERSIONS
 
 static const char *const traffic[] = {"msgThroughputIn", "msgThroughputOut", "msgRateIn",
-                                      "msgRateOut"};
+                                      "msgRateOut", BROKER_LOAD_PINNED_FIELD};
 enum { TRAFFIC = sizeof(traffic) / sizeof(traffic[0]) };
 
 static void copy(json_t *to, const json_t *from, const char *const *names, size_t count) {

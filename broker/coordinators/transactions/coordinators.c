@@ -210,6 +210,7 @@ void txn_coordinators_ask(struct txn_coordinators *self, uint64_t coordinator,
     HASH_FIND(hh, self->seats, &coordinator, sizeof(coordinator), seat);
     bool is_ready = seat && seat->is_open && seat->coordinator.state == TXN_COORDINATOR_READY;
     rt_list_init(&request->link);
+    if (is_ready) seat->requests++;
     if (request->kind != TXN_CONNECT && is_ready)
         return txn_coordinator_ask(&seat->coordinator, request);
     if (is_ready) return txn_request_end(self->loop, request, TXN_DONE);
@@ -219,6 +220,17 @@ void txn_coordinators_ask(struct txn_coordinators *self, uint64_t coordinator,
     if (!seat->is_open) seat->creates = true;
     rt_list_push_back(&seat->waiting, &request->link);
     seat_check(seat);
+}
+
+void txn_coordinators_measure(struct txn_coordinators *self,
+                              void (*add)(void *context, const struct broker_name *name,
+                                          double work),
+                              void *context) {
+    for (struct txn_seat *seat = self->seats; seat; seat = seat->hh.next) {
+        struct txn_assigned assigned;
+        txn_assigned_topic(seat->id, &assigned);
+        add(context, &assigned.name, broker_load_meter_read(&seat->meter, (double)seat->requests));
+    }
 }
 
 // BUNDLES

@@ -7,6 +7,7 @@
 #ifndef GEMINGA_BROKER_COORDINATORS_TRANSACTIONS_COORDINATORS_H
 #define GEMINGA_BROKER_COORDINATORS_TRANSACTIONS_COORDINATORS_H
 
+#include "broker/cluster/placement/work.h"
 #include "broker/config/config.h"
 #include "broker/coordinators/transactions/coordinator.h"
 #include "broker/coordinators/transactions/remote.h"
@@ -32,6 +33,8 @@ struct txn_seat {
 
     bool creates, is_closing, is_evicted, is_checking;  // private from here
     unsigned failures;
+    uint64_t requests;
+    struct broker_load_meter meter;
     struct rt_list waiting;  // TXN_CONNECT requests
     struct broker_ask ask;
     struct meta_record_op op;
@@ -63,6 +66,13 @@ struct txn_eviction {
     struct rt_list link;
 };
 void txn_coordinators_evict(struct txn_coordinators *self, struct txn_eviction *eviction);
+
+// Reads the meter of each coordinator's requests for the load manager. `name` is the partition that
+// decides about the coordinator.
+void txn_coordinators_measure(struct txn_coordinators *self,
+                              void (*add)(void *context, const struct broker_name *name,
+                                          double work),
+                              void *context);
 
 const struct txn_seat *txn_coordinators_find(const struct txn_coordinators *self, uint64_t id);
 const struct txn_seat *txn_coordinators_first(const struct txn_coordinators *self);  // by hh.next

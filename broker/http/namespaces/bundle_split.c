@@ -117,11 +117,13 @@ static int hash_compare(const void *a, const void *b) {
     return *x < *y ? -1 : *x > *y;
 }
 
-// A bundle with less than two topics is not split. Positions outside of the bundle are ignored.
+// A bundle with less than two topics is not split, unless it may have transaction coordinators,
+// which are no topics. Positions outside of the bundle are ignored.
 static void boundaries_choose(struct admin_call *call) {
     struct split_call *own = split_of(call);
     size_t count = own->hash_count, kept = 0;
-    if (count < 2) own->boundary_count = 0;
+    bool is_system = rt_bytes_equal(space_of(call), RT_BYTES_LITERAL(BROKER_LEADER_SPACE));
+    if (count < 2 && !is_system) own->boundary_count = 0;
     if (count >= 2 && own->algorithm == TOPIC_COUNT_EQUALLY) {
         qsort(own->hashes, count, sizeof(own->hashes[0]), hash_compare);
         uint32_t before = own->hashes[count / 2 - 1], behind = own->hashes[count / 2];

@@ -126,6 +126,7 @@ void broker_machine_serve(struct broker_machine *machine);  // the replay has en
 // A property of the topic tells a log that has lost all its entries from a new one.
 void broker_machine_mark_used(struct broker_machine *machine);
 bool broker_machine_is_marked_used(const struct broker_machine *machine);
+void broker_machine_count_work(struct broker_machine *machine, double work);  // of its bundle
 // Posts the route back to its caller. `refusal` may be NULL, and is copied.
 void broker_machine_route_return(struct broker_machine_route *route,
                                  const struct broker_refusal *refusal);

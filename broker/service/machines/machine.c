@@ -6,6 +6,7 @@
 #include "broker/parts/compaction/compaction.h"
 #include "broker/service/machines/internal.h"
 #include "broker/topic/messages.h"
+#include "broker/topic/sampled.h"
 #include "runtime/log.h"
 
 // A property of the topic: its log has had records.
@@ -60,6 +61,12 @@ void broker_machine_enqueue(struct broker_machine *machine, struct broker_machin
     broker_machine_step_later(machine);
 }
 
+void broker_machine_count_work(struct broker_machine *machine, double work) {
+    struct broker_topic *topic = machine->topic;
+    if (machine->phase != BROKER_MACHINE_SERVING) return;
+    broker_traffic_sampled(broker_traffic_of(&topic->in, topic))->topic.work += work;
+}
+
 static void route_run(struct broker_machine *self, struct broker_machine_route *route) {
     struct broker_machine_call *call = route->call;
     struct broker_busy_key *busy = NULL;
@@ -67,6 +74,7 @@ static void route_run(struct broker_machine *self, struct broker_machine_route *
     if (call->key.size) HASH_FIND(hh, self->busy_keys, call->key.data, call->key.size, busy);
     if (!call->key.size) HASH_FIND(hh, self->busy_keys, "", 0, busy);
     rt_list_push_back(busy ? &busy->routes : &self->running, &route->link);
+    if (!busy && !self->machines->kind.own_log) broker_machine_count_work(self, 1);
     if (!busy) call->run(call, self, self->state);
 }
 

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 
+#include "broker/cluster/placement/work.h"
 #include "broker/service/machines/internal.h"
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/managed_stats.h"
@@ -269,4 +270,8 @@ void broker_own_log_close(struct broker_machine *machine) {
     broker_watcher_remove(&machine->own.watcher);
     for (struct rt_list *node; (node = rt_list_pop_front(&machine->own.unsent));)
         append_free(rt_container_of(node, struct append, link));
+}
+
+void broker_own_log_count_message(struct broker_machine *machine, size_t bytes) {
+    broker_machine_count_work(machine, broker_load_work(1, (double)bytes));
 }

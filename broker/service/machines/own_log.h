@@ -55,4 +55,8 @@ void broker_own_log_roll(struct broker_machine *machine);
 // Entries before this stored one may be deleted. After a failure the next call tries again.
 void broker_own_log_trim(struct broker_machine *machine, uint64_t number);
 
+// Counts a message that the machine has handled as load of its bundle. The calls of other machines
+// count by themselves, but a call of this kind may carry many messages or none.
+void broker_own_log_count_message(struct broker_machine *machine, size_t bytes);
+
 #endif

@@ -1,6 +1,7 @@
 #include "tests/unit/broker_placement/cluster.h"
 
 #include "broker/cluster/placement/placement.h"
+#include "broker/cluster/placement/work.h"
 
 struct broker_load_cluster cluster;
 const struct broker_load_rules anywhere;
@@ -15,7 +16,8 @@ void report(const char *id, double cpu, const struct load *loads) {
         names[count] = load->name;
         stats[count] = (struct broker_load_stats){
             .traffic = {.messages_in = load->messages, .bytes_in = load->megabytes * (1 << 20)},
-            .topics = load->topics};
+            .topics = load->topics,
+            .work = broker_load_work(load->messages, load->megabytes * (1 << 20))};
         json_array_append_new(bundles, json_string(load->name));
     }
     json_object_set_new(record, "bundles", bundles);

@@ -25,6 +25,7 @@ Test(broker_load_cluster, a_report_of_apaches_broker_is_understood) {
     cr_expect_eq(bundle->at, member);
     cr_expect_eq(bundle->stats.consumers, 4);
     cr_expect_float_eq(broker_load_bundle_rate(bundle), 4.5, 1e-9);
+    cr_expect_float_eq(bundle->weight.now, 4.5 + 900.0 / 1024, 1e-9);
     broker_load_cluster_fini(&cluster);
 }
 
@@ -56,6 +57,40 @@ Test(broker_load_cluster, bundles_that_are_given_up_or_left_behind_are_nowhere) 
     cr_expect_eq(HASH_COUNT(cluster.bundles), 1);
     broker_load_cluster_forget(&cluster, 6);
     cr_expect_eq(HASH_COUNT(cluster.bundles), 0);
+    broker_load_cluster_fini(&cluster);
+}
+
+Test(broker_load_cluster, a_hold_ends_with_its_broker) {
+    report("a", 0, one);
+    report("b", 0, one);
+    const struct broker_load_bundle *bundle = broker_load_bundle_get(&cluster, BUNDLE);
+    broker_load_cluster_leave(&cluster, "a", 5);
+    cr_expect_gt(bundle->moved_ns, 0);
+    broker_load_cluster_leave(&cluster, "b", 5);
+    report("c", 0, one);
+    cr_expect_eq(bundle->moved_ns, 0);
+    broker_load_cluster_fini(&cluster);
+}
+
+static const struct broker_load_stats *with_cuts(const char *cuts) {
+    json_t *record = json_pack("{s:[s], s:{s:{s:f, s:o}}}", "bundles", BUNDLE, "lastStats", BUNDLE,
+                               "gemingaWork", 7.0, "gemingaCuts", json_loads(cuts, 0, NULL));
+    broker_load_cluster_report(&cluster, "a", record, 1);
+    json_decref(record);
+    return &broker_load_bundle_get(&cluster, BUNDLE)->stats;
+}
+
+Test(broker_load_cluster, cuts_are_read_up_to_the_first_invalid_one) {
+    static const char *const invalid[] = {"[[5,250],[5,500]]",  "[[5,250],[9,100]]",
+                                          "[[5,250],[9,1001]]", "[[5,250],[4294967295,500]]",
+                                          "[[5,250],[-1,500]]", "[[5,250],[9]]",
+                                          "[[5,250],\"x\"]"};
+    const struct broker_load_stats *stats = with_cuts("[[5,250],[9,500]]");
+    cr_expect(stats->work == 7 && stats->cut_count == 2);
+    cr_expect(stats->cuts[1].at == 9 && stats->cuts[1].below == 0.5F);
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+        cr_expect_eq(with_cuts(invalid[i])->cut_count, 1, "%s", invalid[i]);
+    cr_expect_eq(with_cuts("{}")->cut_count, 0);
     broker_load_cluster_fini(&cluster);
 }
 

@@ -115,6 +115,7 @@ static void head_deliver(struct amqp_queue *queue, const struct amqp_head *head,
         consumer->terms.credit.bytes -= event.delivery.cost;
         queue->totals.delivered++;
     }
+    amqp_queue_count_load(queue, message->body.size);
     queue->totals.redelivered += head->traits.is_redelivered;
     amqp_attachment_tell(consumer->attachment, &event);
     amqp_queue_consumer_hold(consumer, taken);

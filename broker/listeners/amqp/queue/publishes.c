@@ -133,6 +133,7 @@ static bool publish_decide(struct amqp_queue *queue, struct publish *publish) {
         amqp_queue_wake(queue);
         return true;
     }
+    amqp_queue_count_load(queue, publish->size);
     publish->is_appending = true;
     queue->publishes.appending++;
     queue->publishes.appending_bytes += publish->size;

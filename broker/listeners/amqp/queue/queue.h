@@ -148,6 +148,13 @@ static inline bool amqp_queue_is_passive(const struct amqp_queue *queue) {
     return queue->role > BROKER_STANDBY_ACTIVE;
 }
 
+// Counts a published or delivered message as load of this broker. A topic counts its own.
+static inline void amqp_queue_count_load(const struct amqp_queue *queue, size_t bytes) {
+    if (queue->definition->topic.size) return;
+    queue->server->service->pinned_messages++;
+    queue->server->service->pinned_bytes += bytes;
+}
+
 uint64_t amqp_queue_wall_ms(const struct amqp_queue *queue);
 // The queue keeps only its earliest alarm, so each run of its work asks again.
 void amqp_queue_wake_after(struct amqp_queue *queue, uint64_t delay_ms);

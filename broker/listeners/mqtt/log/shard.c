@@ -69,6 +69,10 @@ void mqtt_shard_call(struct mqtt_shards *shards, uint32_t placement, enum mqtt_p
 
 // ONE SHARD
 
+void mqtt_shard_count_message(struct mqtt_shard *shard, size_t bytes) {
+    broker_own_log_count_message(mqtt_log_of(shard)->machine, bytes);
+}
+
 void mqtt_shard_restart(struct mqtt_shard *shard, const char *why) {
     broker_own_log_fail(mqtt_log_of(shard)->machine, why);
 }

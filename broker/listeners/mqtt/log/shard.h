@@ -122,6 +122,9 @@ static inline bool mqtt_shard_has(const struct mqtt_shard *shard, struct rt_byte
 // owns it. `why` is logged.
 void mqtt_shard_restart(struct mqtt_shard *shard, const char *why);
 
+// Counts a message from or to a device as load of the shard's bundle.
+void mqtt_shard_count_message(struct mqtt_shard *shard, size_t bytes);
+
 // ADDING, while the shard serves. Write the body to the result of a `begin`, then call
 // mqtt_record_end(), which applies a record. In between only payloads may be added.
 

@@ -151,6 +151,7 @@ void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
     // Links and fronts share a payload only within a turn.
     bool is_shared = message->payload.size > MQTT_COPIED_PAYLOAD_MAX && key &&
                      key == served->sent_key && now_ns == served->sent_turn_ns;
+    mqtt_shard_count_message(conn->engine->shard, delivery->message->payload.size);
     mqtt_peer_deliver(conn->peer, key, delivery);
     served->sent_key = key;
     served->sent_turn_ns = now_ns;

@@ -248,6 +248,7 @@ void mqtt_pipeline_flush(struct mqtt_attachment *conn) {
 // ARRIVING
 
 static void add_publish(struct mqtt_attachment *conn, const struct mqtt_request *event) {
+    mqtt_shard_count_message(conn->engine->shard, event->message.payload.size);
     const bool is_next =
         rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_room(conn);
     if (is_next) stale_id_remove(conn, &event->message, event->packet_id, is_first_attempt(event));
