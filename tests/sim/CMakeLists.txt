@@ -5,6 +5,7 @@ add_subdirectory(amqp_link)
 add_subdirectory(amqp_queue)
 add_subdirectory(kafka)
 add_subdirectory(mqtt)
+add_subdirectory(scaling)
 
 gem_sim_test(sim
     SOURCES

@@ -74,7 +74,7 @@ void sim_kafka_close(struct sim_kafka_client *client) {
 
 // If no running broker has this host, waits a little and chooses the next broker.
 static bool broker_choose(struct sim_kafka_client *client, struct rt_bytes host) {
-    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) {
+    for (unsigned i = 0; i < CLUSTER_BROKERS_MAX; i++) {
         const struct cluster_broker *broker = &cluster.brokers[i];
         if (!broker->is_serving || !rt_bytes_equal(host, rt_bytes_of(broker->host))) continue;
         client->broker = i;

@@ -108,8 +108,16 @@ static void broker_boot(struct rt_sim_program *program, struct rt_machine *machi
 }
 
 void cluster_start(unsigned broker) {
-    rt_sim_start(cluster.brokers[broker].sim_node);
-    cluster_await(&cluster.brokers[broker].is_serving);
+    struct cluster_broker *self = &cluster.brokers[broker];
+    if (!self->sim_node) {
+        self->program.boot = broker_boot;
+        self->owner.name = "test";
+        snprintf(self->host, sizeof(self->host), "x%u", broker + 1);
+        self->sim_node =
+            rt_sim_node_add(cluster.world.sim, self->host, CLUSTER_LOOPS, &self->program);
+    }
+    rt_sim_start(self->sim_node);
+    cluster_await(&self->is_serving);
 }
 
 void cluster_kill(unsigned broker) {
@@ -182,20 +190,12 @@ void cluster_open(uint64_t seed, const char *const *flags) {
     cluster.user.boot = user_boot;
     cluster.user_node = rt_sim_node_add(world->sim, "user", 1, &cluster.user);
     rt_sim_start(cluster.user_node);
-    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) {
-        struct cluster_broker *broker = &cluster.brokers[i];
-        broker->program.boot = broker_boot;
-        broker->owner.name = "test";
-        snprintf(broker->host, sizeof(broker->host), "x%u", i + 1);
-        broker->sim_node =
-            rt_sim_node_add(world->sim, broker->host, CLUSTER_LOOPS, &broker->program);
-        cluster_start(i);
-    }
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_start(i);
     cluster_pass_ms(2000);
 }
 
 void cluster_close(void) {
-    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) {
+    for (unsigned i = 0; i < CLUSTER_BROKERS_MAX; i++) {
         if (cluster.brokers[i].is_serving) cluster_stop(i);
     }
     rt_sim_free(cluster.world.sim);

@@ -12,6 +12,9 @@
 #include "tests/sim/ledger/world.h"
 
 enum { CLUSTER_BROKERS = 2, CLUSTER_LOOPS = 2, CLUSTER_BOOKIES = 3, CLUSTER_TEXT_SIZE = 4096 };
+enum {
+    CLUSTER_BROKERS_MAX = 6
+};  // with those that a test starts itself; they get no HTTP requests
 
 struct cluster_broker {
     struct rt_sim_program program;
@@ -27,7 +30,7 @@ struct cluster_broker {
 
 struct cluster {
     struct world world;
-    struct cluster_broker brokers[CLUSTER_BROKERS];
+    struct cluster_broker brokers[CLUSTER_BROKERS_MAX];
     const char *const *flags;
     const char *token;  // of HTTP requests; NULL: none
     struct rt_sim_program user;
