@@ -21,7 +21,7 @@ rt_err managed_info_decode(struct rt_bytes bytes, const char *name,
     if (!bytes.size) return RT_OK;
     struct managed_info *info = RT_NEW(struct managed_info);
     info->arena.chunk_size = 2 * bytes.size + INFO_CHUNK_MIN;
-    struct broker_record record;
+    struct broker_log_record record;
     if (broker_record_decode(rt_arena_copy(&info->arena, bytes), &info->arena, &record)) {
         managed_info_free(info);
         return rt_why_set(why, RT_ECORRUPT, "cannot decode the managed ledger record of %s", name);

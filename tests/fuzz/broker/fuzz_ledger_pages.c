@@ -9,7 +9,7 @@
 enum { LINES_MAX = 64 };
 
 static void record_check(struct rt_bytes bytes, struct rt_arena *arena) {
-    struct broker_record record, twice;
+    struct broker_log_record record, twice;
     struct rt_buf again = {0};
     if (broker_record_decode(bytes, arena, &record)) return;
     broker_record_encode(&record, &(struct broker_record_codec){.compression = PROTO_ML_NONE},

@@ -292,7 +292,7 @@ static struct storage_record *record_of(const struct rt_buf *path);
 // Returns the ledgers of a topic's record, behind those of its pages.
 static struct proto_ml_info ledgers_all(const struct storage_record *topic,
                                         struct rt_arena *arena) {
-    struct broker_record record;
+    struct broker_log_record record;
     struct rt_buf all = {0}, path = {0};
     rt_err err = broker_record_decode(rt_buf_bytes(&topic->data), arena, &record);
     for (size_t i = 0; !err && i < record.directory.count; i++) {

@@ -66,7 +66,7 @@ Test(pages, a_record_has_these_bytes_and_older_readers_refuse_it) {
                                      {true, 4, 6},
                                      RT_BYTES_LITERAL("x")};
     const struct proto_ml_ledger row = {.ledger = 9};
-    struct broker_record record = {{.ledgers = &row, .ledger_count = 1}, .directory = {&page, 1}};
+    struct broker_log_record record = {{.ledgers = &row, .ledger_count = 1}, .directory = {&page, 1}};
     const struct rt_bytes bytes = RT_BYTES(golden, sizeof(golden) - 1);
     for (unsigned round = 0; round < 2; round++) {
         broker_record_encode(&record, &plain, &stored);
@@ -82,7 +82,7 @@ Test(pages, a_record_has_these_bytes_and_older_readers_refuse_it) {
 
 Test(pages, a_record_without_pages_is_pulsars) {
     const struct proto_ml_ledger row = {.ledger = 9};
-    broker_record_encode(&(struct broker_record){.info = {.ledgers = &row, .ledger_count = 1}},
+    broker_record_encode(&(struct broker_log_record){.info = {.ledgers = &row, .ledger_count = 1}},
                          &plain, &stored);
     cr_expect(rt_bytes_equal(rt_buf_bytes(&stored), RT_BYTES_LITERAL("\x0a\x02\x08\x09")));
 }
@@ -129,7 +129,7 @@ Test(pages, a_page_has_to_match_its_summary) {
 }
 
 Test(pages, only_ledgers_whose_rows_are_final_are_due) {
-    struct broker_record record = {.info = settled(4)};
+    struct broker_log_record record = {.info = settled(4)};
     cr_expect_eq(broker_page_due(&record, 2, false), 0);
     record.info = settled(5);
     cr_expect_eq(broker_page_due(&record, 2, false), 2);

@@ -123,7 +123,7 @@ bool broker_record_has_pages(struct rt_bytes stored) {
 }
 
 static rt_err info_decode(struct rt_bytes stored, struct rt_arena *arena,
-                          struct broker_record *record) {
+                          struct broker_log_record *record) {
     struct rt_bytes plain;
     const struct proto_ml_info *info = &record->info;
     record->size = stored.size;
@@ -137,8 +137,8 @@ static rt_err info_decode(struct rt_bytes stored, struct rt_arena *arena,
 }
 
 rt_err broker_record_decode(struct rt_bytes stored, struct rt_arena *arena,
-                            struct broker_record *record) {
-    *record = (struct broker_record){0};
+                            struct broker_log_record *record) {
+    *record = (struct broker_log_record){0};
     if (!broker_record_has_pages(stored)) return info_decode(stored, arena, record);
     struct rt_reader r = rt_reader_over(stored);
     directory_read(&r, arena, &record->directory);
@@ -164,7 +164,7 @@ void broker_record_add_directory(const struct broker_directory *directory, struc
     *stored = all;
 }
 
-void broker_record_encode(const struct broker_record *record,
+void broker_record_encode(const struct broker_log_record *record,
                           const struct broker_record_codec *wanted, struct rt_buf *stored) {
     struct rt_writer w = rt_writer_into(stored);
     rt_buf_clear(stored);
@@ -205,14 +205,14 @@ bool broker_page_name_parse(struct rt_bytes child, enum broker_page_kind *kind, 
 // PAGES
 
 void broker_page_encode(const struct proto_ml_ledger *rows, size_t count, struct rt_buf *stored) {
-    const struct broker_record record = {.info = {.ledgers = rows, .ledger_count = count}};
+    const struct broker_log_record record = {.info = {.ledgers = rows, .ledger_count = count}};
     broker_record_encode(&record, &(struct broker_record_codec){.compression = PROTO_ML_ZSTD},
                          stored);
 }
 
 rt_err broker_page_decode(struct rt_bytes stored, const struct broker_page *page,
                           struct rt_arena *arena, struct proto_ml_info *rows) {
-    struct broker_record record = {0};
+    struct broker_log_record record = {0};
     uint64_t entries = 0;
     if (info_decode(stored, arena, &record) || !record.info.ledger_count) return RT_ECORRUPT;
     *rows = record.info;

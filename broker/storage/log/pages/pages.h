@@ -60,7 +60,7 @@ struct broker_directory {
 
 // THE TOPIC'S RECORD
 
-struct broker_record {
+struct broker_log_record {
     struct proto_ml_info info;  // its ledgers are those behind the pages
     struct broker_directory directory;
     enum proto_ml_compression compression;
@@ -71,9 +71,9 @@ bool broker_record_has_pages(struct rt_bytes stored);
 // Decodes both forms, compressed or not; an empty record is valid. RT_ECORRUPT.
 RT_CHECK
 rt_err broker_record_decode(struct rt_bytes stored, struct rt_arena *arena,
-                            struct broker_record *record);
+                            struct broker_log_record *record);
 // Replaces the content of `stored`. `wanted` and record->compression: as broker_record_compress.
-void broker_record_encode(const struct broker_record *record,
+void broker_record_encode(const struct broker_log_record *record,
                           const struct broker_record_codec *wanted, struct rt_buf *stored);
 // Completes a stored record in Pulsar's format. Changes nothing if the directory is empty.
 void broker_record_add_directory(const struct broker_directory *directory, struct rt_buf *stored);
@@ -121,7 +121,7 @@ struct broker_page broker_page_summarize(const struct proto_ml_ledger *rows, siz
 // Returns how many of the first ledgers of the record go into its next page; 0: none is due.
 // is_crowded: the record is so large that ledgers on the bookies go there, too. page_ledgers 0:
 // never.
-size_t broker_page_due(const struct broker_record *record, size_t page_ledgers, bool is_crowded);
+size_t broker_page_due(const struct broker_log_record *record, size_t page_ledgers, bool is_crowded);
 // Whether a record of this size is crowded, if the metadata service stores at most size_max.
 static inline bool broker_record_is_crowded(size_t size, size_t size_max) {
     return size > size_max / 5 * 2;
@@ -135,7 +135,7 @@ struct broker_built_page {
     struct rt_bytes stored;
 };
 struct broker_built_record {
-    struct broker_record record;
+    struct broker_log_record record;
     const struct broker_built_page *pages;  // and tables; to be created before the record
     size_t count;
 };

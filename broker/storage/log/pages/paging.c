@@ -55,7 +55,7 @@ size_t managed_paging_due(const struct managed_ledger *ledger) {
     const struct managed_info *info = ledger->info;
     bool is_topic = ledger->name != ledger->path && !ledger->is_non_persistent;
     if (!ledger->options.page_ledgers || !is_topic || !info->info.ledger_count) return 0;
-    const struct broker_record record = {.info = info->info, .directory = info->directory};
+    const struct broker_log_record record = {.info = info->info, .directory = info->directory};
     return broker_page_due(&record, page_ledgers_of(ledger),
                            broker_record_is_crowded(info->size, size_max_of(ledger)));
 }

@@ -136,7 +136,7 @@ struct broker_page broker_page_summarize(const struct proto_ml_ledger *rows, siz
 
 // THE NEXT PAGE
 
-size_t broker_page_due(const struct broker_record *record, size_t page_ledgers, bool is_crowded) {
+size_t broker_page_due(const struct broker_log_record *record, size_t page_ledgers, bool is_crowded) {
     const struct proto_ml_info *info = &record->info;
     const size_t count = page_ledgers;
     if (!count || info->ledger_count < count + UNPAGED_LEDGERS) return 0;
@@ -161,7 +161,7 @@ void broker_record_build(const struct proto_ml_info *all, size_t page_ledgers, u
     struct broker_page *pages = rt_arena_zero(arena, room, sizeof(*pages));
     struct broker_built_page *made = rt_arena_zero(arena, 2 * room, sizeof(*made));
     struct broker_table_block blocks[BROKER_TABLE_PAGES_MAX];
-    struct broker_record *record = &built->record;
+    struct broker_log_record *record = &built->record;
     struct rt_buf stored = {0};
     size_t size = proto_pb_size(&proto_ml_info_message, all);
     uint64_t table = 0;
