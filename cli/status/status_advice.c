@@ -352,6 +352,7 @@ void status_findings_make(const struct status_facts *facts, struct status_findin
     addresses_check(findings, facts);
     brokers_check(findings, facts);
     status_access_check(facts, findings);
+    status_records_check(facts, findings);
     status_memory_check(facts, findings->notes);
     topics_check(findings, facts);
     mqtt_check(findings, json_object_get(facts->mqtt, "findings"));

@@ -29,6 +29,8 @@ void status_damage_check(const struct status_facts *facts, json_t *problems);   
 void status_custody_check(const struct status_facts *facts, json_t *problems);  // status_custody.c
 
 void status_memory_check(const struct status_facts *facts, json_t *notes);  // status_memory.c
+// status_records.c
+void status_records_check(const struct status_facts *facts, struct status_findings *findings);
 // status_access.c
 void status_access_check(const struct status_facts *facts, struct status_findings *findings);
 

@@ -25,7 +25,7 @@ static void failed(struct broker_schema_op *op, rt_err err) {
 // Only these errors prove that the locator does not refer to the new ledger. After any other error
 // it may do so, and the ledger is kept.
 static bool is_refused(rt_err err) {
-    return err == RT_EEXIST || err == RT_EAGAIN;
+    return err == RT_EEXIST || err == RT_EAGAIN || err == RT_ETOOBIG;
 }
 
 static void on_located(struct meta_record_op *record, rt_err err) {

@@ -7,6 +7,7 @@
 #include "broker/http/cluster/metadata_survey.h"
 #include "broker/service/reach/reach.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/record_room.h"
 #include "broker/storage/offload/custody.h"
 
 enum { PATIENCE_MS = 3000, STALLED_MS = 5000 };
@@ -27,6 +28,9 @@ struct view {
     struct rt_timer patience;
     uint64_t stalled_count;
     const char *stalled_topic;
+    uint64_t large_count;  // topics whose record is filling up
+    unsigned largest_percent;
+    const char *largest_topic;
 };
 
 static struct view *view_of(struct admin_call *call) {
@@ -44,11 +48,31 @@ bool admin_topic_is_stalled(const struct broker_topic *topic) {
            managed_ledger_stalled_ns(topic->log) >= STALLED_MS * RT_NS_PER_MS;
 }
 
+static void record_look(struct view *self, const struct broker_topic *topic) {
+    if (topic->state != BROKER_TOPIC_READY || !topic->log) return;
+    unsigned percent = managed_ledger_record_percent(topic->log);
+    if (percent < MANAGED_RECORD_LARGE_PERCENT) return;
+    self->large_count++;
+    if (percent <= self->largest_percent) return;
+    self->largest_percent = percent;
+    self->largest_topic = rt_arena_text(self->call.arena, topic->name.full);
+}
+
+static void records_describe(struct view *self) {
+    json_t *records = json_object();
+    field_int(records, "count", self->large_count);
+    field_text(records, "topic", rt_bytes_of(self->largest_topic));
+    field_int(records, "percent", self->largest_percent);
+    field_int(records, "fullPercent", MANAGED_RECORD_FULL_PERCENT);
+    json_object_set_new(self->answer, "largeRecords", records);
+}
+
 static void topics_look(struct admin_call *call) {
     struct view *self = view_of(call);
     for (struct broker_topic *topic = call->site->topics->items; topic; topic = topic->hh.next) {
         if (admin_topic_is_stalled(topic) && self->stalled_count++ == 0)
             self->stalled_topic = rt_arena_text(call->arena, topic->name.full);
+        record_look(self, topic);
     }
 }
 
@@ -61,6 +85,7 @@ static void view_reply(struct admin_call *call) {
     field_int(self->answer, "stalledTopicCount", self->stalled_count);
     if (self->stalled_topic)
         field_text(self->answer, "stalledTopic", rt_bytes_of(self->stalled_topic));
+    if (self->large_count) records_describe(self);
     json_object_set_new(self->answer, "memory",
                         admin_accounts_json(rt_loop_machine(call->site->topics->loop)));
     admin_reply_json(call, self->answer);

@@ -8,6 +8,7 @@
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/topic_walk.h"
 #include "broker/topic/properties.h"
+#include "meta/client/size_limit.h"
 
 struct property_job {
     struct manage_job job;
@@ -34,8 +35,38 @@ static void refuse_internal(struct manage_job *job, const char *key) {
                   "The broker needs the property %s: it cannot be changed", key);
 }
 
+// Without `job` the broker's own properties count, too.
+static size_t properties_size(const struct manage_job *job, json_t *properties, json_t *except) {
+    enum { PAIR_BYTES = 8 };  // around a key and a value
+    const char *key;
+    json_t *value;
+    size_t size = 0;
+    json_object_foreach(properties, key, value) {
+        if (!(job && manage_property_is_internal(job, key)) && !json_object_get(except, key))
+            size += PAIR_BYTES + strlen(key) + json_string_length(value);
+    }
+    return size;
+}
+
+// The rest of a topic's record is for its ledgers. Properties above the limit may still shrink.
+static bool properties_fit(struct manage_job *job, json_t *stored) {
+    enum { RECORD_SHARE = 8 };
+    json_t *given = job->request->value;
+    size_t size = properties_size(job, stored, given) + properties_size(NULL, given, NULL);
+    size_t size_max =
+        meta_records_size_max(broker_service_records(job->service), RT_BYTES_LITERAL("/")) /
+        RECORD_SHARE;
+    if (size <= size_max || size <= properties_size(job, stored, NULL)) return true;
+    manage_refuse(job, BROKER_MANAGE_INVALID,
+                  "The properties of a topic may have %zu bytes; these would have %zu", size_max,
+                  size);
+    return false;
+}
+
 bool manage_settings_are_valid(struct manage_job *job) {
     struct rt_why why = {{0}};
+    if (job->request->action != BROKER_MANAGE_SET_PROPERTIES && !properties_fit(job, NULL))
+        return false;
     if (!broker_queue_properties_check(&job->name, job->request->value, BROKER_QUEUE_OF_TOPICS,
                                        &why))
         return true;
@@ -103,8 +134,10 @@ static void log_set(struct manage_job *job) {
     json_t *given = job->request->value, *stored = log_properties(job), *value;
     const char *key = internal_changed(job, stored);
     size_t count = 0;
+    bool fits = key || properties_fit(job, stored);
     json_decref(stored);
     if (key) return refuse_internal(job, key);
+    if (!fits) return;
     struct proto_ml_property *pairs =
         rt_arena_zero(job->arena, json_object_size(given) + 1, sizeof(*pairs));
     json_object_foreach(given, key, value) {
@@ -172,6 +205,7 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
         refuse_internal(job, refused);
         return false;
     }
+    if (!removes(job) && !properties_fit(job, properties)) return false;
     if (!json_is_object(properties)) {
         properties = json_object();
         json_object_set_new(record, "properties", properties);

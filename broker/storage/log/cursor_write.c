@@ -3,6 +3,7 @@
 #include "broker/storage/log/cursor_internal.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/thinning.h"
+#include "meta/client/size_limit.h"
 #include "runtime/log.h"
 
 enum {
@@ -241,7 +242,9 @@ static bool state_record(struct managed_cursor *cursor, meta_record_done_fn *don
     cursor->former = cursor->stored;
     cursor->stored = CURSOR_NO_LEDGER;
     managed_cursor_encode(cursor, true);
-    if (cursor->bytes.size > RECORD_BYTES_MAX) {
+    if (cursor->bytes.size > RECORD_BYTES_MAX ||
+        cursor->bytes.size >
+            meta_records_size_max(cursor->context->records, rt_bytes_of(cursor->path))) {
         cursor->stored = cursor->former;
         return false;
     }

@@ -2,6 +2,7 @@
 
 #include "broker/names.h"
 #include "broker/storage/log/pages/internal.h"
+#include "broker/storage/log/record_room.h"
 
 enum { INFO_CHUNK_MIN = 256 };
 
@@ -270,10 +271,10 @@ static void on_written(struct meta_record_op *op, rt_err err) {
     work->written(ledger, err);
 }
 
-static void non_persistent_written(struct rt_task *task) {
-    struct managed_ledger *ledger =
-        rt_container_of(task, struct managed_job_state, write_skipped)->owner;
-    on_written(&managed_job_state(ledger)->record, RT_OK);
+// The record of a non-persistent topic is only in memory. That of any other topic was too large.
+static void write_skipped(struct rt_task *task) {
+    struct managed_job_state *work = rt_container_of(task, struct managed_job_state, write_skipped);
+    on_written(&work->record, work->owner->is_non_persistent ? RT_OK : RT_ETOOBIG);
 }
 
 static void record_write(struct managed_ledger *ledger) {
@@ -288,14 +289,9 @@ void managed_draft_write(const struct managed_draft *draft,
                          void (*written)(struct managed_ledger *ledger, rt_err err)) {
     struct managed_ledger *ledger = draft->owner;
     struct managed_job_state *work = managed_job_state(ledger);
-    struct rt_writer w = rt_writer_into(&work->next);
-    rt_buf_clear(&work->next);
-    proto_pb_encode(&proto_ml_info_message, &draft->next, &w);
-    broker_record_compress(&work->next, &ledger->options.record, ledger->info->compression);
-    broker_record_add_directory(&work->directory, &work->next);
     work->written = written;
-    if (ledger->is_non_persistent) {
-        rt_task_init(&work->write_skipped, non_persistent_written, "managed.write_skipped");
+    if (managed_draft_encode(draft, &work->next) || ledger->is_non_persistent) {
+        rt_task_init(&work->write_skipped, write_skipped, "managed.write_skipped");
         rt_defer(ledger->context->loop, &work->write_skipped);
         return;
     }

@@ -152,7 +152,8 @@ struct managed_ledger {
     // The topic's record in the metadata service.
     const struct managed_info *info;
     int32_t version;
-    int64_t made_zxid;  // tells it from the record of a later topic with the same name
+    uint8_t record_percent;  // record_room.h
+    int64_t made_zxid;       // tells it from the record of a later topic with the same name
 
     struct broker_ledger_list ledger_list;
     struct managed_pages *pages;  // NULL: it has had none

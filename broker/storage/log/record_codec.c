@@ -3,17 +3,13 @@
 #include "runtime/codec.h"
 #include "runtime/mem.h"
 
-// Limits the memory that a damaged record can claim. A node of the metadata service has at most a
-// megabyte, and lists of ledgers do not compress to a 64th of their size.
-enum { PLAIN_MAX = 64 << 20 };
-
 rt_err broker_record_decompress(struct rt_bytes stored, struct rt_arena *arena,
                                 struct rt_bytes *record, enum proto_ml_compression *found) {
     struct proto_ml_envelope envelope;
     *found = PROTO_ML_NONE;
     *record = stored;
     if (!proto_ml_envelope_decode(stored, &envelope)) return RT_OK;
-    if (envelope.uncompressed_size > PLAIN_MAX) return RT_ECORRUPT;
+    if (envelope.uncompressed_size > BROKER_RECORD_PLAIN_MAX) return RT_ECORRUPT;
     size_t size = (size_t)envelope.uncompressed_size;
     void *plain = rt_arena_alloc(arena, size);
     *record = RT_BYTES(plain, size);

@@ -9,6 +9,9 @@
 
 #include "proto/pulsar/managed_ledger.h"
 
+// Of a compressed record. Limits the memory that a damaged one can claim.
+enum { BROKER_RECORD_PLAIN_MAX = 64 << 20 };
+
 struct broker_record_codec {
     enum proto_ml_compression compression;
     size_t size_min;  // records up to this size are not compressed

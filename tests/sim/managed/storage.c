@@ -485,6 +485,8 @@ static bool is_meant(const struct call *call, const struct storage_record *recor
 
 static void record_written(struct call *call, rt_err err) {
     struct storage_record *record = record_of(&call->path);
+    if (the->record_size_max && call->data.size > the->record_size_max)
+        return record_end(call, record, RT_ETOOBIG);
     bool is_same = is_meant(call, record);
     if (!err && !is_same) err = record->is_there ? RT_EAGAIN : RT_ENOTFOUND;
     if (happens(call) && is_same) {

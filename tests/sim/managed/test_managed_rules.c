@@ -1,6 +1,7 @@
 // Behaviour of a managed ledger when ledgers, bookies or the metadata service fail.
 #include <criterion/criterion.h>
 
+#include "broker/storage/log/record_room.h"
 #include "tests/sim/managed/user.h"
 
 static struct user user;
@@ -487,6 +488,27 @@ Test(managed_rules, an_offloaded_ledger_stays_in_the_record) {
         user_close(&user);
     }
     user_fini(&user);
+}
+
+Test(managed_rules, a_topic_with_a_full_record_is_loaded_read_and_trimmed) {
+    enum { ROUNDS = 60 };
+    for (size_t size_max = 200; size_max < 210; size_max++) {
+        begin();
+        user.storage.record_size_max = size_max;
+        for (unsigned i = 0; i < ROUNDS; i++) cr_assert_eq(user_append(&user, 10), 0);
+        cr_assert_lt(ledger_count(), ROUNDS);
+        cr_expect_gt(ledger_count() * 10, size_max, "the record is compressed");
+        cr_expect_geq(managed_ledger_record_percent(user.ledger), MANAGED_RECORD_FULL_PERCENT);
+        user_leave(&user);
+        cr_assert_eq(user_open(&user), RT_OK, "%s", user.why.text);
+        cr_assert_null(user_check(&user));
+        cr_assert_eq(user_set_property(&user, "a", "b"), RT_OK);
+        cr_assert_eq(user_ack(&user, 1, 10 * ROUNDS), RT_OK);
+        cr_assert_eq(user_trim(&user), RT_OK);
+        cr_assert_eq(user_append(&user, 30), 0);
+        cr_expect_lt(managed_ledger_record_percent(user.ledger), MANAGED_RECORD_LARGE_PERCENT);
+        end();
+    }
 }
 
 Test(managed_rules, setting_properties_keeps_the_others) {

@@ -230,6 +230,22 @@ Test(cli_status, numbers_are_short) {
     rt_buf_fini(&out);
 }
 
+Test(cli_status, a_record_that_fills_up_is_a_note_and_a_full_one_a_problem) {
+    for (unsigned percent = 50; percent <= 90; percent += 40) {
+        struct status_facts facts = healthy();
+        struct rt_buf out = {0};
+        facts.views = json_pack("{s:{s:{s:i, s:s, s:i, s:i}}}", "b1:8080", "largeRecords", "count",
+                                1, "topic", "orders", "percent", percent, "fullPercent", 90);
+        screen_end_print(&facts, &out);
+        rt_buf_append(&out, RT_BYTES("", 1));
+        const char *text = (const char *)out.data;
+        cr_expect(strstr(text, "The record of orders has"), "%s", text);
+        cr_expect_eq(strstr(text, "no problems") != NULL, percent == 50, "%s", text);
+        rt_buf_fini(&out);
+        status_facts_fini(&facts);
+    }
+}
+
 Test(cli_status, a_tenant_that_waits_for_memory_is_named_and_is_no_problem) {
     struct status_facts facts = healthy();
     struct rt_buf out = {0};

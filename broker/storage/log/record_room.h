@@ -1,0 +1,22 @@
+// Keeps a topic's record within what the metadata service can store and a broker can read.
+//
+// A record above half of the limit is compressed. Above MANAGED_RECORD_FULL_PERCENT it gets no more
+// ledgers and no other large addition. The rest is for the small changes that loading, closing and
+// trimming need.
+//
+// Loop: the managed ledger's.
+#ifndef GEMINGA_BROKER_STORAGE_LOG_RECORD_ROOM_H
+#define GEMINGA_BROKER_STORAGE_LOG_RECORD_ROOM_H
+
+#include "broker/storage/log/managed.h"
+
+enum { MANAGED_RECORD_LARGE_PERCENT = 50, MANAGED_RECORD_FULL_PERCENT = 90 };
+
+// How much of the limit the record has used at the last change, or would have.
+unsigned managed_ledger_record_percent(const struct managed_ledger *ledger);
+
+// INTERNAL: replaces the content of `stored`. RT_ETOOBIG: the draft must not be written.
+RT_CHECK
+rt_err managed_draft_encode(const struct managed_draft *draft, struct rt_buf *stored);
+
+#endif
