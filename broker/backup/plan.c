@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/storage/log/origin.h"
-#include "broker/storage/log/record_codec.h"
+#include "broker/storage/log/pages/pages.h"
 #include "meta/client/records_mount.h"
 
 #define TOPICS "/managed-ledgers/"
@@ -27,7 +27,7 @@ struct planning {
     struct rt_buf nodes;     // const struct backup_node *: those of the snapshot
     struct rt_buf mentions;  // struct mention
     struct rt_buf jobs;      // struct backup_job, one for each ledger
-    struct rt_arena scratch;
+    struct rt_arena scratch, page_scratch;
     struct rt_why *why;
 };
 
@@ -50,31 +50,52 @@ static bool is_topic(const char *path) {
            memcmp(path + size - domain.size, domain.data, domain.size) == 0;
 }
 
-// A record that cannot be decoded is still in the snapshot, and so are its ledgers on the bookies.
-static void topic_note(struct planning *self, const struct backup_node *node) {
+static void rows_note(struct planning *self, const char *name, const struct proto_ml_info *rows) {
     struct rt_arena *arena = &self->plan->arena;
-    struct proto_ml_info info = {0};
-    struct rt_bytes plain;
-    enum proto_ml_compression compression;
     const char *topic = NULL;
-    rt_arena_clear(&self->scratch);
-    if (broker_record_decompress(rt_buf_bytes(&node->data), &self->scratch, &plain, &compression) ||
-        proto_pb_decode(&proto_ml_info_message, plain, &self->scratch, &info))
-        return;
-    for (size_t i = 0; i < info.ledger_count; i++) {
-        const struct proto_ml_ledger *ledger = &info.ledgers[i];
+    for (size_t i = 0; i < rows->ledger_count; i++) {
+        const struct proto_ml_ledger *ledger = &rows->ledgers[i];
         struct mention mention = {.id = ledger->ledger, .is_named = true};
         if (ledger->has_offload && ledger->offload.complete && ledger->ledger >= 0) {
             struct proto_ml_ledger *copy = rt_arena_alloc(arena, sizeof(*copy));
             *copy = managed_source_copy(arena, ledger);
             copy->entries = ledger->entries;
             copy->size = ledger->size;
-            if (!topic) topic = rt_arena_text(arena, rt_bytes_of(node->path + strlen(TOPICS)));
+            if (!topic) topic = rt_arena_text(arena, rt_bytes_of(name));
             mention.offloaded = copy;
             mention.topic = topic;
         }
         rt_buf_append(&self->mentions, RT_BYTES(&mention, sizeof(mention)));
     }
+}
+
+// A page is created before the record names it and deleted afterwards, so the cut has it.
+static rt_err page_note(struct planning *self, const char *name, const struct broker_page *page) {
+    struct rt_buf path = {0};
+    struct proto_ml_info rows;
+    rt_arena_clear(&self->page_scratch);
+    broker_page_path(rt_bytes_of(name), BROKER_PAGE_ROWS, page->id, &path);
+    const char *text = rt_arena_text(&self->page_scratch, rt_buf_bytes(&path));
+    rt_buf_fini(&path);
+    const struct backup_node *node = backup_tree_find(&self->plan->cut->tree, text);
+    if (!node || broker_page_decode(rt_buf_bytes(&node->data), page, &self->page_scratch, &rows))
+        return rt_why_set(self->why, RT_ECORRUPT, "the page %s is %s", text,
+                          node ? "damaged" : "missing");
+    rows_note(self, name, &rows);
+    return RT_OK;
+}
+
+// A record that cannot be decoded is still in the snapshot, and so are its ledgers on the bookies.
+static rt_err topic_note(struct planning *self, const struct backup_node *node) {
+    const char *name = node->path + strlen(TOPICS);
+    struct broker_log_record record;
+    rt_arena_clear(&self->scratch);
+    if (broker_record_decode(rt_buf_bytes(&node->data), &self->scratch, &record)) return RT_OK;
+    rows_note(self, name, &record.info);
+    rt_err err = RT_OK;
+    for (size_t i = 0; !err && i < record.directory.count; i++)
+        err = page_note(self, name, &record.directory.pages[i]);
+    return err;
 }
 
 static rt_err nodes_sort_out(struct planning *self) {
@@ -88,7 +109,8 @@ static rt_err nodes_sort_out(struct planning *self) {
             continue;
         if (!meta_path_is_within(path, root)) {
             rt_buf_append(&self->nodes, RT_BYTES(&node, sizeof(const struct backup_node *)));
-            if (is_topic(node->path)) topic_note(self, node);
+            rt_err err = is_topic(node->path) ? topic_note(self, node) : RT_OK;
+            if (err) return err;
         } else if (proto_ledger_path_parse(below, &mention.id)) {
             rt_buf_append(&self->mentions, RT_BYTES(&mention, sizeof(mention)));
         } else if (rt_bytes_starts_with(below, RT_BYTES_LITERAL("/L0"))) {
@@ -291,6 +313,7 @@ rt_err backup_plan_make(struct backup_plan *plan, struct rt_why *why) {
     rt_buf_fini(&self.mentions);
     rt_buf_fini(&self.jobs);
     rt_arena_fini(&self.scratch);
+    rt_arena_fini(&self.page_scratch);
     return err;
 }
 

@@ -55,7 +55,8 @@ struct backup_plan {
     struct rt_arena arena;
 };
 
-// RT_ECORRUPT: the metadata of a ledger are damaged. RT_EUNSUPPORTED: the ledgers' layout.
+// RT_ECORRUPT: the metadata of a ledger or a page of a topic's record are damaged.
+// RT_EUNSUPPORTED: the ledgers' layout.
 RT_CHECK
 rt_err backup_plan_make(struct backup_plan *plan, struct rt_why *why);
 void backup_plan_fini(struct backup_plan *plan);

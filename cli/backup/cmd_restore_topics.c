@@ -14,6 +14,7 @@
 static const char command_name[] = "restore topics";
 
 enum { INSPECTIONS_AT_ONCE = 8 };
+enum { PART_LEDGERS = 1024 };  // in one request, for each of which the broker takes a new id
 
 struct topics_config {
     struct admin_access access;
@@ -226,6 +227,29 @@ static void log_print(const struct restoring *self, const char *full, const json
         line_print("  missing: ", json_string_value(json_array_get(gaps, i)));
 }
 
+// Returns the answer to the last part, or NULL after printing an error.
+static json_t *parts_send(struct restoring *self, const char *path, json_t *request,
+                          const json_t *ledgers) {
+    json_t *answer = NULL, *end_offset = NULL;
+    size_t at = 0, count = json_array_size(ledgers);
+    do {
+        json_t *body = json_copy(request), *part = json_array();
+        if (answer) json_object_set(body, "earlier", json_object_get(answer, "earlier"));
+        if (end_offset) json_object_set(body, "endOffset", end_offset);
+        for (; at < count && json_array_size(part) < PART_LEDGERS; at++) {
+            json_t *ledger = json_array_get(ledgers, at);
+            json_t *end = json_object_get(ledger, "endOffset");
+            if (end) end_offset = end;
+            json_array_append(part, ledger);
+        }
+        json_object_set_new(body, "ledgers", part);
+        json_object_set_new(body, "isPartial", json_boolean(at < count));
+        json_decref(answer);
+        answer = users_send(&self->session, "PUT", path, body);
+    } while (at < count && strcmp(broker_json_text_of(answer, "state"), "partial") == 0);
+    return answer;
+}
+
 // `request` has the members that all partitions share. Returns false if it was not restored.
 static bool log_restore(struct restoring *self, const char *full, json_t *plan, json_t *request,
                         struct rt_arena *arena) {
@@ -233,13 +257,11 @@ static bool log_restore(struct restoring *self, const char *full, json_t *plan, 
     json_t *answer = NULL;
     if (!broker_name_parse(rt_bytes_of(full), &name)) {
         const struct rt_bytes space = broker_name_namespace(&name);
-        json_t *body = json_copy(request);
-        json_object_set(body, "ledgers", json_object_get(plan, "ledgers"));
         const char *path = rt_arena_print(
             arena, "persistent/%.*s/%s/restoredLedgers?from=%s&dryRun=%s", (int)space.size,
             (const char *)space.data, users_encode(arena, rt_arena_text(arena, name.local)),
             self->from, self->config.is_dry_run ? "true" : "false");
-        answer = users_send(&self->session, "PUT", path, body);
+        answer = parts_send(self, path, request, json_object_get(plan, "ledgers"));
     }
     const char *state = broker_json_text_of(answer, "state");
     bool is_new = strcmp(state, "restored") == 0, is_present = strcmp(state, "present") == 0;

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/node/listener_table.h"
-#include "broker/storage/log/record_codec.h"
+#include "broker/storage/log/pages/pages.h"
 #include "cli/migrate/plan_tree.h"
 #include "cli/servers/broker_stores.h"
 #include "proto/protobuf/protobuf.h"
@@ -65,7 +65,7 @@ static void brokers_check(struct plan_tree *tree) {
 // TOPICS
 
 struct topic_tallies {
-    struct tally in_hadoop, damaged;
+    struct tally in_hadoop, damaged, paged, long_lists;
 };
 
 // Geminga marks the ledgers that it has offloaded to a folder with properties of its own.
@@ -80,21 +80,32 @@ static bool is_in_hadoop_format(const struct proto_ml_ledger *ledger) {
     return true;
 }
 
+static bool has_hadoop_format(const struct proto_ml_info *info) {
+    for (size_t i = 0; i < info->ledger_count; i++) {
+        if (is_in_hadoop_format(&info->ledgers[i])) return true;
+    }
+    return false;
+}
+
 // The record of a topic is a child of "persistent", below a namespace of two or three parts.
 static bool topic_visit(struct plan_tree *tree, const char *path, unsigned depth, void *context) {
     static const char domain[] = "/persistent/";
     struct topic_tallies *tallies = context;
     const char *name = strrchr(path, '/') + 1;
     if (depth < 4 || strncmp(name - strlen(domain), domain, strlen(domain)) != 0) return depth < 5;
-    struct proto_ml_info info = {0};
-    struct rt_bytes record;
-    enum proto_ml_compression codec;
-    rt_err err =
-        broker_record_decompress(tree->answer.body.data, &tree->answer.arena, &record, &codec);
-    if (!err) err = proto_pb_decode(&proto_ml_info_message, record, &tree->answer.arena, &info);
-    bool is_in_hadoop = false;
-    for (size_t i = 0; !err && i < info.ledger_count; i++)
-        is_in_hadoop |= is_in_hadoop_format(&info.ledgers[i]);
+    struct broker_log_record record;
+    rt_err err = broker_record_decode(tree->answer.body.data, &tree->answer.arena, &record);
+    bool is_in_hadoop = !err && has_hadoop_format(&record.info);
+    for (size_t i = 0; !err && i < record.directory.count; i++) {
+        struct proto_ml_info places;
+        err = proto_pb_decode(&proto_ml_info_message, record.directory.pages[i].places,
+                              &tree->answer.arena, &places);
+        is_in_hadoop |= !err && has_hadoop_format(&places);
+    }
+    if (!err && record.directory.count)
+        tally_add(tree->plan, &tallies->paged, path);
+    else if (!err && record.info.ledger_count > 2 * (size_t)BROKER_PAGE_LEDGERS)
+        tally_add(tree->plan, &tallies->long_lists, path);
     if (err) tally_add(tree->plan, &tallies->damaged, path);
     if (is_in_hadoop) tally_add(tree->plan, &tallies->in_hadoop, path);
     tree->plan->topic_count++;
@@ -105,6 +116,23 @@ static bool scalable_visit(struct plan_tree *tree, const char *path, unsigned de
                            void *context) {
     if (depth == 3) tally_add(tree->plan, context, path);
     return depth < 3;
+}
+
+static void way_back_report(struct plan *plan, const struct topic_tallies *tallies) {
+    if (tallies->paged.count)
+        plan_add_finding(plan, json_array_size(plan->brokers) ? PLAN_OBSTACLE : PLAN_NOTE, "topics",
+                         "Keep them on Geminga's brokers, or shorten their retention until their "
+                         "pages are trimmed.",
+                         "that list ledgers in pages, and cannot go back to Apache's brokers: %zu, "
+                         "such as %s",
+                         tallies->paged.count, tallies->paged.first);
+    if (tallies->long_lists.count)
+        plan_add_finding(plan, PLAN_NOTE, "topics",
+                         "Set managedLedgerPageLedgers=0 for as long as you may want to go back.",
+                         "with more than %d ledgers, which get pages once Apache's last broker has "
+                         "left, and then cannot go back: %zu, such as %s",
+                         2 * BROKER_PAGE_LEDGERS, tallies->long_lists.count,
+                         tallies->long_lists.first);
 }
 
 static void topics_check(struct plan_tree *tree) {
@@ -118,6 +146,7 @@ static void topics_check(struct plan_tree *tree) {
                  "with another driver meanwhile.");
     tally_report(tree->plan, &tallies.damaged, "topics", "whose record cannot be decoded",
                  "See whether Apache's brokers can load them.");
+    way_back_report(tree->plan, &tallies);
     tally_report(tree->plan, &scalable, "topics", "scalable ones of Pulsar 5",
                  "Move their clients to partitioned topics, and delete them.");
 }

@@ -3,6 +3,9 @@
 // The ledgers get new ids, since this cluster may use theirs for other data. Their places name the
 // former ids and the installation (broker/storage/offload/routes.h). Only missing records are
 // created, and each is marked, so a repeated request completes an interrupted one.
+//
+// A long list comes in several requests. Each but the last has `isPartial`, creates the pages that
+// are due, and returns the record so far as `earlier`, which the next request brings back.
 #include <inttypes.h>
 #include <string.h>
 
@@ -13,7 +16,9 @@
 #include "broker/partitions.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/transactions/buffer.h"
+#include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody.h"
+#include "runtime/text/base64.h"
 
 #define MARK "geminga.restoredFrom"
 #define UNFINISHED_MARK "geminga.restoring"
@@ -25,12 +30,15 @@ struct topic_call {
     struct admin_call call;
     struct broker_name name;
     const char *instance, *log_path;
-    bool is_dry_run;
+    bool is_dry_run, is_partial;
     bool is_log;  // the topic, or one of its partitions, has offsets
     int64_t partitions;
-    int64_t end_offset;  // of this partition; -1: it has no offsets
-    struct proto_ml_ledger *ledgers;
+    int64_t end_offset;                 // of this partition; -1: it has no offsets
+    struct broker_directory directory;  // of the earlier parts
+    struct proto_ml_ledger *ledgers;    // the rest of the earlier parts, then this one
     size_t count, numbered;
+    struct broker_built_record built;
+    size_t created;  // of its pages
     struct ledger_store_op id;
     struct meta_record_op fill;
     bool is_begun;  // an earlier request has created the empty record
@@ -79,9 +87,51 @@ static const char *frontier_text(struct topic_call *self) {
     return kept;
 }
 
+static void part_answer(struct topic_call *self) {
+    struct broker_log_record record = self->built.record;
+    struct rt_buf stored = {0}, text = {0};
+    size_t earlier = self->directory.count, count = earlier + record.directory.count;
+    struct broker_page *pages = rt_arena_zero(self->call.arena, count + 1, sizeof(*pages));
+    for (size_t i = 0; i < count; i++)
+        pages[i] = i < earlier ? self->directory.pages[i] : record.directory.pages[i - earlier];
+    record.directory = (struct broker_directory){pages, count};
+    broker_record_encode(&record, &(struct broker_record_codec){.compression = PROTO_ML_ZSTD},
+                         &stored);
+    rt_base64_encode(rt_buf_bytes(&stored), false, &text);
+    json_t *out = json_pack("{s:s}", "state", "partial");
+    field_text(out, "earlier", rt_buf_bytes(&text));
+    rt_buf_fini(&stored);
+    rt_buf_fini(&text);
+    admin_reply_json(&self->call, out);
+}
+
+static void page_create(struct broker_steps *steps, rt_err err) {
+    struct topic_call *self = rt_container_of(steps, struct topic_call, call.steps);
+    if (err) return admin_refuse_err(&self->call, err, NULL);
+    if (self->created == self->built.count) return part_answer(self);
+    const struct broker_built_page *page = &self->built.pages[self->created++];
+    struct rt_buf path = {0};
+    broker_page_path(broker_record_name(rt_bytes_of(self->log_path)), page->kind, page->id, &path);
+    bool is_valid = admin_path(&self->call, "%.*s", (int)path.size, (const char *)path.data);
+    rt_buf_fini(&path);
+    if (is_valid) broker_steps_create(steps, page->stored, page_create);
+}
+
+// The record keeps the version 0 until the last part, so the collector of orphans leaves the pages.
+static void pages_create(struct topic_call *self) {
+    const struct broker_admin_site *site = self->call.site;
+    const struct proto_ml_info all = {.ledgers = self->ledgers, .ledger_count = self->count};
+    uint64_t random = rt_random_below(rt_loop_random(site->topics->loop), INT32_MAX);
+    bool has_older = site->topics->storage->context.has_older_brokers;
+    broker_record_build(&all, has_older ? 0 : (size_t)site->config->page_ledgers,
+                        broker_page_id(0, (uint32_t)random), self->call.arena, &self->built);
+    page_create(&self->call.steps, RT_OK);
+}
+
 static void log_fill(struct broker_steps *steps, rt_err err) {
     struct topic_call *self = rt_container_of(steps, struct topic_call, call.steps);
     if (err && err != RT_EEXIST) return admin_refuse_err(&self->call, err, NULL);
+    if (self->is_partial) return pages_create(self);
     struct proto_ml_property properties[5] = {property_of(MARK, self->instance)};
     struct proto_ml_info info = {.ledgers = self->ledgers,
                                  .ledger_count = self->count,
@@ -102,8 +152,8 @@ static void log_fill(struct broker_steps *steps, rt_err err) {
         properties[info.property_count++] =
             property_of(BROKER_LOG_CONFIG_PREFIX "retention.ms", "-1");
     struct rt_buf record = {0};
-    struct rt_writer w = rt_writer_into(&record);
-    proto_pb_encode(&proto_ml_info_message, &info, &w);
+    broker_record_encode(&(struct broker_log_record){.info = info, .directory = self->directory},
+                         &(struct broker_record_codec){0}, &record);
     meta_record_write(self->call.site->topics->storage->context.records, &self->fill,
                       rt_bytes_of(self->log_path), rt_buf_bytes(&record), 0, on_filled);
     rt_buf_fini(&record);
@@ -162,13 +212,9 @@ static void on_borrowed(struct admin_call *call, rt_err err) {
 }
 
 static bool log_is_marked(struct topic_call *self, const char *mark) {
-    struct rt_bytes record;
-    enum proto_ml_compression compression;
-    struct proto_ml_info info = {0};
-    if (broker_record_decompress(self->call.steps.record.data, self->call.arena, &record,
-                                 &compression) ||
-        proto_pb_decode(&proto_ml_info_message, record, self->call.arena, &info))
-        return false;
+    struct broker_log_record record;
+    if (broker_record_decode(self->call.steps.record.data, self->call.arena, &record)) return false;
+    const struct proto_ml_info info = record.info;
     for (size_t i = 0; i < info.property_count; i++) {
         if (rt_bytes_equal(info.properties[i].key, rt_bytes_of(mark)))
             return rt_bytes_equal(info.properties[i].value, rt_bytes_of(self->instance));
@@ -180,6 +226,8 @@ static void on_log(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     self->is_begun = !err && !call->steps.record.version && log_is_marked(self, UNFINISHED_MARK);
+    if (err && self->numbered)
+        return admin_refuse(call, 409, "The topic was deleted after its first part; begin again");
     if (!err && !self->is_begun)
         return answer(call, log_is_marked(self, MARK) ? "present" : "exists");
     if (self->is_dry_run) return answer(call, "restored");
@@ -256,14 +304,31 @@ static int64_t number_or(const json_t *object, const char *key, int64_t fallback
     return json_is_integer(value) ? json_integer_value(value) : fallback;
 }
 
+// Makes room for `more` ledgers behind those of the earlier parts. Returns false if these are
+// invalid.
+static bool earlier_take(struct topic_call *self, const char *text, size_t more) {
+    struct rt_arena *arena = self->call.arena;
+    struct rt_buf stored = {0};
+    struct broker_log_record record = {0};
+    rt_err err = rt_base64_decode(rt_bytes_of(text), &stored);
+    if (!err)
+        err = broker_record_decode(rt_arena_copy(arena, rt_buf_bytes(&stored)), arena, &record);
+    rt_buf_fini(&stored);
+    if (err) return false;
+    self->directory = record.directory;
+    self->numbered = record.info.ledger_count;
+    self->count = self->numbered + more;
+    self->ledgers = rt_arena_zero(arena, self->count + 1, sizeof(*self->ledgers));
+    for (size_t i = 0; i < self->numbered; i++) self->ledgers[i] = record.info.ledgers[i];
+    return true;
+}
+
 // Returns false if one of them is invalid.
 static bool ledgers_take(struct topic_call *self, const struct offload_settings *settings,
                          const json_t *list) {
-    self->count = json_array_size(list);
-    self->ledgers = rt_arena_zero(self->call.arena, self->count + 1, sizeof(*self->ledgers));
-    self->end_offset = -1;
-    for (size_t i = 0; i < self->count; i++) {
-        const json_t *item = json_array_get(list, i);
+    self->end_offset = number_or(self->call.body, "endOffset", -1);
+    for (size_t i = self->numbered; i < self->count; i++) {
+        const json_t *item = json_array_get(list, i - self->numbered);
         struct proto_ml_ledger *ledger = &self->ledgers[i];
         if (!admin_salvage_ledger(&self->call, settings, broker_json_text_of(item, "key"),
                                   self->instance, ledger))
@@ -305,7 +370,11 @@ static void put_topic(struct admin_call *call) {
     self->is_dry_run = admin_query_is_true(call, "dryRun", false);
     const char *objection = objection_of(self);
     if (objection) return admin_refuse(call, 412, "%s", objection);
-    if (!ledgers_take(self, settings, json_object_get(call->body, "ledgers")))
+    const json_t *ledgers = json_object_get(call->body, "ledgers");
+    self->is_partial = json_is_true(json_object_get(call->body, "isPartial"));
+    if (!earlier_take(self, broker_json_text_of(call->body, "earlier"), json_array_size(ledgers)))
+        return admin_refuse(call, 400, "`earlier` is not the answer to the part before");
+    if (!ledgers_take(self, settings, ledgers))
         return admin_refuse(call, 400, "Each of `ledgers` needs its key, entries and size");
     broker_name_managed(&self->name, &path);
     self->log_path =

@@ -22,12 +22,11 @@ static void stored_fail(struct region_stored *self) {
     stored_end(self);
 }
 
-static rt_err record_decode(struct region_stored *self, const struct proto_pb_message *message,
-                            void *decoded) {
+static rt_err cursor_decode(struct region_stored *self, struct proto_ml_cursor *cursor) {
     struct rt_bytes plain;
     enum proto_ml_compression compression;
     rt_err err = broker_record_decompress(self->op.data, &self->arena, &plain, &compression);
-    return err ? err : proto_pb_decode(message, plain, &self->arena, decoded);
+    return err ? err : proto_pb_decode(&proto_ml_cursor_message, plain, &self->arena, cursor);
 }
 
 static void gap_add(struct region_stored *self, enum broker_gap_kind kind,
@@ -66,6 +65,13 @@ static struct region_loss loss_of(const struct region_stored *self,
         loss.is_estimate = true;
         loss.is_unknown |= !date_ms || cursor->cursor_ledger >= 0;
     }
+    // The summary of a page does not have the dates of its ledgers.
+    for (size_t i = 0; i < self->directory.count; i++) {
+        const struct broker_page *page = &self->directory.pages[i];
+        if (page->last_ledger < cursor->mark_delete.ledger) continue;
+        loss.messages += page->entries;
+        loss.is_estimate = loss.is_unknown = true;
+    }
     return loss;
 }
 
@@ -98,7 +104,7 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
     struct region_stored *self = stored_of(op);
     struct proto_ml_cursor cursor = {0};
     if (err == RT_ENOTFOUND) return cursor_next(self);
-    if (err || record_decode(self, &proto_ml_cursor_message, &cursor)) return stored_fail(self);
+    if (err || cursor_decode(self, &cursor)) return stored_fail(self);
     if (is_replicator(self->cursor)) {
         replicator_take(self, &cursor);
     } else if (!is_replicated(self->cursor, &cursor)) {
@@ -121,7 +127,7 @@ static void cursors_end(struct region_stored *self) {
     if (self->loss.messages || self->loss.is_unknown)
         region_tally_trouble(self->tally, space, rt_arena_text(&self->arena, self->name.full),
                              "no broker has reported this topic; any use of it loads it");
-    if (!self->has_replicator && self->info.ledger_count)
+    if (!self->has_replicator && (self->info.ledger_count || self->directory.count))
         gap_add(self, BROKER_GAP_TOPIC, self->name.full);
     stored_end(self);
 }
@@ -173,9 +179,12 @@ static void on_ledger(struct ledger_store_op *op, rt_err err) {
 static void on_topic(struct meta_record_op *op, rt_err err) {
     struct region_stored *self = stored_of(op);
     struct proto_ml_info *info = &self->info;
+    struct broker_log_record record;
     if (err == RT_ENOTFOUND) return stored_end(self);
-    if (err || self->is_canceled || record_decode(self, &proto_ml_info_message, info))
+    if (err || self->is_canceled || broker_record_decode(op->data, &self->arena, &record))
         return stored_fail(self);
+    *info = record.info;
+    self->directory = record.directory;
     for (size_t i = 0; i < info->property_count; i++) {
         if (rt_bytes_equal(info->properties[i].key, RT_BYTES_LITERAL(BROKER_SHADOW_SOURCE)))
             return stored_end(self);

@@ -9,6 +9,7 @@
 #include "broker/http/call/admin.h"
 #include "broker/http/region/tally.h"
 #include "broker/own_names.h"
+#include "broker/storage/log/pages/pages.h"
 
 // The broker's own topics are none of the operator's concern; half messages are a gap of their own.
 static inline bool region_counts_topic(const struct broker_name *name) {
@@ -60,6 +61,7 @@ struct region_stored {
     const struct rt_bytes *cursors;
     size_t cursor_count;
     struct rt_bytes cursor;  // the one that is being read, decoded
+    struct broker_directory directory;
     struct proto_ml_info info;
     int64_t last_entries;  // of the last ledger; -1: not known
     struct region_loss loss;

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "broker/storage/log/record_codec.h"
+#include "broker/storage/log/pages/pages.h"
 
 // NAMES
 
@@ -43,12 +43,9 @@ void broker_ack_log_name(const struct broker_topic *topic, const char *subscript
 // Returns the topic that has claimed the log. Empty: none has, or the record is damaged, which
 // opening the log reports.
 static struct rt_bytes claim_of(struct rt_bytes stored, struct rt_arena *arena) {
-    struct proto_ml_info info;
-    struct rt_bytes record;
-    enum proto_ml_compression compression;
-    if (broker_record_decompress(stored, arena, &record, &compression) ||
-        proto_pb_decode(&proto_ml_info_message, record, arena, &info))
-        return (struct rt_bytes){0};
+    struct broker_log_record record;
+    if (broker_record_decode(stored, arena, &record)) return (struct rt_bytes){0};
+    const struct proto_ml_info info = record.info;
     for (size_t i = 0; i < info.property_count; i++) {
         if (rt_bytes_equal(info.properties[i].key, RT_BYTES_LITERAL(BROKER_ACK_LOG_CLAIM_KEY)))
             return info.properties[i].value;

@@ -111,19 +111,24 @@ rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_
 }
 
 // The bookies' copy of a released ledger (managed_ledger_release) is not named any more.
-static bool topic_names(struct broker_orphans *self) {
-    struct broker_orphan_ledgers *sweep = &self->ledgers;
-    struct proto_ml_info info = {0};
-    bool is_named = false;
-    if (broker_orphans_decode(self, &proto_ml_info_message, &info)) return true;
-    for (size_t i = 0; i < info.ledger_count; i++) {
-        const struct proto_ml_ledger *item = &info.ledgers[i];
+static void rows_note(struct broker_orphan_ledgers *sweep, const struct proto_ml_info *rows) {
+    for (size_t i = 0; i < rows->ledger_count; i++) {
+        const struct proto_ml_ledger *item = &rows->ledgers[i];
         if (item->offload.complete && item->offload.bookkeeper_deleted) continue;
-        is_named |= item->ledger == sweep->id;
+        sweep->is_named |= item->ledger == sweep->id;
         if (item->ledger > sweep->id && item->ledger <= NAMED_ID_MAX)
             (void)broker_ordinal_set_add(&sweep->named, (uint64_t)item->ledger);
     }
-    return is_named;
+}
+
+// Sets `is_paged` if only a page can tell.
+static bool topic_names(struct broker_orphans *self) {
+    struct broker_orphan_ledgers *sweep = &self->ledgers;
+    struct broker_log_record record;
+    if (broker_record_decode(self->record.data, &self->arena, &record)) return true;
+    rows_note(sweep, &record.info);
+    sweep->is_paged = broker_directory_find(&record.directory, sweep->id) != NULL;
+    return sweep->is_named || sweep->is_paged;
 }
 
 static bool cursor_names(struct broker_orphans *self) {
@@ -144,11 +149,11 @@ static bool locator_names(struct broker_orphans *self) {
 
 // Whether a property of the topic has the id in its list of numbers.
 static bool property_names(struct broker_orphans *self) {
-    struct proto_ml_info info = {0};
-    if (broker_orphans_decode(self, &proto_ml_info_message, &info)) return true;
+    struct broker_log_record record;
+    if (broker_record_decode(self->record.data, &self->arena, &record)) return true;
     const char *id = rt_arena_print(&self->arena, ",%" PRId64 ",", self->ledgers.id);
-    for (size_t i = 0; i < info.property_count; i++) {
-        struct rt_bytes ids = info.properties[i].value;
+    for (size_t i = 0; i < record.info.property_count; i++) {
+        struct rt_bytes ids = record.info.properties[i].value;
         if (ids.size &&
             strstr(rt_arena_print(&self->arena, ",%.*s,", (int)ids.size, (const char *)ids.data),
                    id))
@@ -184,7 +189,37 @@ static bool record_names(struct broker_orphans *self) {
                                                                        : topic_names(self);
 }
 
-// FURTHER RECORDS, for a compacted ledger and for the first version of a schema
+// FURTHER RECORDS: a page, and those for a compacted ledger and for the first version of a schema
+
+static struct broker_orphans *orphans_of_walk(struct broker_ledger_walk *walk) {
+    return rt_container_of(walk, struct broker_orphans, walk);
+}
+
+static bool page_is_wanted(struct broker_ledger_walk *walk, const struct broker_page *page) {
+    int64_t id = orphans_of_walk(walk)->ledgers.id;
+    return page->first_ledger <= id && id <= page->last_ledger;
+}
+
+static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_info *rows) {
+    rows_note(&orphans_of_walk(walk)->ledgers, rows);
+}
+
+static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
+    struct broker_orphans *self = orphans_of_walk(walk);
+    self->awaits = BROKER_ORPHANS_AT_RECORD;
+    if (err || self->closed || self->ledgers.is_named) return ledger_next(self);
+    orphan_found(self);
+}
+
+static void page_read(struct broker_orphans *self) {
+    self->awaits = BROKER_ORPHANS_AT_WALK;
+    self->walk = (struct broker_ledger_walk){.records = self->context->records,
+                                             .path = self->ledgers.origin.path,
+                                             .wants = page_is_wanted,
+                                             .visit = rows_visit,
+                                             .done = on_walked};
+    broker_ledger_walk_start(&self->walk);
+}
 
 static void on_compaction_cursor(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
@@ -231,6 +266,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (self->closed || (err ? err != RT_ENOTFOUND : op->version == origin->version))
         return ledger_next(self);
     bool is_named = !err && record_names(self);
+    if (self->ledgers.is_paged) return page_read(self);
     if (origin->version == MANAGED_ORIGIN_NO_RECORD && (err || is_named))
         return namespace_read(self, err ? -1 : op->version);
     if (is_named) return ledger_next(self);
@@ -250,6 +286,7 @@ static void on_metadata(struct ledger_store_op *op, rt_err err) {
         return ledger_next(self);
     sweep->metadata = op->metadata;
     sweep->space = NULL;
+    sweep->is_named = sweep->is_paged = false;
     record_read(self, sweep->origin.path, on_record);
 }
 

@@ -20,8 +20,6 @@ struct broker_orphan_erasure {
     struct rt_arena arena;
 };
 
-static void intent_next(struct broker_orphans *self);
-
 static struct broker_orphans *orphans_of(struct meta_record_op *op) {
     return rt_container_of(op, struct broker_orphans, record);
 }
@@ -30,7 +28,7 @@ static struct broker_orphans *orphans_of(struct meta_record_op *op) {
 
 static void on_intent_deleted(struct meta_record_op *op, rt_err err) {
     (void)err;  // the next sweep tries again
-    intent_next(orphans_of(op));
+    orphans_of(op)->objects.go_on(orphans_of(op));
 }
 
 static void erase_next(struct broker_orphans *self);
@@ -58,18 +56,17 @@ static void intent_end(struct broker_orphans *self) {
         rt_log_warn("orphans", "could not delete objects that may be orphans, %s record=%s",
                     sweep->is_hopeless ? "so they stay in their store" : "and will try again",
                     sweep->topic_path);
-    if (sweep->is_pending || (sweep->has_failed && !sweep->is_hopeless)) return intent_next(self);
+    if (sweep->is_pending || (sweep->has_failed && !sweep->is_hopeless)) return sweep->go_on(self);
     meta_record_delete(self->context->records, &self->record, sweep->path, -1, on_intent_deleted);
 }
 
 static void erase_next(struct broker_orphans *self) {
     struct broker_orphan_objects *sweep = &self->objects;
     while (sweep->next < sweep->intent.ledger_count && !sweep->has_failed) {
+        bool is_named = sweep->is_named[sweep->next];
         const struct proto_ml_ledger *item = &sweep->intent.ledgers[sweep->next++];
         const struct managed_source_kind *tiered = managed_source_tiered(self->context, item);
-        // A topic that was restored from these objects has them under other ids.
-        if (offload_attempt_find(&sweep->topic, item->offload.uid_msb, item->offload.uid_lsb))
-            continue;
+        if (is_named || !item->offload.has_uid_msb) continue;
         sweep->has_failed = !tiered;
         if (!tiered) break;
         struct broker_orphan_erasure *erasure = RT_NEW(struct broker_orphan_erasure);
@@ -94,25 +91,39 @@ static const char *intent_property(struct broker_orphans *self, const char *key)
     return "";
 }
 
-static bool topic_names_any(const struct broker_orphan_objects *sweep) {
-    for (size_t i = 0; i < sweep->intent.ledger_count; i++) {
-        if (managed_info_has_attempt(&sweep->topic, &sweep->intent.ledgers[i])) return true;
-    }
-    return false;
+static struct broker_orphans *orphans_of_walk(struct broker_ledger_walk *walk) {
+    return rt_container_of(walk, struct broker_orphans, walk);
 }
 
-static void on_topic(struct meta_record_op *op, rt_err err) {
-    struct broker_orphans *self = orphans_of(op);
+static bool page_is_wanted(struct broker_ledger_walk *walk, const struct broker_page *page) {
+    const struct proto_ml_info *intent = &orphans_of_walk(walk)->objects.intent;
+    for (size_t i = 0; i < intent->ledger_count; i++) {
+        int64_t id = intent->ledgers[i].ledger;
+        if (page->first_ledger <= id && id <= page->last_ledger) return true;
+    }
+    return offload_page_borrows(page);
+}
+
+// A topic that was restored from these objects has them under other ids.
+static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_info *rows) {
+    struct broker_orphan_objects *sweep = &orphans_of_walk(walk)->objects;
+    for (size_t i = 0; i < sweep->intent.ledger_count; i++) {
+        const struct proto_ml_ledger *item = &sweep->intent.ledgers[i];
+        sweep->is_named[i] |=
+            offload_attempt_find(rows, item->offload.uid_msb, item->offload.uid_lsb) != NULL;
+        sweep->is_pending |= managed_info_has_attempt(rows, item);
+    }
+}
+
+static void on_topic(struct broker_ledger_walk *walk, rt_err err) {
+    struct broker_orphans *self = orphans_of_walk(walk);
     struct broker_orphan_objects *sweep = &self->objects;
-    sweep->topic = (struct proto_ml_info){0};
-    if (self->closed || (err && err != RT_ENOTFOUND) ||
-        (!err && broker_orphans_decode(self, &proto_ml_info_message, &sweep->topic)))
-        return intent_next(self);
+    self->awaits = BROKER_ORPHANS_AT_RECORD;
+    if (self->closed || (err && err != RT_ENOTFOUND)) return sweep->go_on(self);
     // A slow broker may still make the change that it has announced. The version alone does not
     // tell, since a topic that was created again counts from 0.
-    sweep->is_pending =
-        topic_names_any(sweep) &&
-        op->version == strtol(intent_property(self, MANAGED_INTENT_VERSION), NULL, 10);
+    const char *version = intent_property(self, MANAGED_INTENT_VERSION);
+    sweep->is_pending &= *version && walk->version == strtol(version, NULL, 10);
     sweep->has_failed = false;
     sweep->next = 0;
     erase_next(self);
@@ -132,7 +143,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_objects *sweep = &self->objects;
     json_t *record = NULL;
-    if (self->closed) return intent_next(self);
+    if (self->closed) return sweep->go_on(self);
     sweep->lacks_namespace = err == RT_ENOTFOUND;
     if (err || broker_json_parse(op->data, &record, NULL)) record = NULL;
     const char *tenant = sweep->topic_path + strlen(BROKER_TOPICS_ROOT "/");
@@ -140,9 +151,30 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
                                           .tenant = RT_BYTES(tenant, strcspn(tenant, "/"))};
     sweep->settings = offload_settings_of(self->context->offload, &layers);
     json_decref(record);
-    meta_record_follow(self->context->records, op, rt_bytes_of(sweep->topic_path), &self->arena,
-                       NULL, on_topic);
+    sweep->is_named = rt_arena_zero(&self->arena, sweep->intent.ledger_count + 1, sizeof(bool));
+    sweep->is_pending = false;
+    self->awaits = BROKER_ORPHANS_AT_WALK;
+    self->walk = (struct broker_ledger_walk){.records = self->context->records,
+                                             .path = sweep->topic_path,
+                                             .wants = page_is_wanted,
+                                             .visit = rows_visit,
+                                             .done = on_topic};
+    broker_ledger_walk_start(&self->walk);
 }
+
+// A log that is no topic has no objects.
+void broker_orphan_objects_erase(struct broker_orphans *self) {
+    struct rt_bytes space = namespace_of(self->objects.topic_path);
+    if (!space.size) return intent_end(self);
+    const char *path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
+                                      (const char *)space.data);
+    meta_record_read(self->context->records, &self->record, rt_bytes_of(path), &self->arena, NULL,
+                     on_namespace);
+}
+
+// THE SWEEP, through the folders of intents
+
+static void intent_next(struct broker_orphans *self);
 
 // A young intent is left to its broker, which may also be ending an upload of these objects.
 static void on_intent(struct meta_record_op *op, rt_err err) {
@@ -156,16 +188,11 @@ static void on_intent(struct meta_record_op *op, rt_err err) {
         return intent_next(self);
     sweep->is_hopeless = age_ms / DAY_MS >= EXPIRY_DAYS;
     sweep->topic_path = intent_property(self, MANAGED_INTENT_RECORD);
-    struct rt_bytes space = namespace_of(sweep->topic_path);
-    if (!space.size || proto_zk_path_check(rt_bytes_of(sweep->topic_path)))
+    if (!namespace_of(sweep->topic_path).size ||
+        proto_zk_path_check(rt_bytes_of(sweep->topic_path)))
         return intent_next(self);
-    const char *path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
-                                      (const char *)space.data);
-    meta_record_read(self->context->records, op, rt_bytes_of(path), &self->arena, NULL,
-                     on_namespace);
+    broker_orphan_objects_erase(self);
 }
-
-// THE SWEEP, through the folders of intents
 
 static void sweep_end(struct broker_orphans *self) {
     rt_arena_fini(&self->objects.listing);
@@ -206,7 +233,7 @@ static void intent_next(struct broker_orphans *self) {
 }
 
 void broker_orphan_objects_sweep(struct broker_orphans *self) {
-    self->objects = (struct broker_orphan_objects){0};
+    self->objects = (struct broker_orphan_objects){.go_on = intent_next};
     if (offload_custody_is_denied(self->context->offload)) return sweep_end(self);
     self->awaits = BROKER_ORPHANS_AT_RECORD;
     meta_record_list(self->context->records, &self->record, rt_bytes_of(MANAGED_INTENTS_PATH),
@@ -215,5 +242,5 @@ void broker_orphan_objects_sweep(struct broker_orphans *self) {
 
 void broker_orphan_objects_abandon(struct broker_orphans *self) {
     self->objects.erasure->owner = NULL;
-    sweep_end(self);
+    self->objects.go_on(self);
 }

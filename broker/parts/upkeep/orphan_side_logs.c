@@ -34,10 +34,11 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
 
 // Returns true if it cannot tell.
 static bool topic_names(struct broker_orphans *self, const char *id) {
-    struct proto_ml_info info = {0};
-    if (strchr(id, '%') || broker_orphans_decode(self, &proto_ml_info_message, &info)) return true;
-    for (size_t i = 0; i < info.property_count; i++) {
-        if (rt_bytes_equal(info.properties[i].value, rt_bytes_of(id))) return true;
+    struct broker_log_record record;
+    if (strchr(id, '%') || broker_record_decode(self->record.data, &self->arena, &record))
+        return true;
+    for (size_t i = 0; i < record.info.property_count; i++) {
+        if (rt_bytes_equal(record.info.properties[i].value, rt_bytes_of(id))) return true;
     }
     return false;
 }

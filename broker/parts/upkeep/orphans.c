@@ -6,6 +6,7 @@ enum { IDENTIFY_AGAIN_S = 10 };
 
 static void suspects_forget(struct broker_orphans *self) {
     broker_suspects_forget(&self->ledgers.suspects);
+    broker_suspects_forget(&self->pages.suspects);
     broker_suspects_forget(&self->side_logs.suspects);
     broker_suspects_forget(&self->spaces.suspects);
 }
@@ -21,8 +22,14 @@ static bool closing_ends(struct broker_orphans *self) {
 
 // SWEEPS
 
-static void objects_swept(struct broker_orphans *self) {
+static void pages_swept(struct broker_orphans *self) {
     if (!closing_ends(self)) rt_timer_after(&self->pause, self->interval_ms * RT_NS_PER_MS);
+}
+
+static void objects_swept(struct broker_orphans *self) {
+    if (closing_ends(self)) return;
+    self->swept = pages_swept;
+    broker_orphan_pages_sweep(self);
 }
 
 static void ledgers_swept(struct broker_orphans *self) {
@@ -46,7 +53,7 @@ static void spaces_swept(struct broker_orphans *self) {
 static void sweep_begin(struct broker_orphans *self) {
     if (!self->leads(self)) {
         suspects_forget(self);
-        return objects_swept(self);
+        return pages_swept(self);
     }
     self->swept = spaces_swept;
     broker_orphan_spaces_sweep(self);
@@ -79,7 +86,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
     if (err) return identify_failed(self, err);
     broker_store_id_print(self, self->store_id);
     self->store.value = rt_bytes_of(self->store_id);
-    if (self->interval_ms) objects_swept(self);
+    if (self->interval_ms) pages_swept(self);
 }
 
 static void identify(struct broker_orphans *self) {
@@ -111,5 +118,6 @@ void broker_orphans_close(struct broker_orphans *self, struct rt_loop *loop,
     if (self->objects.erasure) return broker_orphan_objects_abandon(self);
     if (self->awaits == BROKER_ORPHANS_AT_RECORD) return meta_record_cancel(&self->record);
     if (self->awaits == BROKER_ORPHANS_AT_LEDGER) return ledger_store_cancel(&self->op);
+    if (self->awaits == BROKER_ORPHANS_AT_WALK) return broker_ledger_walk_cancel(&self->walk);
     closing_ends(self);
 }

@@ -19,6 +19,11 @@
 // OBJECTS are deleted only if a broker has stored the intent to do so
 // (broker/storage/log/intent.h), and the topic's record, read after a sync, does not name them.
 //
+// A record names what its pages name. A page that cannot be read keeps the ledger or the objects.
+//
+// A PAGE is deleted if two sweeps in a row find that the topic's record does not name it and never
+// can. It stands for the intent to delete its objects, so those that the topic lacks go first.
+//
 // A SIDE LOG is deleted if two sweeps in a row find that no property of its topic has its id. That
 // property is stored before the log is created, and no id is used twice. Its ledgers follow as
 // orphans.
@@ -39,6 +44,7 @@
 #include "broker/parts/upkeep/suspects.h"
 #include "broker/storage/log/managed.h"
 #include "broker/storage/log/origin.h"
+#include "broker/storage/log/pages/walk.h"
 #include "broker/topic/ordinal_set.h"
 
 enum { BROKER_ORPHANS_PAGE = 256, BROKER_STORE_ID_SIZE = 48 };
@@ -67,7 +73,13 @@ struct broker_orphans {
     struct meta_record_op record;
     struct ledger_store_op op;
     struct rt_arena arena;  // for one ledger or intent
-    enum { BROKER_ORPHANS_IDLE, BROKER_ORPHANS_AT_RECORD, BROKER_ORPHANS_AT_LEDGER } awaits;
+    struct broker_ledger_walk walk;
+    enum {
+        BROKER_ORPHANS_IDLE,
+        BROKER_ORPHANS_AT_RECORD,
+        BROKER_ORPHANS_AT_LEDGER,
+        BROKER_ORPHANS_AT_WALK
+    } awaits;
     void (*swept)(struct broker_orphans *self);
     struct rt_task *closed;
 
@@ -76,8 +88,9 @@ struct broker_orphans {
         size_t count, next;
         const struct proto_ledger_metadata *metadata;
         struct managed_origin origin;
-        const char *space;                // of a schema whose namespace may be deleted, or NULL
-        int32_t locator_version;          // of that schema; -1: it has no locator
+        const char *space;        // of a schema whose namespace may be deleted, or NULL
+        int32_t locator_version;  // of that schema; -1: it has no locator
+        bool is_named, is_paged;
         struct broker_ordinal_set named;  // by the topics' records that this sweep has read
         struct broker_suspects suspects;
     } ledgers;
@@ -87,12 +100,29 @@ struct broker_orphans {
         struct broker_orphan_names folders, intents;  // that are left
         struct rt_bytes folder, path;                 // of the intent
         const char *topic_path;
-        struct proto_ml_info intent, topic;
+        struct proto_ml_info intent;
+        bool *is_named;  // for each ledger of the intent: the topic has its objects
+        void (*go_on)(struct broker_orphans *self);  // after this intent
         const struct offload_settings *settings;
         struct broker_orphan_erasure *erasure;  // NULL: none is under way
         size_t next;
         bool is_pending, has_failed, is_hopeless, lacks_namespace;
     } objects;
+
+    struct broker_orphan_pages {
+        struct rt_arena listing, folder_arena;
+        struct broker_orphan_names folders, children;  // that are left
+        struct rt_bytes folder;
+        const char *topic_path;
+        bool has_topic;
+        int32_t topic_version;
+        int64_t topic_made_zxid;
+        struct broker_directory directory;
+        enum broker_page_kind kind;  // of the child, whose path and rows are in `objects`
+        uint64_t id;
+        int64_t made_ms;
+        struct broker_suspects suspects;  // hashes of paths
+    } pages;
 
     struct broker_orphan_side_logs {
         struct broker_orphan_folder {
@@ -122,8 +152,11 @@ void broker_orphans_close(struct broker_orphans *self, struct rt_loop *loop,
 // INTERNAL. A sweep calls `swept` at its end, or once its request has ended if `closed` is set.
 void broker_orphan_ledgers_sweep(struct broker_orphans *self);
 void broker_orphan_objects_sweep(struct broker_orphans *self);
+void broker_orphan_pages_sweep(struct broker_orphans *self);
 void broker_orphan_side_logs_sweep(struct broker_orphans *self);
 void broker_orphan_spaces_sweep(struct broker_orphans *self);
+// Deletes the objects of `objects.intent` that the topic lacks, then the record `objects.path`.
+void broker_orphan_objects_erase(struct broker_orphans *self);
 void broker_orphan_objects_abandon(struct broker_orphans *self);  // waits for no object store
 
 #define BROKER_TOPICS_ROOT "/managed-ledgers"
@@ -132,7 +165,7 @@ void broker_store_id_print(const struct broker_orphans *self, char id[BROKER_STO
 // Removes the last of the names, and returns its path.
 const char *broker_orphan_path_take(struct rt_arena *arena, struct rt_bytes parent,
                                     struct broker_orphan_names *names);
-// Decodes the record of a topic or a cursor, or an intent.
+// Decodes the record of a cursor, or an intent.
 RT_CHECK
 rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_message *message,
                              void *decoded);

@@ -5,7 +5,7 @@
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/policy_rules.h"
 #include "broker/sharing.h"
-#include "broker/storage/log/record_codec.h"
+#include "broker/storage/log/pages/pages.h"
 #include "broker/topic/queue_topic.h"
 
 static const struct {
@@ -48,12 +48,9 @@ static bool ends_with_queue(const struct proto_ml_info *info, const json_t *queu
 // RT_EBUSY: the topic would outlast the queues.
 static rt_err record_check(struct rt_bytes stored, const json_t *queue_ids) {
     struct rt_arena arena = {0};
-    struct proto_ml_info info;
-    enum proto_ml_compression compression;
-    struct rt_bytes plain;
-    rt_err err = broker_record_decompress(stored, &arena, &plain, &compression);
-    if (!err) err = proto_pb_decode(&proto_ml_info_message, plain, &arena, &info);
-    if (!err && !ends_with_queue(&info, queue_ids)) err = RT_EBUSY;
+    struct broker_log_record record;
+    rt_err err = broker_record_decode(stored, &arena, &record);
+    if (!err && !ends_with_queue(&record.info, queue_ids)) err = RT_EBUSY;
     rt_arena_fini(&arena);
     return err;
 }

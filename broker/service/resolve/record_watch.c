@@ -5,7 +5,7 @@
 
 #include "broker/partitions.h"
 #include "broker/service/survey.h"
-#include "broker/storage/log/record_codec.h"
+#include "broker/storage/log/pages/pages.h"
 #include "meta/client/records.h"
 
 struct record_reader {
@@ -48,13 +48,10 @@ static rt_err whole_decode(struct rt_bytes data, struct broker_topic_record *rec
 
 static rt_err log_decode(struct rt_bytes data, struct rt_arena *arena,
                          struct broker_topic_record *record) {
-    struct proto_ml_info info;
-    enum proto_ml_compression compression;
-    struct rt_bytes plain;
+    struct broker_log_record log;
     if (!data.size) return RT_OK;
-    if (broker_record_decompress(data, arena, &plain, &compression) ||
-        proto_pb_decode(&proto_ml_info_message, plain, arena, &info))
-        return RT_ECORRUPT;
+    if (broker_record_decode(data, arena, &log)) return RT_ECORRUPT;
+    const struct proto_ml_info info = log.info;
     record->properties = json_object();
     for (size_t i = 0; i < info.property_count; i++)
         json_object_set_new(record->properties, rt_arena_text(arena, info.properties[i].key),

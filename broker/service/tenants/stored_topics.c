@@ -3,7 +3,7 @@
 // record that cannot be decoded counts as one topic without bytes.
 #include "broker/partitions.h"
 #include "broker/service/tenants/state.h"
-#include "broker/storage/log/record_codec.h"
+#include "broker/storage/log/pages/pages.h"
 #include "broker/storage/log/shadow_record.h"
 #include "proto/protobuf/protobuf.h"
 
@@ -43,23 +43,22 @@ static void on_ledger(struct ledger_store_op *op, rt_err err) {
     walk_continue(meter);
 }
 
-static bool log_decode(struct broker_tenant_meter *meter, struct proto_ml_info *info) {
-    struct rt_bytes plain;
-    enum proto_ml_compression compression;
-    if (broker_record_decompress(meter->op.data, &meter->scratch, &plain, &compression) ||
-        proto_pb_decode(&proto_ml_info_message, plain, &meter->scratch, info))
-        return false;
+static bool is_shadow(const struct proto_ml_info *info) {
     for (size_t i = 0; i < info->property_count; i++) {
-        if (rt_bytes_equal(info->properties[i].key, rt_bytes_of(BROKER_SHADOW_SOURCE)))
-            return false;
+        if (rt_bytes_equal(info->properties[i].key, rt_bytes_of(BROKER_SHADOW_SOURCE))) return true;
     }
-    return info->ledger_count > 0;
+    return false;
 }
 
 // A broker that closes a topic may leave the size of the last ledger to the ledger's own record.
 static void log_add(struct broker_tenant_meter *meter) {
-    struct proto_ml_info info = {0};
-    if (!log_decode(meter, &info)) return walk_continue(meter);
+    struct broker_log_record record;
+    if (broker_record_decode(meter->op.data, &meter->scratch, &record) || is_shadow(&record.info))
+        return walk_continue(meter);
+    const struct proto_ml_info info = record.info;
+    for (size_t i = 0; i < record.directory.count; i++)
+        meter_use_add(meter->at, RT_QUOTA_STORED_BYTES, record.directory.pages[i].bytes);
+    if (!info.ledger_count) return walk_continue(meter);
     for (size_t i = 0; i < info.ledger_count; i++) {
         if (info.ledgers[i].size > 0)
             meter_use_add(meter->at, RT_QUOTA_STORED_BYTES, (uint64_t)info.ledgers[i].size);

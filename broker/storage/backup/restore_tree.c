@@ -1,11 +1,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "bookie/client/archive.h"
 #include "broker/json.h"
 #include "broker/standby_names.h"
 #include "broker/storage/backup/restore.h"
-#include "broker/storage/log/record_codec.h"
+#include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody.h"
 #include "meta/client/records_mount.h"
 
@@ -24,6 +25,10 @@ enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
 static const char *const left_out[] = {"/zookeeper", "/admin/backup", "/admin/ledger-instance",
                                        "/admin/offload-deletions", BACKUP_RESTORED_PATH};
 
+struct kept_page {
+    struct rt_bytes path, data;
+};
+
 struct tree {
     struct backup_restore *restore;
     const struct backup_manifest *manifest;
@@ -34,6 +39,8 @@ struct tree {
     int64_t seconds;           // since the cut, with the margin
     struct proto_zk_acls acl;  // of new nodes: that of the topics' root
     struct rt_bytes custody;
+    struct rt_buf pages;  // struct kept_page, in the order of their paths
+    struct rt_arena page_arena;
     bool *is_settled;  // for each ledger of the manifest: it has its node
 };
 
@@ -90,6 +97,108 @@ static void offloads_drop(struct tree *self, struct proto_ml_info *info) {
     info->ledgers = ledgers;
 }
 
+// PAGES of topics (broker/storage/log/pages) are made anew, since their ledgers are offloaded no
+// more. The snapshot has them in front of the topics.
+
+static bool is_page_of_topic(struct rt_bytes path) {
+    const struct rt_bytes root = RT_BYTES_LITERAL(BROKER_PAGES_ROOT "/");
+    if (!rt_bytes_starts_with(path, root) || path.size == root.size) return false;
+    struct rt_bytes rest = rt_bytes_skip(path, root.size);
+    return rest.data[0] != ',' && memchr(rest.data, '/', rest.size);
+}
+
+static void page_keep(struct tree *self, const struct backup_record *record) {
+    const struct kept_page page = {rt_arena_copy(&self->page_arena, record->path),
+                                   rt_arena_copy(&self->page_arena, record->data)};
+    rt_buf_append(&self->pages, RT_BYTES(&page, sizeof(page)));
+}
+
+static int page_compare(const void *one, const void *other) {
+    const struct kept_page *a = one, *b = other;
+    return rt_bytes_compare(a->path, b->path);
+}
+
+static const char *page_path(struct tree *self, struct rt_bytes topic, enum broker_page_kind kind,
+                             uint64_t id) {
+    rt_buf_clear(&self->data);
+    broker_page_path(broker_record_name(topic), kind, id, &self->data);
+    return rt_arena_text(&self->arena, rt_buf_bytes(&self->data));
+}
+
+// Copies a row without its place, which has most of its bytes. The gap behind the last ledger of a
+// page may be known to the directory only.
+static struct proto_ml_ledger row_copy(struct rt_arena *arena, struct proto_ml_ledger row,
+                                       const struct broker_page *page) {
+    struct proto_ml_property *properties =
+        rt_arena_zero(arena, row.property_count + 1, sizeof(*properties));
+    for (size_t i = 0; i < row.property_count; i++)
+        properties[i] = (struct proto_ml_property){rt_arena_copy(arena, row.properties[i].key),
+                                                   rt_arena_copy(arena, row.properties[i].value)};
+    if (row.ledger == page->last_ledger && row.ledger == page->before_gap &&
+        broker_page_summarize(&row, 1, arena).before_gap < 0)
+        properties[row.property_count++] = (struct proto_ml_property){
+            RT_BYTES_LITERAL(BROKER_BEFORE_GAP_KEY), RT_BYTES_LITERAL("true")};
+    row.properties = properties;
+    row.has_offload = false;
+    row.offload = (struct proto_ml_offload){0};
+    return row;
+}
+
+static rt_err page_take(struct tree *self, const char *path, const struct broker_page *page,
+                        struct proto_ml_ledger *copies) {
+    const struct kept_page wanted = {.path = rt_bytes_of(path)};
+    const struct kept_page *kept =
+        self->pages.size ? bsearch(&wanted, self->pages.data, self->pages.size / sizeof(wanted),
+                                   sizeof(wanted), page_compare)
+                         : NULL;
+    struct rt_arena scratch = {0};
+    struct proto_ml_info rows = {0};
+    rt_err err = kept ? broker_page_decode(kept->data, page, &scratch, &rows) : RT_ECORRUPT;
+    for (size_t i = 0; !err && i < rows.ledger_count; i++)
+        copies[i] = row_copy(&self->arena, rows.ledgers[i], page);
+    rt_arena_fini(&scratch);
+    return err ? rt_why_set(self->why, err, "the page %s is missing or damaged", path) : RT_OK;
+}
+
+// Moves the rows of all pages into the record.
+static rt_err pages_flatten(struct tree *self, struct rt_bytes topic,
+                            struct broker_log_record *record) {
+    const struct broker_directory *directory = &record->directory;
+    struct proto_ml_info *info = &record->info;
+    size_t count = info->ledger_count, at = 0;
+    for (size_t i = 0; i < directory->count; i++) count += directory->pages[i].count;
+    struct proto_ml_ledger *all = rt_arena_zero(&self->arena, count, sizeof(*all));
+    for (size_t i = 0; i < directory->count; i++) {
+        const struct broker_page *page = &directory->pages[i];
+        rt_err err =
+            page_take(self, page_path(self, topic, BROKER_PAGE_ROWS, page->id), page, all + at);
+        if (err) return err;
+        at += page->count;
+    }
+    for (size_t i = 0; i < info->ledger_count; i++) all[at++] = info->ledgers[i];
+    info->ledgers = all;
+    info->ledger_count = count;
+    return RT_OK;
+}
+
+static rt_err pages_remake(struct tree *self, const struct backup_record *node,
+                           struct broker_log_record *record) {
+    struct broker_built_record built;
+    rt_err err = pages_flatten(self, node->path, record);
+    if (err) return err;
+    broker_record_build(&record->info, BROKER_PAGE_LEDGERS, broker_page_id(node->stat.version, 1),
+                        &self->arena, &built);
+    for (const struct broker_built_page *page = built.pages;
+         !err && page < built.pages + built.count; page++)
+        err =
+            node_make(self, page_path(self, node->path, page->kind, page->id), "", page->stored, 0);
+    record->info = built.record.info;
+    record->directory = built.record.directory;
+    return err;
+}
+
+// THE RECORDS OF TOPICS
+
 // Returns the number in the property, behind its first comma if it has one. 0: there is none.
 static int64_t number_of(struct tree *self, const struct proto_ml_info *info, const char *key) {
     for (size_t i = 0; i < info->property_count; i++) {
@@ -121,24 +230,21 @@ static void number_raise(struct tree *self, struct proto_ml_info *info, const ch
 }
 
 // A record that cannot be decoded stays as it is, and its topic says so when it is loaded.
-static struct rt_bytes topic_change(struct tree *self, struct rt_bytes path,
-                                    struct rt_bytes stored) {
-    struct rt_bytes plain;
-    struct proto_ml_info info;
-    enum proto_ml_compression found;
-    if (broker_record_decompress(stored, &self->arena, &plain, &found) ||
-        proto_pb_decode(&proto_ml_info_message, plain, &self->arena, &info))
-        return stored;
-    offloads_drop(self, &info);
+static rt_err topic_change(struct tree *self, const struct backup_record *node,
+                           struct rt_bytes *changed) {
+    struct broker_log_record record;
+    struct proto_ml_info *info = &record.info;
+    if (broker_record_decode(node->data, &self->arena, &record)) return RT_OK;
+    offloads_drop(self, info);
     // A topic without offsets may have got them after the cut.
-    if (rt_bytes_starts_with(path, RT_BYTES_LITERAL(TRANSACTION_LOGS)))
-        number_raise(self, &info, TRANSACTIONS_PROPERTY, 0);
+    if (rt_bytes_starts_with(node->path, RT_BYTES_LITERAL(TRANSACTION_LOGS)))
+        number_raise(self, info, TRANSACTIONS_PROPERTY, 0);
     else
-        number_raise(self, &info, BACKUP_OFFSET_FLOOR, number_of(self, &info, OFFSETS_PROPERTY));
-    struct rt_writer w = rt_writer_into(&self->data);
-    proto_pb_encode(&proto_ml_info_message, &info, &w);
-    broker_record_compress(&self->data, &(struct broker_record_codec){0}, found);
-    return rt_buf_bytes(&self->data);
+        number_raise(self, info, BACKUP_OFFSET_FLOOR, number_of(self, info, OFFSETS_PROPERTY));
+    rt_err err = record.directory.count ? pages_remake(self, node, &record) : RT_OK;
+    broker_record_encode(&record, &(struct broker_record_codec){0}, &self->data);
+    *changed = rt_buf_bytes(&self->data);
+    return err;
 }
 
 // STANDBY NAMESPACES
@@ -179,6 +285,10 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
     // The folder may have been lost, too, and an empty one would count as a share that is not
     // mounted.
     if (is_below(record->path, OFFLOAD_FOLDERS)) return RT_OK;
+    if (is_page_of_topic(record->path)) {
+        page_keep(self, record);
+        return RT_OK;
+    }
     if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH)))
         self->custody = rt_arena_copy(&self->restore->arena, record->data);
     if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(TOPICS_ROOT))) acl_keep(self, &record->acl);
@@ -191,8 +301,9 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
         .version = seen->version,
         .aversion = seen->aversion,
         .creates = (int32_t)(((uint32_t)seen->cversion + (uint32_t)seen->children) / 2)};
-    struct rt_bytes data =
-        is_topic(record->path) ? topic_change(self, record->path, record->data) : record->data;
+    struct rt_bytes data = record->data;
+    rt_err err = is_topic(record->path) ? topic_change(self, record, &data) : RT_OK;
+    if (err) return err;
     if (is_below(record->path, BROKER_STANDBY_PATH)) data = standby_change(self, data);
     return node_add(self, record->path, data, &stat, &record->acl);
 }
@@ -313,6 +424,8 @@ rt_err backup_restore_tree(struct backup_restore *restore, struct backup_tree_si
     if (!err) err = offloaded_ledgers_make(&self);
     if (!err) err = cluster_make(&self);
     rt_buf_fini(&self.data);
+    rt_buf_fini(&self.pages);
+    rt_arena_fini(&self.page_arena);
     rt_arena_fini(&self.arena);
     return err;
 }

@@ -1,6 +1,6 @@
 #include "broker/storage/log/shadow_record.h"
 
-#include "broker/storage/log/record_codec.h"
+#include "broker/storage/log/pages/pages.h"
 
 bool shadow_source_is(struct rt_bytes source, struct rt_bytes full) {
     struct rt_buf name = {0};
@@ -12,14 +12,11 @@ bool shadow_source_is(struct rt_bytes source, struct rt_bytes full) {
 
 static rt_err source_find(struct rt_bytes stored, bool takes_queues, struct rt_arena *arena,
                           struct rt_bytes *source) {
-    struct proto_ml_info info = {0};
-    enum proto_ml_compression compression;
-    struct rt_bytes record;
+    struct broker_log_record record;
     *source = RT_BYTES(NULL, 0);
     if (!stored.size) return RT_OK;
-    if (broker_record_decompress(stored, arena, &record, &compression) ||
-        proto_pb_decode(&proto_ml_info_message, record, arena, &info))
-        return RT_ECORRUPT;
+    if (broker_record_decode(stored, arena, &record)) return RT_ECORRUPT;
+    const struct proto_ml_info info = record.info;
     for (size_t i = 0; i < info.property_count && !source->size; i++) {
         const struct rt_bytes key = info.properties[i].key;
         if (rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_SHADOW_SOURCE)) ||

@@ -98,6 +98,16 @@ const struct proto_ml_ledger *offload_attempt_find(const struct proto_ml_info *i
     return NULL;
 }
 
+bool offload_page_borrows(const struct broker_page *page) {
+    struct rt_arena arena = {0};
+    struct proto_ml_info places;
+    bool borrows = proto_pb_decode(&proto_ml_info_message, page->places, &arena, &places) != RT_OK;
+    for (size_t i = 0; !borrows && i < places.ledger_count; i++)
+        borrows = offload_place_lender(&places.ledgers[i].offload.driver).size > 0;
+    rt_arena_fini(&arena);
+    return borrows;
+}
+
 bool offload_folder_is_inherited(const struct offload_settings *settings,
                                  const struct proto_ml_info *info) {
     bool is_inherited = false;

@@ -44,6 +44,9 @@ int64_t offload_ledger_id(const struct proto_ml_ledger *ledger);
 // Returns the ledger whose objects have this uid, whatever its id; NULL: none.
 const struct proto_ml_ledger *offload_attempt_find(const struct proto_ml_info *info,
                                                    int64_t uid_msb, int64_t uid_lsb);
+// Whether a page may have such ledgers, whose objects have other ids than the rows.
+struct broker_page;
+bool offload_page_borrows(const struct broker_page *page);
 
 // Whether the record has a ledger in the folder of the settings that is older than the folder's id.
 bool offload_folder_is_inherited(const struct offload_settings *settings,

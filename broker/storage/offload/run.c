@@ -234,13 +234,11 @@ static void on_failed_erased(struct managed_source_erase *erase, rt_err err) {
 // record does not name the attempt, no other broker deletes its objects.
 
 static bool is_named(struct offload_attempt *attempt, struct rt_bytes data) {
-    struct rt_bytes record;
-    enum proto_ml_compression compression;
-    struct proto_ml_info info;
-    if (broker_record_decompress(data, &attempt->arena, &record, &compression) ||
-        proto_pb_decode(&proto_ml_info_message, record, &attempt->arena, &info))
+    struct broker_log_record record;
+    if (broker_record_decode(data, &attempt->arena, &record) ||
+        broker_directory_find(&record.directory, attempt->ledger.ledger))
         return true;  // not known
-    return has_attempt(&info, attempt);
+    return has_attempt(&record.info, attempt);
 }
 
 static void on_record(struct meta_record_op *op, rt_err err) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/routes.h"
 #include "broker/storage/offload/upload.h"
 #include "proto/zookeeper/zookeeper_path.h"
@@ -17,7 +18,7 @@ struct lane {
     int64_t uid_msb, uid_lsb;
     bool is_unproven;  // only the cluster's name says that the object is ours
     struct object_get get;
-    struct meta_record_op record;
+    struct broker_ledger_walk walk;
     struct object_delete delete;
 };
 
@@ -47,29 +48,31 @@ static bool is_old(const struct offload_scan *scan, const struct offload_scan_ob
            now_ms - object->modified_ms >= scan->age_min_ms;
 }
 
-static enum offload_scan_status compare(const struct lane *lane, const struct proto_ml_info *info) {
-    const struct proto_ml_ledger *item = offload_attempt_find(info, lane->uid_msb, lane->uid_lsb);
-    if (item) return item->offload.complete ? OFFLOAD_SCAN_NAMED : OFFLOAD_SCAN_UNFINISHED;
-    for (size_t i = 0; i < info->ledger_count; i++) {
-        if (info->ledgers[i].ledger == lane->object->ledger) return OFFLOAD_SCAN_OTHER_ATTEMPT;
-    }
-    return OFFLOAD_SCAN_NO_LEDGER;
+static bool page_is_wanted(struct broker_ledger_walk *walk, const struct broker_page *page) {
+    const struct offload_scan_object *object = rt_container_of(walk, struct lane, walk)->object;
+    if (!offload_scan_is_orphan(object)) return false;
+    return (page->first_ledger <= object->ledger && object->ledger <= page->last_ledger) ||
+           offload_page_borrows(page);
 }
 
-static void on_record(struct meta_record_op *op, rt_err err) {
-    struct lane *lane = rt_container_of(op, struct lane, record);
+static void rows_compare(struct broker_ledger_walk *walk, const struct proto_ml_info *rows) {
+    struct lane *lane = rt_container_of(walk, struct lane, walk);
+    struct offload_scan_object *object = lane->object;
+    const struct proto_ml_ledger *item = offload_attempt_find(rows, lane->uid_msb, lane->uid_lsb);
+    if (item)
+        object->status = item->offload.complete ? OFFLOAD_SCAN_NAMED : OFFLOAD_SCAN_UNFINISHED;
+    for (size_t i = 0; i < rows->ledger_count && object->status == OFFLOAD_SCAN_NO_LEDGER; i++) {
+        if (rows->ledgers[i].ledger == object->ledger) object->status = OFFLOAD_SCAN_OTHER_ATTEMPT;
+    }
+}
+
+static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
+    struct lane *lane = rt_container_of(walk, struct lane, walk);
     struct offload_scan *scan = lane->scan;
-    struct rt_bytes record = {0};
-    enum proto_ml_compression compression;
-    struct proto_ml_info info = {0};
+    if (err == RT_ECORRUPT || (!err && walk->is_blank))
+        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the topic's record is damaged");
     if (err && err != RT_ENOTFOUND)
         return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the topic's record cannot be read");
-    if (!err && !op->data.size) err = RT_ECORRUPT;
-    if (!err) err = broker_record_decompress(op->data, &lane->arena, &record, &compression);
-    if (!err) err = proto_pb_decode(&proto_ml_info_message, record, &lane->arena, &info);
-    if (err && err != RT_ENOTFOUND)
-        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the topic's record is damaged");
-    lane->object->status = compare(lane, &info);
     if (!scan->deletes || !offload_scan_is_orphan(lane->object) || !is_old(scan, lane->object))
         return object_end(lane, lane->object->status, "");
     if (lane->object->modified_ms < scan->founded_ms)
@@ -81,6 +84,16 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     lane->delete =
         (struct object_delete){.keys = &lane->object->key, .key_count = 1, .done = on_deleted};
     object_delete(scan->store, &lane->delete);
+}
+
+static void topic_walk(struct lane *lane, const char *path) {
+    lane->object->status = OFFLOAD_SCAN_NO_LEDGER;
+    lane->walk = (struct broker_ledger_walk){.records = lane->scan->context->records,
+                                             .path = path,
+                                             .wants = page_is_wanted,
+                                             .visit = rows_compare,
+                                             .done = on_walked};
+    broker_ledger_walk_start(&lane->walk);
 }
 
 // The names come from the metadata of the object, so they may be any text.
@@ -106,11 +119,10 @@ static void on_metadata(struct object_get *get, rt_err err) {
         !offload_custody_inherits(context->offload, rt_bytes_of(instance)))
         return object_end(lane, OFFLOAD_SCAN_UNKNOWN,
                           "it belongs to another cluster or installation of the same name");
-    struct rt_bytes path =
-        rt_bytes_of(rt_arena_print(&lane->arena, "/managed-ledgers/%s", lane->object->topic));
-    if (proto_zk_path_check(path))
+    const char *path = rt_arena_print(&lane->arena, "/managed-ledgers/%s", lane->object->topic);
+    if (proto_zk_path_check(rt_bytes_of(path)))
         return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "its metadata has no valid topic name");
-    meta_record_follow(context->records, &lane->record, path, &lane->arena, NULL, on_record);
+    topic_walk(lane, path);
 }
 
 // LANES

@@ -10,9 +10,11 @@ import urllib.request
 
 import pulsar
 from confluent_kafka import Consumer, Producer, TopicPartition
+from kazoo.client import KazooClient
 
 from tests.interop.storage.test_copies import client_of, geminga, publish
 from tests.interop.support.kafka_servers import KafkaBrokers
+from tests.interop.support.ledger_pages import paged_record, rows_of, summary_of
 from tests.interop.support.listener_servers import ListenerStandalone
 from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program, wait_until
@@ -160,6 +162,14 @@ class TwoBrokers(unittest.TestCase):
         self.assertEqual((space["loss"]["messages"], space["loss"]["isEstimate"]), (3, True))
         self.assertGreater(space["loss"]["seconds"], 0)
         self.assertIn("no broker has reported", space["heldUp"][0])
+
+        meta = KazooClient(cluster.cluster.meta.hosts)
+        meta.start()
+        self.addCleanup(meta.stop)
+        path = "/managed-ledgers/public/wide/persistent/t"
+        meta.set(path, paged_record([summary_of(1, 1, rows_of(meta.get(path)[0]))], b""))
+        loss = namespace_of(cluster.ask("GET", "region/status"), "public/wide")["loss"]
+        self.assertEqual((loss["knownMessages"], loss["unknownTopics"]), (3, 1))
 
 
 if __name__ == "__main__":

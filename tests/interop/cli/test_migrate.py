@@ -10,6 +10,8 @@ from kazoo.client import KazooClient
 
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import Address, Broker
+from tests.interop.support.ledger_pages import page_of, paged_record, summary_of
+from tests.interop.support.pulsar_wire import fields
 from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program
 
 ONE_COPY = tuple(f"managedLedgerDefault{key}=1" for key in ("EnsembleSize", "WriteQuorum", "AckQuorum"))
@@ -110,6 +112,18 @@ class Plan(PlanCase):
                              "urL0000000007", "auto-recovery is switched off")
         self.assertNotIn("shop/selected", str(plan["obstacles"]))
         self.assertTrue(any("Pulsar 2.11.4" in note["text"] for note in plan["notes"]), plan["notes"])
+
+    def test_topics_that_cannot_go_back_to_apache_are_named(self):
+        rows = [fields(f1=number, f2=1, f3=1, f4=1) for number in range(2049)]
+        in_hadoop = rows[0] + fields(f5=fields(f3=1, f6=fields(f1=b"filesystem")))
+        self.node("/managed-ledgers/shop/old/persistent/long", page_of(rows))
+        self.node("/managed-ledgers/shop/old/persistent/paged", paged_record([summary_of(1, 1, rows[:9])], b""))
+        plan = self.plan("--conf-dir", ".")
+        self.assertEqual(plan["obstacles"], [])
+        self.assert_findings([note for note in plan["notes"] if "go back" in note["text"]], "/long", "/paged")
+        self.node("/managed-ledgers/shop/old/persistent/z", paged_record([summary_of(1, 1, [in_hadoop])], b""))
+        self.node("/loadbalance/brokers/apache:8080", b'{"brokerVersionString":"4.0.4"}')
+        self.assert_findings(self.plan("--conf-dir", ".")["obstacles"], "persistent/paged", "persistent/z")
 
     def test_each_file_is_checked_as_by_its_server(self):
         self.write("broker.conf", "entryFilterNames=own\nexposeBundlesMetricsInPrometheus=true\n")

@@ -98,9 +98,9 @@ class ApacheBookie(Bookie):
 
 class Cluster:
     def __init__(self, count, apache=0, options=(), metas=1, meta_kind=None,
-                 root="/ledgers"):
+                 root="/ledgers", meta_options=None):
         self.own = tempfile.TemporaryDirectory(prefix="bookies-")
-        self.meta = Ensemble(meta_kind, count=metas)
+        self.meta = Ensemble(meta_kind, count=metas, options=meta_options)
         self.uri = f"zk+hierarchical://{self.meta.hosts.replace(',', ';')}{root}"
         self.bookies = []
         try:

@@ -66,7 +66,8 @@ Test(pages, a_record_has_these_bytes_and_older_readers_refuse_it) {
                                      {true, 4, 6},
                                      RT_BYTES_LITERAL("x")};
     const struct proto_ml_ledger row = {.ledger = 9};
-    struct broker_log_record record = {{.ledgers = &row, .ledger_count = 1}, .directory = {&page, 1}};
+    struct broker_log_record record = {{.ledgers = &row, .ledger_count = 1},
+                                       .directory = {&page, 1}};
     const struct rt_bytes bytes = RT_BYTES(golden, sizeof(golden) - 1);
     for (unsigned round = 0; round < 2; round++) {
         broker_record_encode(&record, &plain, &stored);

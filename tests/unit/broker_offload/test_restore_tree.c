@@ -4,10 +4,11 @@
 
 #include "bookie/client/archive.h"
 #include "broker/storage/backup/restore.h"
-#include "proto/pulsar/managed_ledger.h"
+#include "broker/storage/log/pages/pages.h"
 #include "runtime/mem.h"
 
 #define TOPIC "/managed-ledgers/t/n/persistent/orders"
+#define PAGED "t/n/persistent/paged"
 #define TRANSACTIONS "/managed-ledgers/pulsar/system/persistent/__transaction_log_0"
 enum { NODES_MAX = 32, MARGIN_S = 3600, DAY_S = 86400 };
 
@@ -41,18 +42,41 @@ static const struct node *node_at(const char *path) {
     return NULL;
 }
 
-static void node_give(const char *path, const struct proto_ml_info *info) {
+static void bytes_give(const char *path, struct rt_bytes data) {
     static const struct proto_zk_acl acl = {31, {RT_BYTES_LITERAL("sasl"), RT_BYTES_LITERAL("me")}};
-    struct rt_buf data = {0};
-    struct rt_writer w = rt_writer_into(&data);
-    if (info) proto_pb_encode(&proto_ml_info_message, info, &w);
     const struct backup_record record = {
         .kind = BACKUP_RECORD_NODE,
         .path = rt_bytes_of(path),
-        .data = rt_buf_bytes(&data),
+        .data = data,
         .stat = {.czxid = 7, .ctime_ms = 99, .version = 3, .cversion = 9, .children = 1},
         .acl = {.items = &acl, .count = 1}};
     backup_snapshot_add(&f.writer, &record);
+}
+
+static void node_give(const char *path, const struct proto_ml_info *info) {
+    struct rt_buf data = {0};
+    struct rt_writer w = rt_writer_into(&data);
+    if (info) proto_pb_encode(&proto_ml_info_message, info, &w);
+    bytes_give(path, rt_buf_bytes(&data));
+    rt_buf_fini(&data);
+}
+
+// A topic with one page, of which the first ledger is trimmed, and a page that it has dropped.
+static void paged_topic_give(struct proto_ml_ledger row) {
+    struct rt_buf data = {0};
+    row.entries = 2;
+    row.has_entries = true;
+    struct proto_ml_ledger rows[] = {row, row};
+    rows[0].ledger--;
+    struct broker_page page = broker_page_summarize(&row, 1, &f.restore.arena);
+    page.id = 2;
+    page.before_gap = row.ledger;
+    broker_page_encode(rows, 2, &data);
+    bytes_give("/ledger-pages/t,n,persistent,paged/p0000000000000001", rt_buf_bytes(&data));
+    bytes_give("/ledger-pages/t,n,persistent,paged/p0000000000000002", rt_buf_bytes(&data));
+    broker_record_encode(&(struct broker_log_record){.directory = {&page, 1}},
+                         &(struct broker_record_codec){0}, &data);
+    bytes_give("/managed-ledgers/" PAGED, rt_buf_bytes(&data));
     rt_buf_fini(&data);
 }
 
@@ -89,6 +113,7 @@ static void tree_make(uint64_t age_s, const char *chroot) {
                                              .properties = &offsets,
                                              .property_count = 1});
     node_give(TOPIC "/persistent", NULL);
+    paged_topic_give(ledger);
     node_give(TRANSACTIONS, &(struct proto_ml_info){.properties = &highest, .property_count = 1});
     backup_snapshot_end(&f.writer);
     rt_buf_append(&f.restore.load.bytes, rt_buf_bytes(&f.writer.out));
@@ -148,4 +173,13 @@ Test(restore_tree, an_offloaded_ledger_comes_from_the_backup) {
     cr_assert(!proto_ledger_metadata_decode(node_at("/ledgers/00/0000/L0005")->data,
                                             &f.restore.arena, &metadata, NULL));
     cr_assert(ledger_is_archived(&metadata) && metadata.last_entry == 1 && metadata.length == 10);
+}
+
+Test(restore_tree, the_ledgers_of_pages_come_from_the_backup_and_no_former_page_stays) {
+    tree_make(0, "");
+    const struct proto_ml_info info = info_at("/managed-ledgers/" PAGED);
+    cr_assert(info.ledger_count == 1 && info.ledgers->ledger == 5 && !info.ledgers->has_offload);
+    cr_assert_eq(broker_page_summarize(info.ledgers, 1, &f.restore.arena).before_gap, 5);
+    for (size_t i = 0; i < f.count; i++)
+        cr_assert_not(rt_bytes_starts_with(f.nodes[i].path, RT_BYTES_LITERAL(BROKER_PAGES_ROOT)));
 }

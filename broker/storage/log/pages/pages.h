@@ -121,7 +121,8 @@ struct broker_page broker_page_summarize(const struct proto_ml_ledger *rows, siz
 // Returns how many of the first ledgers of the record go into its next page; 0: none is due.
 // is_crowded: the record is so large that ledgers on the bookies go there, too. page_ledgers 0:
 // never.
-size_t broker_page_due(const struct broker_log_record *record, size_t page_ledgers, bool is_crowded);
+size_t broker_page_due(const struct broker_log_record *record, size_t page_ledgers,
+                       bool is_crowded);
 // Whether a record of this size is crowded, if the metadata service stores at most size_max.
 static inline bool broker_record_is_crowded(size_t size, size_t size_max) {
     return size > size_max / 5 * 2;

@@ -136,7 +136,8 @@ struct broker_page broker_page_summarize(const struct proto_ml_ledger *rows, siz
 
 // THE NEXT PAGE
 
-size_t broker_page_due(const struct broker_log_record *record, size_t page_ledgers, bool is_crowded) {
+size_t broker_page_due(const struct broker_log_record *record, size_t page_ledgers,
+                       bool is_crowded) {
     const struct proto_ml_info *info = &record->info;
     const size_t count = page_ledgers;
     if (!count || info->ledger_count < count + UNPAGED_LEDGERS) return 0;

@@ -1,0 +1,232 @@
+"""What reads a topic's record without loading the topic also finds the ledgers in its pages."""
+
+import json
+import os
+import tempfile
+import unittest
+from pathlib import Path
+from urllib.error import HTTPError
+
+from kazoo.client import KazooClient
+
+from tests.interop import restore_drill
+from tests.interop.listeners.test_pulsar_two import SINGLE
+from tests.interop.storage.test_copies import (
+    KEEPS_ALL,
+    SWEEPS,
+    TOPICS,
+    geminga,
+    metadata_of,
+    offload,
+    publish,
+    texts_of,
+)
+from tests.interop.support.bookies import Cluster
+from tests.interop.support.brokers import Address, Broker
+from tests.interop.support.kafka_servers import KafkaStandalone
+from tests.interop.support.ledger_pages import folder_of, page_of, page_path, paged_record, rows_of, summary_of
+from tests.interop.support.pulsar_wire import fields, read_fields
+from tests.interop.support.servers import wait_until
+
+TEXTS = [str(number) for number in range(7)]
+ONE_ENTRY = ("managedLedgerMaxEntriesPerLedger=1", "managedLedgerMinLedgerRolloverTimeMinutes=0")
+
+
+def id_of(row):
+    return read_fields(row)[1][0]
+
+
+def is_released(row):
+    return read_fields(read_fields(row).get(5, [b""])[0]).get(4) == [1]
+
+
+class Topic:
+    """An unloaded topic with two pages of three ledgers, and one ledger in its record."""
+
+    def __init__(self, case, name, is_offloaded=True, space="public/default"):
+        self.meta, self.store = case.meta, case.store
+        self.name, self.path = f"{space}/{name}", f"/managed-ledgers/{space}/persistent/{name}"
+        publish(case.server, self.name, TEXTS)
+        if is_offloaded:
+            offload(case.server, name)
+            wait_until("the ledgers leave the bookies", lambda: all(map(is_released, self.stored_rows()[:6])))
+        case.server.ask("PUT", f"persistent/{self.name}/unload")
+        self.rows, self.version = self.stored_rows(), self.meta.exists(self.path).version
+        self.pages = [self.rows[:3], self.rows[3:6]]
+        self.write(0, 1)
+
+    def stored_rows(self):
+        return rows_of(self.meta.get(self.path)[0])
+
+    def page(self, number):
+        return page_path(self.path, self.version, number)
+
+    def write(self, *numbers):
+        """Writes the record with these pages."""
+        change = self.meta.transaction()
+        self.meta.ensure_path(folder_of(self.path) + "/x")  # keeps the folder from being swept
+        for number in numbers:
+            if not self.meta.exists(self.page(number)):
+                change.create(self.page(number), page_of(self.pages[number]))
+        summaries = [summary_of(self.version, number, self.pages[number]) for number in numbers]
+        change.set_data(self.path, paged_record(summaries, page_of(self.rows[6:])))
+        change.delete(folder_of(self.path) + "/x")
+        assert not any(isinstance(result, Exception) for result in change.commit())
+
+    def have_objects(self, rows):
+        return [any(self.store.glob(f"[!.]*-ledger-{id_of(row)}")) for row in rows]
+
+
+class PagedRecords(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.store = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.server = cls.enterClassContext(KafkaStandalone([
+            "managedLedgerOffloadDriver=filesystem", f"fileSystemURI=file://{cls.store}",
+            "managedLedgerOffloadAutoTriggerSizeThresholdBytes=0", "managedLedgerOffloadDeletionLagMs=0",
+            *SWEEPS, *KEEPS_ALL, *ONE_ENTRY]))
+        cls.meta = cls.enterClassContext(metadata_of(cls.server))
+
+    def unoffloaded_space(self, space):
+        self.server.ask("PUT", f"namespaces/{space}")
+        self.server.ask("PUT", f"namespaces/{space}/offloadThreshold", -1)
+
+    def sweeps_pass(self):
+        """Returns once two sweeps have gone over everything that exists now."""
+        witness = f"/ledger-pages/no,such,persistent,topic/t{int.from_bytes(os.urandom(4)):016x}"
+        self.meta.create(witness, makepath=True)
+        wait_until("the empty folder is deleted", lambda: not self.meta.exists(witness.rpartition("/")[0]))
+
+    def test_a_scan_finds_objects_in_pages_and_knows_nothing_of_a_missing_page(self):
+        def statuses():
+            found = self.server.ask("GET", "namespaces/public/default/scanOffloadedLedgers")["objects"]
+            by_ledger = {item.get("ledger"): item["status"] for item in found}
+            return [by_ledger[id_of(row)] for row in topic.rows[:6]]
+
+        topic = Topic(self, "scanned")
+        self.assertEqual(statuses(), ["OK"] * 6)
+        self.meta.delete(topic.page(1))
+        self.assertEqual(statuses(), ["OK"] * 3 + ["UNKNOWN"] * 3)
+        topic.write(1)
+        self.assertEqual(statuses()[3:], ["OK"] * 3)
+
+    def test_the_collector_deletes_only_objects_that_neither_record_nor_page_names(self):
+        def intend(topic):
+            record = fields(f3=fields(f1=b"record", f2=topic.path.encode()))
+            return self.meta.create("/admin/offload-deletions/0/", page_of(topic.rows) + record,
+                                    sequence=True, makepath=True)
+
+        whole, damaged, trimmed, deleted, salvaged = (
+            Topic(self, name) for name in ("whole", "damaged", "trimmed", "deleted", "salvaged"))
+        self.meta.set(damaged.page(0), b"\x0a\xff")
+        intents = intend(whole), intend(damaged)
+        unwritten = self.meta.create(page_path(whole.path, whole.version, 7), page_of(whole.pages[0]))
+        pending = self.meta.create(page_path(whole.path, whole.version + 1, 8), page_of(whole.pages[0]))
+        trimmed.write(1)
+        self.meta.delete(deleted.path, recursive=True)
+        change = self.meta.transaction()
+        change.create(page_path(salvaged.path, 0, 1), page_of(salvaged.pages[0]))
+        for path in salvaged.page(0), salvaged.page(1), salvaged.path:
+            change.delete(path)
+        change.commit()
+
+        gone = intents[0], unwritten, trimmed.page(0), folder_of(deleted.path), folder_of(salvaged.path)
+        wait_until("what is left behind is deleted", lambda: not any(map(self.meta.exists, gone)))
+        self.assertTrue(all(map(self.meta.exists, (intents[1], pending, whole.page(0), trimmed.page(1)))))
+        for topic in whole, damaged, salvaged:
+            self.assertEqual(topic.have_objects(topic.rows[:6]), [True] * 6, topic.name)
+        self.assertEqual(trimmed.have_objects(trimmed.rows[:6]), [False] * 3 + [True] * 3)
+        self.assertEqual(deleted.have_objects(deleted.rows[:6]), [False] * 6)
+        self.meta.set(damaged.page(0), page_of(damaged.pages[0]))
+
+    def test_the_collector_keeps_ledgers_on_bookies_that_a_page_names_or_may_name(self):
+        def exist(topic):
+            return [bool(self.meta.exists(f"/ledgers/00/0000/L{id_of(row):04d}")) for row in topic.rows[:6]]
+
+        self.unoffloaded_space("public/bookies")
+        thinned, lacking = (Topic(self, name, False, "public/bookies") for name in ("thinned", "lacking"))
+        self.meta.delete(lacking.page(0))
+        thinned.pages.append([thinned.rows[3], thinned.rows[5]])
+        thinned.write(0, 2)
+        self.sweeps_pass()
+        self.assertEqual(exist(thinned), [True] * 4 + [False, True])
+        self.assertEqual(exist(lacking), [True] * 6)
+        lacking.write(0, 1)
+
+    def test_a_backup_has_the_ledgers_of_pages_and_fails_without_a_page(self):
+        topic = Topic(self, "saved")
+        place = restore_drill.Place(self.enterContext(tempfile.TemporaryDirectory()))
+        take = ("backup", "--to", place.url, "--key-file", str(place.key))
+        self.meta.delete(topic.page(0))
+        self.assertIn(f"{topic.page(0)} is missing", geminga(self.server, *take, status=1))
+        topic.write(0, 1)
+        geminga(self.server, *take)
+        with restore_drill.restored_standalone(place, KEEPS_ALL) as restored:
+            self.assertEqual(texts_of(restored, "saved", len(TEXTS)), TEXTS)
+
+    def test_the_bytes_in_pages_count_for_their_tenant(self):
+        self.server.ask("PUT", "tenants/metered", {"adminRoles": [], "allowedClusters": ["standalone"]})
+        self.unoffloaded_space("metered/space")
+        topic = Topic(self, "t", False, "metered/space")
+        size = sum(read_fields(row).get(3, [0])[0] for row in topic.rows)
+        self.server.ask("POST", "tenants/metered/limits", {"storedBytes": 1 << 30})
+        wait_until("all bytes are counted",
+                   lambda: self.server.ask("GET", "tenants/metered/limits")["used"]["storedBytes"] == size)
+
+    def test_a_topic_is_restored_from_its_objects_in_parts(self):
+        Topic(self, "lost")
+        with KafkaStandalone([*SWEEPS, "managedLedgerPageLedgers=2"]) as new, metadata_of(new) as meta:
+            found = [item for item in new.ask("GET", f"restore/objects?from={self.store}")["objects"]
+                     if "/lost" in json.dumps(item) and not item["key"].endswith("-index")]
+            ledgers = [item | new.ask("GET", f"restore/objects/{item['key']}?from={self.store}")
+                       for item in sorted(found, key=lambda item: item["ledger"])]
+            path, request = f"{TOPICS}/lost/restoredLedgers?from={self.store}", {"instance": ledgers[0]["instance"]}
+            first = new.ask("PUT", path, request | {"ledgers": ledgers[:6], "isPartial": True})
+            self.assertEqual(first["state"], "partial")
+            self.assertTrue(meta.get_children("/ledger-pages/public,default,persistent,lost"))
+            last = new.ask("PUT", path, request | {"ledgers": ledgers[6:], "earlier": first["earlier"]})
+            self.assertEqual(last["state"], "restored")
+            self.assertEqual(texts_of(new, "lost", len(TEXTS)), TEXTS)
+
+
+class SmallRecords(unittest.TestCase):
+    """The metadata server takes 8 KiB, and the broker makes no pages."""
+
+    def setUp(self):
+        cluster = self.enterContext(Cluster(1, meta_kind="geminga", meta_options={"jute.maxbuffer": 8192}))
+        self.address = Address()
+        self.broker = Broker(cluster, self.address, (*SINGLE, *KEEPS_ALL, *ONE_ENTRY, "managedLedgerPageLedgers=0"))
+        self.addCleanup(self.broker.close)
+        self.broker.start()
+        self.meta = KazooClient(cluster.meta.hosts)
+        self.meta.start()
+        self.addCleanup(self.meta.stop)
+
+    def test_a_full_record_is_reported_and_harms_neither_readers_nor_other_topics(self):
+        def problems():
+            status = json.loads(geminga(self.address, "status", "--json", status=None))
+            return [item["kind"] for item in status["problems"]]
+
+        self.address.ask("PUT", f"{TOPICS}/full")
+        self.address.ask("PUT", f"{TOPICS}/full/properties", {"a": "x" * 600})
+        for path in "full/properties", "new":
+            with self.assertRaisesRegex(HTTPError, "412"):
+                self.address.ask("PUT", f"{TOPICS}/{path}", {"b": "x" * (600 if "/" in path else 1200)})
+        self.address.ask("PUT", f"{TOPICS}/full/unload")
+        # As an earlier release may have left it.
+        self.meta.set("/managed-ledgers/public/default/persistent/full",
+                      fields(f3=fields(f1=b"padding", f2=os.urandom(7050))))
+        texts = [str(number) for number in range(30)]
+        publish(self.address, "full", texts)
+        self.assertIn("recordFull", problems())
+        self.assertIn("the record of a topic is filling up", self.broker.whole_log())
+        self.address.ask("PUT", f"{TOPICS}/full/unload")
+        self.assertEqual(texts_of(self.address, "full", len(texts)), texts)
+        self.address.ask("DELETE", f"{TOPICS}/full/truncate")
+        for topic in "full", "other":
+            publish(self.address, topic, ["more"])
+        self.assertNotIn("connection lost", self.broker.whole_log())
+
+
+if __name__ == "__main__":
+    unittest.main()
