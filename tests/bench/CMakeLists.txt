@@ -32,3 +32,4 @@ gem_bench(neighbours SOURCES bench_client.c bench_neighbours.c DEPENDS gem_runti
 gem_bench(users SOURCES bench_client.c bench_users.c DEPENDS gem_runtime)
 gem_bench(restore SOURCES bench_client.c bench_restore.c DEPENDS gem_runtime)
 gem_bench(store SOURCES bench_client.c bench_store.c DEPENDS gem_runtime)
+gem_bench(retention SOURCES bench_client.c bench_retention.c DEPENDS gem_broker_managed gem_proto gem_runtime)
