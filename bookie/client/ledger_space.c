@@ -1,7 +1,8 @@
-// The free disk space of bookies, requested from time to time as a weight for placement.
+// The disk space of bookies, requested from time to time as a weight for placement, or on demand.
 #include <string.h>
 
 #include "bookie/client/ledger_internal.h"
+#include "bookie/client/space.h"
 #include "runtime/hash.h"
 
 enum { AGAIN_MS = 60000 };  // until a failed request is repeated
@@ -11,7 +12,7 @@ struct ledger_space {
     struct ledger_client *client;
     struct bookies_op op;
     bool is_asked, is_known;
-    uint64_t free_bytes;
+    uint64_t free_bytes, total_bytes;
     size_t size;
     char id[];
 };
@@ -40,7 +41,8 @@ static void space_answered(struct bookies_op *op, enum bookies_result result,
     space->is_known = result == BOOKIES_OK;
     // Zero means "unknown" and would be weighted like the median.
     if (!result) space->free_bytes = answer->free_bytes > 0 ? (uint64_t)answer->free_bytes : 1;
-    if (result && !client->closed) {
+    if (!result) space->total_bytes = answer->total_bytes > 0 ? (uint64_t)answer->total_bytes : 0;
+    if (result && !client->closed && client->options.weighs_space) {
         client->space_again = true;
         rt_timer_after(&client->space_due, AGAIN_MS * RT_NS_PER_MS);
     }
@@ -84,6 +86,25 @@ static void spaces_fire(struct rt_timer *timer) {
     client->space_again = false;
     rt_timer_after(timer, client->options.space_interval_ms * RT_NS_PER_MS);
     spaces_ask(client, only_unknown);
+}
+
+void ledger_client_ask_space(struct ledger_client *client) {
+    spaces_ask(client, false);
+}
+
+struct ledger_disk ledger_client_fullest(struct ledger_client *client) {
+    const struct bookie_registry *registry = client->options.registry;
+    struct ledger_disk fullest = {0};
+    for (size_t i = 0; i < bookie_registry_count(registry); i++) {
+        struct rt_bytes id = bookie_registry_at(registry, i)->id;
+        const struct ledger_space *space = space_find(client, id);
+        if (!space || !space->total_bytes || space->free_bytes > space->total_bytes) continue;
+        double used = (double)(space->total_bytes - space->free_bytes);
+        unsigned percent = (unsigned)(100 * used / (double)space->total_bytes);
+        if (percent >= fullest.used_percent)
+            fullest = (struct ledger_disk){id, space->total_bytes, percent};
+    }
+    return fullest;
 }
 
 void ledger_spaces_changed(struct ledger_client *client) {

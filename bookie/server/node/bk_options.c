@@ -157,9 +157,10 @@ static const struct rt_option options[] = {
          "bookies."),
     TEXT("diskUsageThreshold", disk_threshold, "0.95",
          "Disk usage above which a disk is full and no longer written to."),
-    TEXT("diskUsageWarnThreshold", disk_warn_threshold, "0.90",
-         "Disk usage above which a warning is logged, and major compactions are suspended until "
-         "the disk is full."),
+    TEXT(
+        "diskUsageWarnThreshold", disk_warn_threshold, "0.90",
+        "Disk usage above which a warning is logged, and periodic major compactions are suspended. "
+        "From 0.1 below it, deleted ledgers are collected and compacted at once."),
     TEXT("diskUsageLwmThreshold", disk_low_threshold, "",
          "Disk usage below which a full disk is written to again. Without it this is "
          "diskUsageThreshold."),

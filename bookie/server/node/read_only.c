@@ -4,6 +4,8 @@
 #include "bookie/server/node/shard_config.h"
 #include "runtime/log.h"
 
+enum { FILLING_MARGIN = 100 };  // thousandths below diskUsageWarnThreshold
+
 static bool is_starved(const struct bookie_node *node) {
     return node->shards_starved > 0;
 }
@@ -25,7 +27,7 @@ struct mode {
     struct rt_disk_space space;
     bool is_read_only, has_room_for_recovery;
     bool is_of_disk_check;  // a directory that is reported as not full is tried again at once
-    bool is_any_warned, is_any_full;
+    bool is_any_filling, is_any_warned, is_any_full;
     bool is_full[BOOKIE_DIRS_MAX];
 };
 
@@ -37,6 +39,7 @@ static void mode_apply(struct bookie_visit *visit, struct bookie_shard *shard) {
         bookie_store_dir_set_full(
             shard->store, i,
             mode->is_full[bookie_shard_ledger_dir(config, shard->options.index, i)]);
+    if (shard->upkeep) bookie_upkeep_on_filling(shard->upkeep, mode->is_any_filling);
     if (shard->upkeep)
         bookie_upkeep_on_disks(shard->upkeep, mode->is_any_warned, mode->is_any_full);
     // While a flush waits for space, the journal and the other half of the write cache take the few
@@ -73,6 +76,7 @@ static void mode_send(struct bookie_node *node, bool is_of_disk_check) {
         mode->is_full[i] = disks[i].is_full;
         mode->is_any_full |= disks[i].is_full;
         mode->is_any_warned |= disks[i].is_warned;
+        mode->is_any_filling |= disks[i].used + FILLING_MARGIN > node->options.config->disk_warn;
     }
     bookie_node_visit(node, &mode->visit);
 }

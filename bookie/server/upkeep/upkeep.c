@@ -14,7 +14,8 @@ enum {
     SCRUB_FIRST_S = 5,
     // On a full disk the pause between collections is this, or a multiple of their duration.
     FULL_WAIT_MS = 5000,
-    FULL_WAIT_FACTOR = 10
+    FULL_WAIT_FACTOR = 10,
+    FILLING_SLOWNESS = 4  // on a disk that is filling up, the pause is so many times longer
 };
 
 struct bookie_upkeep {
@@ -30,7 +31,8 @@ struct bookie_upkeep {
     bool is_stopped, has_begin;
     bool wants_collection, wants_major, wants_minor, wants_empty, wants_scrub;
     bool is_forced;  // bookie_upkeep_force() was called, and its work has not ended yet
-    bool is_nearly_full, is_full;
+    bool is_filling, is_nearly_full, is_full;
+    bool has_deleted;  // ledgers, since the last major compaction began
     uint64_t collect_since_ns, compact_since_ns;
     uint64_t major_ns, minor_ns, replicas_ns;  // time of the last run, or of the start
     struct bookie_upkeep_status status;        // counters, and what an operator has suspended
@@ -56,13 +58,15 @@ static bool is_due(const struct bookie_upkeep *upkeep, uint64_t since_ns, uint64
     return rt_loop_now(upkeep->loop) - since_ns >= interval_s * RT_NS_PER_S;
 }
 
-// Only compaction frees the files of a full disk that have live data, so it does not wait.
+// Only compaction frees the files of a full disk that have live data, so it does not wait. Nor
+// does it on a disk that is filling up, once ledgers were deleted.
 static bool major_is_due(const struct bookie_upkeep *upkeep) {
     const struct bookie_upkeep_options *options = &upkeep->options;
     return is_enabled(options->major_live, options->major_interval_s) &&
            !upkeep->status.is_major_suspended &&
-           (upkeep->is_full || (!upkeep->is_nearly_full &&
-                                is_due(upkeep, upkeep->major_ns, options->major_interval_s)));
+           (upkeep->is_full || (upkeep->is_filling && upkeep->has_deleted) ||
+            (!upkeep->is_nearly_full &&
+             is_due(upkeep, upkeep->major_ns, options->major_interval_s)));
 }
 
 static bool minor_is_due(const struct bookie_upkeep *upkeep) {
@@ -85,7 +89,7 @@ static void compact_begin(struct bookie_upkeep *upkeep) {
     else
         return;
     // A larger run includes the smaller ones.
-    if (kind == BOOKIE_RUN_MAJOR) upkeep->wants_major = false;
+    if (kind == BOOKIE_RUN_MAJOR) upkeep->wants_major = upkeep->has_deleted = false;
     if (kind >= BOOKIE_RUN_MINOR) upkeep->wants_minor = false;
     upkeep->wants_empty = false;
     upkeep->compact_since_ns = rt_loop_now(upkeep->loop);
@@ -148,7 +152,8 @@ static void collect_schedule(struct bookie_upkeep *upkeep, uint64_t spent_ns) {
     uint64_t full_ns = FULL_WAIT_MS * RT_NS_PER_MS;
     if (wait_ns == 0) return;
     if (full_ns < FULL_WAIT_FACTOR * spent_ns) full_ns = FULL_WAIT_FACTOR * spent_ns;
-    rt_timer_after(&upkeep->gc_timer, upkeep->is_full && full_ns < wait_ns ? full_ns : wait_ns);
+    if (!upkeep->is_full) full_ns = upkeep->is_filling ? FILLING_SLOWNESS * full_ns : wait_ns;
+    rt_timer_after(&upkeep->gc_timer, full_ns < wait_ns ? full_ns : wait_ns);
 }
 
 static void collected(struct bookie_collector *collector, rt_err err) {
@@ -157,6 +162,7 @@ static void collected(struct bookie_collector *collector, rt_err err) {
     uint64_t spent = rt_loop_now(upkeep->loop) - upkeep->collect_since_ns;
     status->collect_ns += spent;
     status->deleted_ledgers += collector->deleted;
+    upkeep->has_deleted |= collector->deleted > 0;
     if (err) {
         status->failed_collections++;
         rt_log_warn("upkeep",
@@ -290,6 +296,12 @@ void bookie_upkeep_on_disks(struct bookie_upkeep *upkeep, bool is_nearly_full, b
     upkeep->is_full = is_full;
     upkeep->is_nearly_full = is_nearly_full || is_full;
     if (is_worse && upkeep->options.collects_when_full) bookie_upkeep_force(upkeep, true, true);
+}
+
+void bookie_upkeep_on_filling(struct bookie_upkeep *upkeep, bool is_filling) {
+    bool begins = is_filling && !upkeep->is_filling;
+    upkeep->is_filling = is_filling;
+    if (begins && rt_timer_is_armed(&upkeep->gc_timer)) collect_schedule(upkeep, 0);
 }
 
 // STATUS

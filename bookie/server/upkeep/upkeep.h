@@ -62,6 +62,10 @@ void bookie_upkeep_free(struct bookie_upkeep *upkeep);  // NULL is allowed
 // collects_when_full, a collection and a major compaction are started at once. On a full disk
 // collections follow each other within seconds, and each is followed by a compaction.
 void bookie_upkeep_on_disks(struct bookie_upkeep *upkeep, bool is_nearly_full, bool is_full);
+// Whether a disk is close to being nearly full. Collections then run several times a minute, and a
+// major compaction follows each one that has deleted ledgers, so that what brokers delete or
+// offload becomes free space before the bookie is read-only.
+void bookie_upkeep_on_filling(struct bookie_upkeep *upkeep, bool is_filling);
 // A read found a damaged extent. The scrubber would find it later.
 void bookie_upkeep_on_damage(struct bookie_upkeep *upkeep, const struct bookie_damage *damage);
 

@@ -92,6 +92,25 @@ Test(bookie_upkeep_compaction, a_full_disk_is_collected_and_compacted_within_sec
     fixture_free(fixture);
 }
 
+static void filling_act(struct stage *stage) {
+    bookie_upkeep_on_filling(rt_container_of(stage, struct fixture, stage)->upkeep, true);
+}
+
+Test(bookie_upkeep_compaction, a_disk_that_is_filling_up_is_compacted_soon_after_deletions) {
+    struct fixture *fixture = fixture_with_files(6, 4);
+    fixture->options.gc_wait_ms = HOUR_MS;
+    fixture_upkeep_open(fixture);
+    stage_act(&fixture->stage, filling_act);
+    stage_run(&fixture->stage, HOUR_MS / 10);
+    cr_assert_eq(fixture_status(fixture).majors, 0);
+    uint64_t before = stats_of(fixture).file_bytes;
+    for (int64_t ledger = 1; ledger <= 3; ledger++) tree_remove(&fixture->tree, ledger);
+    stage_run(&fixture->stage, 60 * 1000);
+    cr_assert_lt(stats_of(fixture).file_bytes, before * 6 / 10);
+    cr_assert_eq(fixture_status(fixture).majors, 1);
+    fixture_free(fixture);
+}
+
 static void suspend_act(struct stage *stage) {
     bookie_upkeep_suspend_compaction(rt_container_of(stage, struct fixture, stage)->upkeep, true,
                                      true);

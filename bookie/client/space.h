@@ -1,0 +1,20 @@
+// How full the disks of the bookies are, for callers that watch them (ledger_space.c).
+//
+// Loop: the client's.
+#ifndef GEMINGA_BOOKIE_CLIENT_SPACE_H
+#define GEMINGA_BOOKIE_CLIENT_SPACE_H
+
+#include "bookie/client/ledger.h"
+
+// Asks each registered bookie, unless an earlier request to it is in flight.
+void ledger_client_ask_space(struct ledger_client *client);
+
+struct ledger_disk {
+    struct rt_bytes bookie;  // valid during this turn; empty: no bookie has answered
+    uint64_t total_bytes;
+    unsigned used_percent;
+};
+// Returns the registered bookie whose disks were the fullest in the last answers.
+struct ledger_disk ledger_client_fullest(struct ledger_client *client);
+
+#endif
