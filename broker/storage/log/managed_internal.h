@@ -52,11 +52,12 @@ struct managed_handle {
     const struct managed_source_kind *kind;
     struct managed_source *source;  // NULL while it is being opened
     struct ledger *writer;          // of the current ledger; owned by `source`
-    unsigned users;   // number of reads, plus one while it is opened, written or closed
-    bool is_gone;     // not to be used for new reads; freed with its last user
-    bool has_served;  // a read from it has succeeded
-    bool is_probed, are_bookies_back;  // managed_probe.c
-    size_t ahead_bytes;                // are read ahead when it is open
+    unsigned users;               // number of reads, plus one while it is opened, written or closed
+    bool is_gone;                 // not to be used for new reads; freed with its last user
+    bool has_served;              // a read from it has succeeded
+    struct managed_probe *probe;  // managed_probe.c, as is the next; NULL: none
+    bool are_bookies_back;
+    size_t ahead_bytes;  // are read ahead when it is open
     struct managed_source_open open;
     struct rt_list waiting;  // reads
 };
@@ -270,8 +271,11 @@ RT_CHECK
 rt_err managed_absence_judge(struct managed_read *read, rt_err err);
 
 // managed_probe.c
-// Cancels the handle's reads as soon as the bookies can give this entry of its ledger.
+// Cancels the handle's reads as soon as the bookies can give this entry of its ledger, unless
+// tiered storage answers in time.
 void managed_probe_bookies(struct managed_handle *handle, int64_t entry);
+// A read or the opening of the handle has ended, and is still one of its users.
+void managed_probe_note_answer(struct managed_handle *handle);
 
 // intent.c
 // Stores an intent for the offloaded ledgers that `next` drops, if there are any, as the `intent`

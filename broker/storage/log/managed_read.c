@@ -194,6 +194,7 @@ static void on_read(struct ledger_read *ledger_read, rt_err err) {
     struct managed_read *read = rt_container_of(ledger_read, struct managed_read, read);
     struct managed_handle *handle = read->handle;
     if (uses_window(read)) managed_window_leave(&read->ledger->reading, window_bytes(read));
+    managed_probe_note_answer(handle);
     if (!err) ledger_entries_take(read);
     rt_charge_end(&read->charge);
     ledger_read_fini(ledger_read);
@@ -337,6 +338,7 @@ static void on_opened(struct managed_source_open *open, rt_err err) {
             source_open_failed(read, handle->id, err);
         if (err) handle->users--;
     }
+    managed_probe_note_answer(handle);
     managed_handle_release(handle);  // the user that counted while it was opened
     managed_run_later(ledger);       // closing waits for handles that are being opened
 }
@@ -441,7 +443,8 @@ static void from_ledger(struct managed_read *read) {
     if (is_new) handle = managed_handle_add(ledger, item.ledger, read->source);
     read->handle = handle;
     handle->users++;
-    if (read->doubt && read->source != &managed_bookies)
+    bool is_on_bookies = read->is_second ? read->doubt != RT_OK : !item.offload.bookkeeper_deleted;
+    if (is_on_bookies && read->source != &managed_bookies)
         managed_probe_bookies(handle, broker_position_of(&ledger->ledger_list, read->first).entry);
     if (handle->source) return read_start(read);
     rt_list_push_back(&handle->waiting, &read->link);

@@ -15,20 +15,22 @@ static bool is_newest(const struct managed_ledger *ledger, int64_t id) {
     return broker_ledger_list_end(&ledger->ledger_list).ledger == id;
 }
 
-static bool is_kept(const struct managed_release *release, int64_t id) {
-    const struct broker_ledger_span *span =
-        broker_ledger_list_find(&release->ledger->ledger_list, id);
-    uint64_t last = span ? span->before + span->entries : 0,
-             replayed = release->ledger->replayed_from;
+// `last` is the ordinal at which a ledger ends.
+static bool is_kept(const struct managed_release *release, uint64_t last) {
+    uint64_t replayed = release->ledger->replayed_from;
     return (release->kept_from && last >= release->kept_from) || (replayed && last >= replayed);
 }
 
 static bool is_due(const struct managed_release *release, const struct proto_ml_ledger *item) {
     const struct proto_ml_offload *offload = &item->offload;
+    if (!offload->complete || offload->bookkeeper_deleted) return false;
+    const struct broker_ledger_span *span =
+        broker_ledger_list_find(&release->ledger->ledger_list, item->ledger);
+    uint64_t last = span ? span->before + span->entries : 0;
     int64_t now_ms = (int64_t)managed_now_ms(release->ledger);
-    return offload->complete && !offload->bookkeeper_deleted &&
-           now_ms - offload->time_ms > release->lag_ms &&
-           !is_newest(release->ledger, item->ledger) && !is_kept(release, item->ledger) &&
+    bool has_waited = release->lag_ms >= 0 && now_ms - offload->time_ms > release->lag_ms;
+    return (has_waited || (last && last <= release->due_upto)) &&
+           !is_newest(release->ledger, item->ledger) && !is_kept(release, last) &&
            managed_source_tiered(release->ledger->context, item);
 }
 
@@ -106,8 +108,7 @@ static void ledger_check(struct managed_release *release, const struct proto_ml_
 static void release_next(struct managed_release *release) {
     struct managed_ledger *ledger = release->ledger;
     const struct proto_ml_info *info = &ledger->info->info;
-    bool goes_on = release->lag_ms >= 0 && release->released < RELEASES_MAX && !release->stops &&
-                   !ledger->lost;
+    bool goes_on = release->released < RELEASES_MAX && !release->stops && !ledger->lost;
     for (size_t i = 0; i < info->ledger_count && goes_on; i++) {
         const struct proto_ml_ledger *item = &info->ledgers[i];
         if (item->ledger > release->checked && is_due(release, item))
@@ -122,6 +123,7 @@ static void release_next(struct managed_release *release) {
 void managed_ledger_release(struct managed_ledger *ledger, struct managed_release *release,
                             managed_release_done_fn *done) {
     *release = (struct managed_release){.lag_ms = release->lag_ms,
+                                        .due_upto = release->due_upto,
                                         .kept_from = release->kept_from,
                                         .done = done,
                                         .ledger = ledger,

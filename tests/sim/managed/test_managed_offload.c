@@ -151,6 +151,20 @@ Test(managed_offload, a_read_leaves_a_hanging_store_when_the_bookies_are_back) {
     end();
 }
 
+Test(managed_offload, the_bookies_serve_a_topic_that_prefers_a_store_that_hangs) {
+    uint64_t gone;
+    begin(2);
+    user_close(&user);
+    cr_assert_eq(user_open(&user), RT_OK);
+    bucket.hangs = true;
+    const uint64_t began_ns = user.hand.now_ns;
+    cr_assert_eq(read_back(3, &gone), RT_OK);
+    cr_assert_eq(read_back(13, &gone), RT_OK);
+    cr_expect_eq(bucket.opened, 1);
+    cr_expect_leq(user.hand.now_ns, began_ns + 2 * RT_NS_PER_S);
+    end();
+}
+
 struct racing {
     struct rt_task task;
     struct managed_read read;

@@ -1,0 +1,35 @@
+// Which part of a log is on the bookies, and which in tiered storage. All answers come from memory.
+//
+// Loop: the context's.
+#ifndef GEMINGA_BROKER_STORAGE_LOG_MANAGED_TIERS_H
+#define GEMINGA_BROKER_STORAGE_LOG_MANAGED_TIERS_H
+
+#include "broker/storage/log/managed.h"
+
+// The ordinals at which the newest ledgers in these states end. Without such a ledger it is the
+// ordinal in front of the log.
+struct managed_tiers {
+    uint64_t offloaded;  // it has a complete copy in tiered storage
+    uint64_t released;   // only tiered storage has it
+};
+struct managed_tiers managed_ledger_tiers(const struct managed_ledger *ledger);
+
+// Returns the first ordinal from this one on whose read does not go to tiered storage first, or the
+// one behind the log.
+uint64_t managed_ledger_next_local(const struct managed_ledger *ledger, uint64_t ordinal);
+
+// Statistics and background checks do without such entries.
+static inline bool managed_ledger_reads_tiered(const struct managed_ledger *ledger,
+                                               uint64_t ordinal) {
+    return managed_ledger_next_local(ledger, ordinal) != ordinal;
+}
+
+// Estimates when an entry of a closed ledger was published, from the times in the topic's record.
+// 0: not known.
+uint64_t managed_ledger_time_estimate(const struct managed_ledger *ledger, uint64_t ordinal);
+
+// Returns the end of the ledgers that were closed at least `ms` ago, or that are followed by at
+// least `bytes`; 0: there are none. A negative limit is none.
+uint64_t managed_ledger_end_beyond(const struct managed_ledger *ledger, int64_t ms, int64_t bytes);
+
+#endif
