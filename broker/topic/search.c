@@ -1,6 +1,8 @@
 #include "broker/topic/search.h"
 
+#include "broker/storage/log/managed_tiers.h"
 #include "broker/storage/log/pages/rows.h"
+#include "broker/topic/local_search.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -168,33 +170,35 @@ static void on_older(struct managed_read *read, rt_err err) {
 struct page_wait {
     struct managed_page_fetch fetch;
     struct broker_search *search;
+    bool avoids_store;
 };
 
-static void closed_pass(struct broker_search *search);
+static void closed_pass(struct broker_search *search, bool avoids_store);
 
 static void on_page(struct managed_page_fetch *fetch, rt_err err) {
-    struct page_wait *wait = rt_container_of(fetch, struct page_wait, fetch);
-    struct broker_search *search = wait->search;
-    rt_free(wait);
-    search->err = err;
-    if (err) return older_step(search, true);
-    closed_pass(search);
+    const struct page_wait wait = *rt_container_of(fetch, struct page_wait, fetch);
+    rt_free(rt_container_of(fetch, struct page_wait, fetch));
+    wait.search->err = err;
+    if (err) return older_step(wait.search, true);
+    closed_pass(wait.search, wait.avoids_store);
 }
 
 // The entries of ledgers that were closed before the time are older, and need not be read.
-static void closed_pass(struct broker_search *search) {
+static void closed_pass(struct broker_search *search, bool avoids_store) {
     struct managed_ledger *log = search->topic->log;
     uint64_t closed;
     const struct broker_page *page = managed_ledger_closed_before(log, search->time_ms, &closed);
     if (closed > search->ordinal) search->low = search->ordinal = closed;
-    if (!page || search->low >= managed_page_end(log, page)) return older_step(search, false);
+    if (!page || search->low >= managed_page_end(log, page))
+        return older_step(search, avoids_store && managed_ledger_reads_tiered(log, search->low + 1));
     struct page_wait *wait = RT_NEW(struct page_wait);
     wait->search = search;
+    wait->avoids_store = avoids_store;
     managed_page_fetch(log, &wait->fetch, page, on_page);
 }
 
-void broker_search_older(struct broker_topic *topic, struct broker_search *search, uint64_t from,
-                         uint64_t time_ms, uint64_t enough, broker_search_done_fn *done) {
+static void older_init(struct broker_topic *topic, struct broker_search *search, uint64_t from,
+                       uint64_t time_ms, uint64_t enough, broker_search_done_fn *done) {
     *search = (struct broker_search){.done = done,
                                      .topic = topic,
                                      .time_ms = time_ms,
@@ -203,7 +207,19 @@ void broker_search_older(struct broker_topic *topic, struct broker_search *searc
                                      .ordinal = from,
                                      .low = from};
     broker_topic_hold(topic);
-    closed_pass(search);
+}
+
+void broker_search_older(struct broker_topic *topic, struct broker_search *search, uint64_t from,
+                         uint64_t time_ms, uint64_t enough, broker_search_done_fn *done) {
+    older_init(topic, search, from, time_ms, enough, done);
+    closed_pass(search, false);
+}
+
+void broker_search_older_locally(struct broker_topic *topic, struct broker_search *search,
+                                 uint64_t from, uint64_t time_ms, uint64_t enough,
+                                 broker_search_done_fn *done) {
+    older_init(topic, search, from, time_ms, enough, done);
+    closed_pass(search, true);
 }
 
 // OTHER SEARCHES

@@ -10,6 +10,7 @@
 #include "broker/parts/standby/standby.h"
 #include "broker/service/definitions/definitions.h"
 #include "broker/storage/log/cursor_numbers.h"
+#include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/entry.h"
 
 enum { TOPICS_A_TURN = 256, PROBES_MAX = 16, PATIENCE_MS = 4000 };
@@ -29,6 +30,7 @@ struct probe {
     struct managed_read read;
     struct range range, later;          // `later` is read behind `range`
     uint64_t entries, bytes, messages;  // of `range`: those read, and the lost ones among them
+    uint64_t tiered;                    // of `range`: entries in tiered storage, which are not read
     uint64_t uncopied;                  // the first unsent entry that TOPIC-unsent lacks; 0: none
     struct region_loss loss;
     struct replication_refill refill;
@@ -85,17 +87,21 @@ static bool is_at_risk(const struct probe *probe, const struct managed_entry *en
     return is_due;
 }
 
+static void age_note(struct probe *probe, uint64_t time_ms) {
+    uint64_t now_ms = broker_stats_now_ms(probe->topic->topics);
+    if (now_ms > time_ms && now_ms - time_ms > probe->loss.age_ms)
+        probe->loss.age_ms = now_ms - time_ms;
+}
+
 static void entry_take(struct probe *probe, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
-    uint64_t now_ms = broker_stats_now_ms(probe->topic->topics);
     probe->range.next = entry->ordinal + 1;
     probe->entries++;
     probe->bytes += entry->payload.size;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker ||
         !is_at_risk(probe, entry, &facts))
         return;
-    if (!probe->loss.messages && now_ms > facts.publish_ms)
-        probe->loss.age_ms = now_ms - facts.publish_ms;
+    if (!probe->loss.messages) age_note(probe, facts.publish_ms);
     probe->messages += facts.messages;
     probe->loss.messages += facts.messages;
 }
@@ -103,22 +109,41 @@ static void entry_take(struct probe *probe, const struct managed_entry *entry) {
 // Without a lost message in the sample, nothing can be said about the rest.
 static void rest_estimate(struct probe *probe) {
     struct region_loss *loss = &probe->loss;
+    uint64_t unread = probe->tiered;
+    if (probe->range.next <= probe->range.last) unread += probe->range.last - probe->range.next + 1;
+    if (!unread) return;
     loss->is_unknown |= !probe->messages;
     loss->is_estimate |= probe->messages > 0;
-    if (probe->messages)
-        loss->messages +=
-            (probe->range.last - probe->range.next + 1) * probe->messages / probe->entries;
+    if (probe->messages) loss->messages += unread * probe->messages / probe->entries;
 }
 
 // Returns false if no range is left.
 static bool range_advance(struct probe *probe) {
     probe->range = probe->later;
     probe->later = (struct range){1, 0};
-    probe->entries = probe->bytes = probe->messages = 0;
+    probe->entries = probe->bytes = probe->messages = probe->tiered = 0;
     return probe->range.next <= probe->range.last;
 }
 
 static void probe_read(struct probe *probe);
+
+static void probe_free(struct probe *probe) {
+    struct broker_topic *topic = probe->topic;
+    rt_free(probe);
+    broker_topic_drop(topic);
+}
+
+static void range_end(struct probe *probe) {
+    struct region_visit *visit = probe->visit;
+    rest_estimate(probe);
+    if (range_advance(probe)) {
+        if (probe->topic->state == BROKER_TOPIC_READY) return probe_read(probe);
+        probe->loss.is_unknown = true;
+    }
+    probe_count(probe);
+    walk_resume(visit);
+    probe_free(probe);
+}
 
 static void on_read(struct managed_read *read, rt_err err) {
     struct probe *probe = rt_container_of(read, struct probe, read);
@@ -129,26 +154,29 @@ static void on_read(struct managed_read *read, rt_err err) {
     bool is_gone = err == RT_ENOTFOUND && read->gone >= read->first;  // sent and trimmed
     if (is_gone) probe->range.next = read->gone + 1;
     managed_read_fini(read);
-    if (visit) {
-        size_t bytes = (size_t)(probe->bytes - bytes_before);
-        visit->bytes_left -= bytes < visit->bytes_left ? bytes : visit->bytes_left;
-        bool goes_on = (!err || is_gone) && topic->state == BROKER_TOPIC_READY &&
-                       visit->bytes_left && probe->entries < SAMPLE_ENTRIES &&
-                       probe->bytes < SAMPLE_BYTES;
-        if (probe->range.next <= probe->range.last && goes_on) return probe_read(probe);
-        if (probe->range.next <= probe->range.last) rest_estimate(probe);
-        if (range_advance(probe)) {
-            if (topic->state == BROKER_TOPIC_READY) return probe_read(probe);
-            probe->loss.is_unknown = true;
-        }
-        probe_count(probe);
-        walk_resume(visit);
-    }
-    rt_free(probe);
-    broker_topic_drop(topic);
+    if (!visit) return probe_free(probe);
+    size_t bytes = (size_t)(probe->bytes - bytes_before);
+    visit->bytes_left -= bytes < visit->bytes_left ? bytes : visit->bytes_left;
+    bool goes_on = (!err || is_gone) && topic->state == BROKER_TOPIC_READY && visit->bytes_left &&
+                   probe->entries < SAMPLE_ENTRIES && probe->bytes < SAMPLE_BYTES;
+    if (probe->range.next <= probe->range.last && goes_on) return probe_read(probe);
+    range_end(probe);
+}
+
+static void tiered_pass(struct probe *probe) {
+    const struct managed_ledger *log = probe->topic->log;
+    uint64_t next = managed_ledger_next_local(log, probe->range.next);
+    if (next == probe->range.next) return;
+    uint64_t time_ms = managed_ledger_time_estimate(log, probe->range.next);
+    if (time_ms && !probe->loss.messages) age_note(probe, time_ms);
+    if (next > probe->range.last) next = probe->range.last + 1;
+    probe->tiered += next - probe->range.next;
+    probe->range.next = next;
 }
 
 static void probe_read(struct probe *probe) {
+    tiered_pass(probe);
+    if (probe->range.next > probe->range.last) return range_end(probe);
     uint64_t count = probe->range.last - probe->range.next + 1;
     uint64_t count_max = probe->visit->bytes_left ? SAMPLE_ENTRIES - probe->entries : 1;
     probe->read =

@@ -5,6 +5,7 @@
 #include "broker/http/stats/topic_stats.h"
 #include "broker/http/topics/topic_call.h"
 #include "broker/json_size.h"
+#include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/search.h"
 
@@ -63,7 +64,7 @@ static bool stats_are_too_large(const struct broker_topic *topic,
 }
 
 // AGE OF THE BACKLOGS. This reads the first unacknowledged entry of each subscription, so only if
-// the client asks for it.
+// the client asks for it. For an entry in tiered storage it has to ask for precision, too.
 
 struct stats_call {
     struct topic_call topic;
@@ -91,26 +92,31 @@ static void ages_end(struct stats_call *own) {
     own->done(&own->topic, own->stats);
 }
 
-static void on_age(struct broker_search *search) {
-    struct stats_call *own = rt_container_of(search, struct stats_call, search);
+// Of the last subscription in `names`, which is removed. 0: not known.
+static void age_note(struct stats_call *own, uint64_t time_ms) {
     size_t last = json_array_size(own->names) - 1;
     const char *name = json_string_value(json_array_get(own->names, last));
     json_t *subscriptions = json_object_get(own->stats, "subscriptions");
-    if (!search->err && search->time_ms) {
-        field_int(json_object_get(subscriptions, name), "earliestMsgPublishTimeInBacklog",
-                  search->time_ms);
-        if (!own->earliest_ms || search->time_ms < own->earliest_ms) {
-            own->earliest_ms = search->time_ms;
+    if (time_ms) {
+        field_int(json_object_get(subscriptions, name), "earliestMsgPublishTimeInBacklog", time_ms);
+        if (!own->earliest_ms || time_ms < own->earliest_ms) {
+            own->earliest_ms = time_ms;
             field_text(own->stats, "oldestBacklogMessageSubscriptionName", rt_bytes_of(name));
         }
     }
     json_array_remove(own->names, last);
+}
+
+static void on_age(struct broker_search *search) {
+    struct stats_call *own = rt_container_of(search, struct stats_call, search);
+    age_note(own, search->time_ms);
     ages_next(own);
 }
 
 static void ages_next(struct stats_call *own) {
     struct broker_topic *topic = own->topic.topic;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
+    const bool is_precise = admin_query_is_true(&own->topic.call, "getPreciseBacklog", false);
     for (size_t left = json_array_size(own->names); left; left--) {
         const char *name = json_string_value(json_array_get(own->names, left - 1));
         const struct broker_subscription *subscription =
@@ -118,8 +124,9 @@ static void ages_next(struct stats_call *own) {
         const struct broker_acks *acks =
             subscription ? broker_subscription_acks(subscription) : NULL;
         uint64_t ordinal = acks ? broker_acks_next_open(acks, acks->done + 1) : last + 1;
-        if (ordinal <= last) return broker_search_entry(topic, &own->search, ordinal, on_age);
-        json_array_remove(own->names, left - 1);
+        if (ordinal <= last && (is_precise || !managed_ledger_reads_tiered(topic->log, ordinal)))
+            return broker_search_entry(topic, &own->search, ordinal, on_age);
+        age_note(own, ordinal <= last ? managed_ledger_time_estimate(topic->log, ordinal) : 0);
     }
     ages_end(own);
 }

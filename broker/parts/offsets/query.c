@@ -2,6 +2,7 @@
 #include "broker/expansion_limit.h"
 #include "broker/forms/records.h"
 #include "broker/parts/offsets/record.h"
+#include "broker/parts/offsets/tiers.h"
 #include "broker/parts/offsets/walk.h"
 #include "broker/parts/standby/standby.h"
 
@@ -236,9 +237,13 @@ static void answer_find(struct inquiry *self) {
     const struct broker_offset_bounds *bounds = &answer->bounds;
     int64_t in_log = question->value > bounds->start ? question->value : bounds->start;
     switch (question->subject) {
-    case BROKER_OFFSET_START:
-    case BROKER_OFFSET_LOCAL_START: answer->offset = bounds->start; break;
-    case BROKER_OFFSET_LAST_TIERED: break;
+    case BROKER_OFFSET_START: answer->offset = bounds->start; break;
+    case BROKER_OFFSET_LOCAL_START:
+        answer->offset = broker_offsets_local_start(self->offsets, bounds);
+        break;
+    case BROKER_OFFSET_LAST_TIERED:
+        answer->offset = broker_offsets_last_tiered(self->offsets, bounds);
+        break;
     case BROKER_OFFSET_END:
         answer->offset = question->reads_uncommitted ? bounds->end : bounds->stable;
         break;
@@ -247,6 +252,8 @@ static void answer_find(struct inquiry *self) {
         answer->offset = bounds->end;
         break;
     case BROKER_OFFSET_TO_POSITION:
+        if (question->avoids_store && broker_offsets_place_roughly(self->offsets, in_log, answer))
+            break;
         return position_find(self, (struct broker_offset_point){0, in_log});
     case BROKER_OFFSET_BEHIND_POSITION:
         return position_find(self, (struct broker_offset_point){asked_ordinal(self), -1});

@@ -5,8 +5,8 @@
 #include "broker/parts/upkeep/tenant_storage.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/topic/local_search.h"
 #include "broker/topic/mirror.h"
-#include "broker/topic/search.h"
 #include "broker/topic/trimming.h"
 #include "runtime/log.h"
 
@@ -182,8 +182,8 @@ static void ages_look_at(struct broker_topic *topic) {
     if (!has_quota) return quotas_enforce(topic);
     // Without eviction it only matters whether there is an old message.
     bool evicts = topic->settings.quota_s_policy == BROKER_QUOTA_EVICT;
-    broker_search_older(topic, search_new(topic), broker_topic_slowest_durable(topic),
-                        ago_ms(topic, (uint64_t)topic->settings.quota_s), !evicts, on_aged);
+    broker_search_older_locally(topic, search_new(topic), broker_topic_slowest_durable(topic),
+                                ago_ms(topic, (uint64_t)topic->settings.quota_s), !evicts, on_aged);
 }
 
 static void on_expired(struct broker_search *search) {
@@ -203,8 +203,8 @@ void broker_backlog_look_at(struct broker_topic *topic) {
     if (!topic->settings.ttl_s || broker_topic_is_system(topic)) return ages_look_at(topic);
     done = broker_topic_slowest_with_ttl(topic);
     if (done >= last) return ages_look_at(topic);
-    broker_search_older(topic, search_new(topic), done, ago_ms(topic, topic->settings.ttl_s), 0,
-                        on_expired);
+    broker_search_older_locally(topic, search_new(topic), done,
+                                ago_ms(topic, topic->settings.ttl_s), 0, on_expired);
 }
 
 const struct broker_part_kind broker_part_backlogs = {

@@ -165,6 +165,7 @@ struct broker_backlog *broker_backlog_open(struct broker_service *service,
                                                  .reads_any_form = true},
                                     .watcher.changed = on_topic_changed,
                                     .census.needs_bytes = options->needs_bytes,
+                                    .census.needs_count = options->needs_count,
                                     .horizon.is_kept = options->keeps_horizon,
                                     .opening_flush.done = on_opening_flushed};
     broker_service_ref(service);

@@ -72,6 +72,7 @@ struct broker_backlog_options {
     uint64_t queue_id;
     uint8_t priority_max;  // for a new topic, whose entries name theirs in `queue.priority`
     bool needs_bytes;      // see struct broker_backlog_counts
+    bool needs_count;      // entries in tiered storage do not stay `unsure`
     // Stores how far messages may have been taken. Otherwise all have `was_delivered` after a
     // crash.
     bool keeps_horizon;
@@ -139,7 +140,7 @@ struct broker_backlog_counts {
     bool has_withheld;  // an open transaction holds back messages, which no count includes
 };
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog);
-void broker_backlog_need_bytes(struct broker_backlog *backlog, bool needs_bytes);
+void broker_backlog_need(struct broker_backlog *backlog, bool needs_bytes, bool needs_count);
 
 // Returns the oldest ready message of the highest priority, valid until the next call. NULL:
 // `changed` follows when there may be one.

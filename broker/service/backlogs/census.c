@@ -3,6 +3,7 @@
 // appended itself. An entry that is not counted yet passes for one message without bytes.
 #include "broker/parts/delayed/delaying.h"
 #include "broker/service/backlogs/state.h"
+#include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/delivery.h"
 #include "proto/pulsar/metadata_fields.h"
@@ -69,8 +70,10 @@ void backlog_census_begin(struct broker_backlog *self, bool is_current) {
         backlog_census_restart(self);
 }
 
-void broker_backlog_need_bytes(struct broker_backlog *backlog, bool needs_bytes) {
+void broker_backlog_need(struct broker_backlog *backlog, bool needs_bytes, bool needs_count) {
+    if (backlog->topic && needs_count != backlog->census.needs_count) backlog_wake(backlog);
     backlog->census.needs_bytes = needs_bytes;
+    backlog->census.needs_count = needs_count;
     if (backlog->topic && !backlog->census.has_exact_bytes) backlog_census_forget_bytes(backlog);
 }
 
@@ -203,6 +206,9 @@ void backlog_census_advance(struct broker_backlog *self) {
     census->counted = broker_acks_next_open(backlog_acks(self), census->counted + 1) - 1;
     if (census->counted >= last || census->is_reading || self->purges ||
         rt_timer_is_armed(&census->pause) || !backlog_may_read(self))
+        return;
+    if (!census->needs_bytes && !census->needs_count && !census->seeks_urgent &&
+        managed_ledger_reads_tiered(self->topic->log, census->counted + 1))
         return;
     census->is_reading = true;
     backlog_read(self, census->counted + 1, last, on_read, self);

@@ -278,6 +278,7 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     census->has_exact_bytes = values[FLAGS] & EXACT_BYTES;
     census->is_irregular = values[FLAGS] & IRREGULAR;
     census->has_delays = values[FLAGS] & DELAYS;
+    census->seeks_urgent = values[FLAGS] & URGENT;
     // A broker of 0.3 does not set the flag.
     bool was_rewound =
         values[FLAGS] & BROKER_QUEUE_WAS_REWOUND || open_entries(self) > values[OPEN_ENTRIES];

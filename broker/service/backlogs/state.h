@@ -22,6 +22,8 @@ struct backlog_census {
     uint64_t bytes;   // of their ready messages, if has_exact_bytes
     uint64_t mean_size;
     bool has_exact_bytes, needs_bytes;
+    // Without these or `needs_bytes`, it waits in front of entries in tiered storage.
+    bool needs_count, seeks_urgent;
     bool is_irregular;  // an entry may be a batch or a chunk
     bool has_delays;
     bool is_reading;

@@ -6,6 +6,7 @@
 #include "broker/parts/offsets/walk.h"
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/service/mirrors/commits.h"
+#include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/subscribing.h"
@@ -104,6 +105,15 @@ static void travelling_place(struct move *move, struct broker_subscription *mirr
     replication_group_moved(mirror, goes_back);
 }
 
+// In tiered storage the position is rough, so it may fall although the group has gone on.
+static bool needs_reset(const struct move *move, const struct broker_subscription *mirror) {
+    const uint64_t ordinal = move->query.answer.ordinal;
+    if (ordinal >= broker_subscription_acks(mirror)->done) return false;
+    return move->state.offset < broker_mirror_state(mirror).offset ||
+           replication_mirror_is_displaced(mirror) ||
+           !managed_ledger_reads_tiered(mirror->topic->log, ordinal + 1);
+}
+
 static void mirror_place(struct move *move, struct broker_subscription *mirror) {
     const struct broker_offset_answer *answer = &move->query.answer;
     if (!mirror->is_mirror) return move_end(move, RT_OK);
@@ -112,7 +122,7 @@ static void mirror_place(struct move *move, struct broker_subscription *mirror) 
     if (mirror->topic->settings.replicates && replication_position_travels(mirror)) {
         travelling_place(move, mirror);
     } else {
-        cursor_place(move, mirror, answer->ordinal < broker_subscription_acks(mirror)->done);
+        cursor_place(move, mirror, needs_reset(move, mirror));
         if (replication_mirror_is_displaced(mirror)) replication_mirror_trust(mirror);
     }
     if (move->state.offset > answer->bounds.end) move->state.offset = answer->bounds.end;
@@ -160,9 +170,13 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     if (move->state.offset < 0) return mirror_remove(move, mirror);
     if (mirror && broker_mirror_state(mirror).offset == move->state.offset)
         return state_set(move, mirror);
+    // A position that travels has to be exact, or the group would read records twice elsewhere.
+    const bool avoids_store =
+        !topic->settings.replicates || (mirror && !replication_position_travels(mirror));
     move->query = (struct broker_offset_query){.question = {.subject = BROKER_OFFSET_TO_POSITION,
                                                             .value = move->state.offset,
-                                                            .reads_uncommitted = true},
+                                                            .reads_uncommitted = true,
+                                                            .avoids_store = avoids_store},
                                                .done = on_position};
     broker_offsets_ask(topic, &move->query);
 }

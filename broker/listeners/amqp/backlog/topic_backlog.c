@@ -218,7 +218,8 @@ static bool topic_note_unused(struct amqp_backlog *backlog, bool is_unused, bool
 }
 
 static void topic_set_terms(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms) {
-    broker_backlog_need_bytes(inner_of(backlog), terms->bytes_max != AMQP_NO_LIMIT);
+    broker_backlog_need(inner_of(backlog), terms->bytes_max != AMQP_NO_LIMIT,
+                        terms->length_max != AMQP_NO_LIMIT);
 }
 
 // OPERATIONS
@@ -432,6 +433,7 @@ struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *
         .queue_id = options->address.id,
         .priority_max = amqp_priority_level(terms->priority_max, terms->priority_max),
         .needs_bytes = terms->bytes_max != AMQP_NO_LIMIT,
+        .needs_count = terms->length_max != AMQP_NO_LIMIT,
         .keeps_horizon = terms->is_quorum,
         .cache = &options->server->backlogs->cache,
         .events = &inner_events,

@@ -125,7 +125,6 @@ static struct errand *errand_add(struct errands *all, size_t topic, int32_t part
 
 // LIST OFFSETS
 
-// Offloaded ledgers are read like others, so the whole log counts as local.
 static void question_choose(struct errand *errand, int64_t timestamp, int16_t version) {
     static const int16_t since[] = {
         [-LARGEST_TIMESTAMP] = 7, [-EARLIEST_LOCAL] = 8, [-LATEST_TIERED] = 9};
@@ -139,10 +138,12 @@ static void question_choose(struct errand *errand, int64_t timestamp, int16_t ve
         question->subject = BROKER_OFFSET_END;
     else if (timestamp == LARGEST_TIMESTAMP)
         question->subject = BROKER_OFFSET_AT_LARGEST_TIME;
-    else if (timestamp == EARLIEST || timestamp == EARLIEST_LOCAL)
+    else if (timestamp == EARLIEST)
         question->subject = BROKER_OFFSET_START;
+    else if (timestamp == EARLIEST_LOCAL)
+        question->subject = BROKER_OFFSET_LOCAL_START;
     else
-        errand->offset = NULL;
+        question->subject = BROKER_OFFSET_LAST_TIERED;
 }
 
 static void listed_topic_add(struct errands *all, size_t index,

@@ -1,0 +1,19 @@
+// Answers about offsets that need no read from tiered storage. Private to this folder.
+//
+// Loop: the topic's. Its offsets are known, and `answer->bounds` is set.
+#ifndef GEMINGA_BROKER_PARTS_OFFSETS_TIERS_H
+#define GEMINGA_BROKER_PARTS_OFFSETS_TIERS_H
+
+#include "broker/parts/offsets/state.h"
+
+// BROKER_OFFSET_LOCAL_START and BROKER_OFFSET_LAST_TIERED.
+int64_t broker_offsets_local_start(const struct broker_offsets *self,
+                                   const struct broker_offset_bounds *bounds);
+int64_t broker_offsets_last_tiered(const struct broker_offsets *self,
+                                   const struct broker_offset_bounds *bounds);
+// If a search for the offset would read tiered storage, answers the last known position in front
+// of it, and returns true.
+bool broker_offsets_place_roughly(const struct broker_offsets *self, int64_t offset,
+                                  struct broker_offset_answer *answer);
+
+#endif
