@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <jansson.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/decimal.h"
 
@@ -68,6 +69,10 @@ static const struct integer_config {
     {INTEGER("max.compaction.lag.ms", compaction_lag_max_ms), 1, INT64_MAX, INT64_MAX},
     {INTEGER("replication.factor", replicas), 1, BROKER_LOG_UNSET, BROKER_LOG_UNSET},
     {INTEGER("min.insync.replicas", replicas_in_sync), 1, 1, 1},
+    {INTEGER("local.retention.ms", local_retention_ms), -2, BROKER_LOG_UNSET, -1},
+    {INTEGER("local.retention.bytes", local_retention_bytes), -2, BROKER_LOG_UNSET, -1},
+    {INTEGER("remote.copy.lag.ms", copy_lag_ms), -1, 0, 0},
+    {INTEGER("remote.copy.lag.bytes", copy_lag_bytes), -1, -1, -1},
 };
 
 static int64_t integer_read(const struct integer_config *config, struct rt_bytes text) {
@@ -92,6 +97,23 @@ static void replicas_limit(struct broker_log_configs *configs) {
         configs->replicas_in_sync = configs->replicas;
 }
 
+static bool is_true(struct rt_bytes text) {
+    text = broker_log_value_trim(text);
+    return text.size == 4 && strncasecmp((const char *)text.data, "true", text.size) == 0;
+}
+
+static void tiering_read(broker_log_property_fn *property, const void *source,
+                         struct broker_log_configs *configs) {
+    struct rt_bytes enable = property(source, BROKER_LOG_CONFIG_PREFIX "remote.storage.enable");
+    configs->enables_store = is_true(enable);
+    configs->deletes_on_disable =
+        is_true(property(source, BROKER_LOG_CONFIG_PREFIX "remote.log.delete.on.disable"));
+    if (enable.data)
+        configs->tiering = configs->enables_store ? BROKER_LOG_TIERED : BROKER_LOG_NOT_TIERED;
+    if (is_true(property(source, BROKER_LOG_CONFIG_PREFIX "remote.log.copy.disable")))
+        configs->tiering = BROKER_LOG_NOT_TIERED;
+}
+
 struct broker_log_configs broker_log_configs_read(broker_log_property_fn *property,
                                                   const void *source) {
     struct broker_log_configs configs = {.dirty_ratio_min = DIRTY_RATIO};
@@ -102,6 +124,7 @@ struct broker_log_configs broker_log_configs_read(broker_log_property_fn *proper
         memcpy((char *)&configs + integers[i].offset, &value, sizeof(value));
     }
     replicas_limit(&configs);
+    tiering_read(property, source, &configs);
     cleanup_policy_read(property(source, BROKER_LOG_CONFIG_PREFIX "cleanup.policy"), &configs);
     configs.stamps_append_time =
         rt_bytes_equal(broker_log_value_trim(stamps), RT_BYTES_LITERAL("LogAppendTime"));
@@ -125,6 +148,12 @@ bool broker_log_is_marked(broker_log_property_fn *property, const void *source) 
 struct rt_bytes broker_log_json_property(const void *properties, const char *key) {
     const json_t *value = json_object_get(properties, key);
     return RT_BYTES(json_string_value(value), json_string_length(value));
+}
+
+struct rt_bytes broker_log_patched_property(const void *patched, const char *key) {
+    const struct broker_log_patched *both = patched;
+    return broker_log_json_property(
+        json_object_get(both->patch, key) ? both->patch : both->properties, key);
 }
 
 struct broker_retention broker_log_retention_default(struct broker_retention inherited,

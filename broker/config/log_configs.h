@@ -18,6 +18,9 @@
 enum { BROKER_LOG_REPLICAS_MAX = 32 };
 enum { BROKER_LOG_UNSET = -2, BROKER_LOG_RETENTION_MS = 7 * 24 * 3600 * 1000 };
 
+// By remote.storage.enable and remote.log.copy.disable.
+enum broker_log_tiering { BROKER_LOG_TIERED_BY_POLICY, BROKER_LOG_TIERED, BROKER_LOG_NOT_TIERED };
+
 struct broker_log_configs {
     bool compacts, deletes;     // cleanup.policy
     bool stamps_append_time;    // message.timestamp.type is LogAppendTime
@@ -33,6 +36,11 @@ struct broker_log_configs {
     // From 1 to BROKER_LOG_REPLICAS_MAX. Without a replication factor, both are
     // min.insync.replicas.
     int64_t replicas, replicas_in_sync;
+    enum broker_log_tiering tiering;
+    bool enables_store, deletes_on_disable;  // remote.storage.enable, remote.log.delete.on.disable
+    // What the bookies keep of offloaded ledgers. BROKER_LOG_UNSET: the offload policy decides.
+    int64_t local_retention_ms, local_retention_bytes;
+    int64_t copy_lag_ms, copy_lag_bytes;  // -1: as the local retention
 };
 
 // Returns the value of a property; `data` NULL: there is none.
@@ -46,6 +54,11 @@ struct broker_log_configs broker_log_configs_read(broker_log_property_fn *proper
 bool broker_log_is_marked(broker_log_property_fn *property, const void *source);
 // A broker_log_property_fn for a JSON object, which may be NULL.
 struct rt_bytes broker_log_json_property(const void *properties, const char *key);
+// One for two JSON objects. A member of `patch` precedes that of `properties`, also if it is null.
+struct broker_log_patched {
+    const void *properties, *patch;
+};
+struct rt_bytes broker_log_patched_property(const void *patched, const char *key);
 
 // -1: no limit. If one is 0, nothing is kept.
 struct broker_retention {

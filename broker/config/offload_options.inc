@@ -31,10 +31,14 @@
      .min = -1, .max = INT64_MAX, .also = "managedLedgerOffloadDeletionLagInMillis"},
     {OPTION(
          "managedLedgerDataReadPriority", offload.read_priority, RT_OPTION_TEXT,
-         "tiered-storage-first",
+         "bookkeeper-first",
          "Where ledgers are read that are on bookies and in object storage: tiered-storage-first "
          "or bookkeeper-first."),
      .also = "managedLedgerOffloadedReadPriority"},
+    INT("geminga.offloadDiskUsagePercent", offload.disk_percent, "85", 10, 100, DYNAMIC,
+        "While a bookie's disks are fuller than this, topics with a store offload their ledgers "
+        "and delete them from the bookies early. Keep it below the bookies' "
+        "diskUsageWarnThreshold. 100: never."),
     INT("managedLedgerOffloadMaxThreads", offload.uploads_max, "2", 1, 1000, FIXED,
         "Number of ledgers that a broker offloads at the same time."),
     DYNAMIC_TEXT("managedLedgerOffloadOperatorPlaces", offload.operator_places, "",

@@ -6,6 +6,7 @@
 #include "broker/node/listener_table.h"
 #include "broker/node/rate_shares.h"
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offload/pressure.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/upkeep/upkeep.h"
@@ -39,6 +40,8 @@ static void topics_configure(struct broker_shard *shard) {
     shard->topics.counts_batches = config->counts_batches;
     shard->topics.limits_backlogs_only = !config->limits_all_dispatch;
     broker_upkeep_pace(&shard->topics, &paces);
+    broker_pressure_limit(&shard->topics, (unsigned)config->offload.disk_percent);
+    if (config->offload.driver && *config->offload.driver) broker_pressure_watch(&shard->topics);
     broker_compaction_pace(&shard->topics, config->compaction_check_s,
                            (size_t)config->compaction_key_bytes / shard->count);
     broker_replication_configure(&shard->topics, config);

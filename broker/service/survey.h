@@ -55,8 +55,9 @@ struct broker_defaults_query {
     uint32_t partitions_max;
     struct broker_retention retention;
     uint64_t ledger_age_max_ms, ledger_bytes_max;
-    bool has_store;  // of tiered storage
-    bool offloads;   // a threshold moves ledgers there
+    bool asks_for_store;  // set by the caller, for these two results:
+    bool has_store;       // of tiered storage
+    bool offloads;        // a threshold moves ledgers there
 };
 // Reads only the tenant and the namespace of `name`.
 void broker_survey_defaults(struct broker_service *service, const struct broker_name *name,

@@ -65,6 +65,10 @@ static void rollover_configure(struct broker_topic *topic, struct broker_retenti
     is_lowered |= limit_lower(&limits.age_max_ms, retention.ms);
     is_lowered |= limit_lower(&limits.bytes_max, configs.segment_bytes);
     is_lowered |= limit_lower(&limits.bytes_max, retention.bytes);
+    if (configs.tiering == BROKER_LOG_TIERED) {
+        is_lowered |= limit_lower(&limits.age_max_ms, configs.local_retention_ms);
+        is_lowered |= limit_lower(&limits.bytes_max, configs.local_retention_bytes);
+    }
     if (configs.compacts)
         is_lowered |= limit_lower(&limits.age_max_ms, configs.compaction_lag_max_ms / 2);
     if (is_lowered) (void)limit_lower(&limits.age_min_ms, LEDGER_AGE_MIN_MS + ledgers * ledgers);

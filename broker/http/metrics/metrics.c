@@ -19,6 +19,7 @@
 #include "broker/http/metrics/offload_metrics.h"
 #include "broker/http/metrics/transaction_metrics.h"
 #include "broker/http/region/region.h"
+#include "broker/parts/offload/pressure.h"
 #include "broker/storage/offload/custody.h"
 #include "runtime/metrics/metrics.h"
 
@@ -30,6 +31,7 @@ enum { SCRAPES_MAX = 64 };
 struct totals {  // of the broker
     struct admin_metric_sums topics;
     uint64_t lost, cached, stalled;
+    bool offloads_early;
     struct offload_counts offload;
     struct bookies_traffic traffic;
     struct admin_txn_counts transactions;
@@ -129,6 +131,9 @@ static void broker_print(struct scrape *scrape) {
         {"geminga_broker_stalled_topics",
          "Topics with messages to store that have stored none for 5 s",
          (double)scrape->totals.stalled},
+        {"geminga_broker_offloads_early",
+         "1 while ledgers are offloaded early, because a bookie's disks are filling up",
+         scrape->totals.offloads_early ? 1 : 0},
         {"geminga_cluster_is_copy",
          "1 while the cluster is taken for a copy of another one, and changes no objects",
          offload_custody_is_denied(scrape->call.site->topics->storage->offload) ? 1 : 0},
@@ -242,6 +247,7 @@ static void topics_begin(struct admin_call *call) {
     scrape->totals.lost += call->site->topics->lost_entries;
     scrape->totals.cached += call->site->topics->storage->tails.bytes;
     admin_offload_count(call->site->topics, &scrape->totals.offload);
+    scrape->totals.offloads_early |= broker_pressure_is_high(call->site->topics);
     admin_txn_count(call->site->topics->coordinators, &scrape->totals.transactions);
     bookies_traffic_add(call->site->topics->storage->access.bookies, &scrape->totals.traffic);
     admin_groups_count(call->site->topics, &scrape->totals.groups);

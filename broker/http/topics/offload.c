@@ -23,6 +23,9 @@ static void each_start(struct topic_call *self) {
         topic_refuse(
             self, 412,
             "No offload driver is configured for this topic: see managedLedgerOffloadDriver");
+    else if (err == RT_EACCESS)
+        topic_refuse(self, 412,
+                     "The topic has remote.storage.enable=false or remote.log.copy.disable=true");
     else if (err)
         topic_refuse(self, 503, "The policies of the namespace are not known: try again");
     else

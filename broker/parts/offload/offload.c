@@ -1,10 +1,14 @@
 #include "broker/parts/offload/offload.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "broker/catalog/topic_policies/topic_policies.h"
+#include "broker/parts/offload/pressure.h"
+#include "broker/parts/offload/rules.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/storage/log/loading_reads.h"
+#include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/pages/rows.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/identities.h"
@@ -21,12 +25,21 @@ static int64_t now_ms(const struct broker_topic *topic) {
     return (int64_t)(rt_machine_wall_ns(rt_loop_machine(topic->loop)) / RT_NS_PER_MS);
 }
 
+// Whether bookies fill up, and the topic may help them. The settings are known.
+static bool is_pressed(const struct broker_offload *self) {
+    const struct broker_topic *topic = self->part.topic;
+    return broker_pressure_is_high(topic->topics) &&
+           broker_offload_release_plan(topic, self->settings, &(struct managed_release){0});
+}
+
 // RUNS
+
+enum cause { CAUSE_THRESHOLD, CAUSE_OPERATOR, CAUSE_PRESSURE };
 
 struct topic_run {
     struct offload_run run;
     struct broker_offload *self;
-    bool is_asked;  // by an operator
+    enum cause cause;
 };
 
 static void topic_check(struct broker_offload *self);
@@ -60,7 +73,7 @@ static void answer_note(struct broker_offload *self, const struct offload_run *r
         self->first_not = (struct proto_ml_position){run->failed_ledger, 0};
 }
 
-static void run_start(struct broker_offload *self, bool is_asked);
+static void run_start(struct broker_offload *self, enum cause cause);
 
 static void on_run(struct offload_run *run, rt_err err) {
     struct topic_run *own = rt_container_of(run, struct topic_run, run);
@@ -68,47 +81,61 @@ static void on_run(struct offload_run *run, rt_err err) {
     struct broker_topic *topic = self->part.topic;
     self->run = NULL;
     if (run->last_ledger >= 0) self->last_ledger = run->last_ledger;
-    if (own->is_asked) answer_note(self, run, err);
+    if (own->cause == CAUSE_OPERATOR) answer_note(self, run, err);
     if (err && err != RT_ECANCELED) failure_note(self, run, err);
     if (!err) success_note(self, run);
     if (run->offloaded) broker_offsets_note_offload(topic);
     rt_free(own);
     if (topic->state == BROKER_TOPIC_READY && self->starts_asked)
-        run_start(self, true);
+        run_start(self, CAUSE_OPERATOR);
     else
         topic_check(self);
     broker_topic_drop(topic);
 }
 
-static void run_start(struct broker_offload *self, bool is_asked) {
+static void run_start(struct broker_offload *self, enum cause cause) {
     struct broker_topic *topic = self->part.topic;
     struct topic_run *own = RT_NEW(struct topic_run);
     own->self = self;
-    own->is_asked = is_asked;
+    own->cause = cause;
     own->run = (struct offload_run){.context = &topic->topics->storage->context,
                                     .log = topic->log,
                                     .settings = self->settings,
                                     .password = topic->topics->options.recipe.password,
-                                    .before = is_asked ? self->wanted.ledger : -1,
+                                    .before = cause == CAUSE_PRESSURE ? INT64_MAX : -1,
                                     .done = on_run};
     self->run = own;
     self->checks_again = false;
-    if (is_asked) self->starts_asked = false;
+    if (cause == CAUSE_OPERATOR) {
+        own->run.before = self->wanted.ledger;
+        self->starts_asked = false;
+    }
     broker_topic_hold(topic);
     offload_run_start(&own->run);
+    if (broker_offload_is_forbidden(topic)) offload_run_cancel(&own->run);
 }
 
-// Starts a run if the thresholds select a ledger.
+static bool may_offload(const struct broker_offload *self) {
+    const struct broker_topic *topic = self->part.topic;
+    return topic->state == BROKER_TOPIC_READY && self->settings && *self->settings->driver &&
+           !managed_ledger_is_shadow(topic->log) && !broker_topic_is_system(topic) &&
+           !offload_custody_is_denied(topic->topics->storage->context.offload) &&
+           !broker_offload_is_forbidden(topic);
+}
+
+// Starts a run if the thresholds select a ledger. Under pressure they select all closed ledgers,
+// and the pause after failures does not grow.
 static void topic_check(struct broker_offload *self) {
     struct broker_topic *topic = self->part.topic;
-    const struct offload_settings *settings = self->settings;
-    if (topic->state != BROKER_TOPIC_READY || !settings || !*settings->driver) return;
-    if (managed_ledger_is_shadow(topic->log)) return;
-    if (offload_custody_is_denied(topic->topics->storage->context.offload)) return;
-    if (self->run || rt_loop_now(topic->loop) < self->next_ns || broker_topic_is_system(topic))
-        return;
-    if (offload_is_due(&topic->topics->storage->context, topic->log, settings))
-        run_start(self, false);
+    static const struct offload_settings all = {.threshold_size = 0};
+    if (self->run || !may_offload(self)) return;
+    const bool is_early = is_pressed(self);
+    uint64_t next_ns = self->next_ns;
+    if (is_early && next_ns) next_ns -= (self->pause_ms - PAUSE_FIRST_MS) * RT_NS_PER_MS;
+    if (rt_loop_now(topic->loop) >= next_ns &&
+        offload_is_due(&topic->topics->storage->context, topic->log,
+                       is_early ? &all : self->settings))
+        run_start(self, is_early ? CAUSE_PRESSURE : CAUSE_THRESHOLD);
 }
 
 static struct broker_offload *offload_need(struct broker_topic *topic);
@@ -117,6 +144,7 @@ static void settings_take_known(struct broker_offload *self);
 rt_err broker_offload_start(struct broker_topic *topic, struct proto_ml_position until) {
     if (broker_topic_is_system(topic) || managed_ledger_is_shadow(topic->log))
         return RT_EUNSUPPORTED;
+    if (broker_offload_is_forbidden(topic)) return RT_EACCESS;
     struct broker_offload *self = offload_need(topic);
     if (!self->settings) settings_take_known(self);
     if (!self->settings) return RT_EAGAIN;
@@ -127,7 +155,7 @@ rt_err broker_offload_start(struct broker_topic *topic, struct proto_ml_position
     self->wanted = until;
     self->asked = BROKER_OFFLOAD_RUNNING;
     self->starts_asked = true;
-    if (!self->run) run_start(self, true);
+    if (!self->run) run_start(self, CAUSE_OPERATOR);
     return RT_OK;
 }
 
@@ -139,12 +167,17 @@ struct topic_release {
     struct broker_offload *self;
 };
 
+static void release_check(struct broker_offload *self);
+
+// An error was logged, and the next round tries again. One release takes only some ledgers.
 static void on_released(struct managed_release *release, rt_err err) {
     struct topic_release *own = rt_container_of(release, struct topic_release, release);
-    struct broker_topic *topic = own->self->part.topic;
-    (void)err;  // it was logged, and is tried again
-    own->self->release = NULL;
+    struct broker_offload *self = own->self;
+    struct broker_topic *topic = self->part.topic;
+    bool is_full = release->released == sizeof(release->readable) / sizeof(release->readable[0]);
+    self->release = NULL;
     rt_free(own);
+    if (!err && is_full && topic->state == BROKER_TOPIC_READY) release_check(self);
     broker_topic_drop(topic);
 }
 
@@ -163,16 +196,20 @@ static void release_begin(struct managed_op *op, rt_err err) {
     struct broker_topic *topic = own->self->part.topic;
     struct broker_part *dedup = broker_part_of(topic, &broker_part_dedup);
     uint64_t known = broker_ledger_list_last(managed_ledger_spans(topic->log));
-    if (topic->state != BROKER_TOPIC_READY || (dedup && !dedup->kind->trims(dedup, &known)))
+    if (topic->state != BROKER_TOPIC_READY || (dedup && !dedup->kind->trims(dedup, &known)) ||
+        !broker_offload_release_plan(topic, own->self->settings, &own->release))
         return on_released(&own->release, err);
-    own->release.lag_ms = own->self->settings->lag_ms;
+    if (broker_pressure_is_high(topic->topics)) own->release.due_upto = UINT64_MAX;
     own->release.kept_from = known + 1;
     managed_ledger_release(topic->log, &own->release, on_released);
 }
 
-static void release_start(struct broker_offload *self) {
+static void release_check(struct broker_offload *self) {
     struct broker_topic *topic = self->part.topic;
     struct broker_part *dedup = broker_part_of(topic, &broker_part_dedup);
+    if (self->release || !self->settings || !has_two_copies(topic) ||
+        !broker_offload_release_plan(topic, self->settings, &(struct managed_release){0}))
+        return;
     self->release = RT_NEW(struct topic_release);
     self->release->self = self;
     broker_topic_hold(topic);
@@ -188,9 +225,50 @@ static void offload_look_after(struct broker_part *part) {
     // Nothing tells a shadow topic that the policies of its source have changed.
     if (managed_ledger_is_shadow(topic->log)) return settings_renew(self);
     topic_check(self);
-    if (!self->release && self->settings && self->settings->lag_ms >= 0 && has_two_copies(topic))
-        release_start(self);
+    release_check(self);
 }
+
+// BOOKIES THAT FILL UP. A new ledger is of no use while the store fails.
+
+static void topic_relieve(struct broker_topic *topic) {
+    const struct broker_pressure *pressure = broker_pressure_of(topic->topics);
+    struct broker_offload *self = broker_offload_of(topic);
+    if (!pressure->is_high) {
+        if (self && self->run && self->run->cause == CAUSE_PRESSURE)
+            offload_run_stop(&self->run->run);
+        return;
+    }
+    if (managed_ledger_is_shadow(topic->log) || broker_topic_is_system(topic)) return;
+    bool is_large = broker_offload_is_worth_a_rollover(topic, pressure->disk_bytes);
+    if (!self && !is_large) return;
+    self = offload_need(topic);
+    if (!self->settings) return settings_renew(self);
+    if (is_large && !self->pause_ms && may_offload(self) && is_pressed(self))
+        managed_ledger_roll(topic->log);
+    topic_check(self);
+    release_check(self);
+}
+
+static void offload_start(struct broker_topics *topics) {
+    broker_pressure_start(topics, topic_relieve);
+}
+
+static bool names_driver(struct rt_bytes record) {
+    static const char member[] = "managedLedgerOffloadDriver";
+    return record.size && memmem(record.data, record.size, member, strlen(member));
+}
+
+// The settings of a topic are not read before it has a closed ledger.
+static void pressure_watch(const struct broker_topic *topic) {
+    const struct broker_pressure *pressure = broker_pressure_of(topic->topics);
+    struct rt_bytes space = broker_name_namespace(&topic->name);
+    if (!pressure || pressure->is_watching) return;
+    if (names_driver(broker_namespace_record(&topic->topics->spaces, space)) ||
+        (topic->overrides && names_driver(rt_buf_bytes(topic->overrides))))
+        broker_pressure_watch(topic->topics);
+}
+
+// PLACES
 
 // The cluster claims every store that the record of the topic names, also if an earlier release
 // has filled it. A snapshot of its disks could delete there, and must meet the claim.
@@ -252,9 +330,9 @@ static void settings_take(struct broker_offload *self, struct rt_bytes space_rec
     struct rt_buf full = {0};
     json_t *own = overrides(self), *record = NULL;
     if (broker_json_parse(space_record, &record, NULL)) record = NULL;
-    const struct offload_layers layers = {.topic = json_object_get(own, "offloadPolicies"),
-                                          .space = record,
-                                          .tenant = owner_name(topic, &full).tenant};
+    json_t *policy = broker_offload_policy_complete(topic, json_object_get(own, "offloadPolicies"));
+    const struct offload_layers layers = {
+        .topic = policy, .space = record, .tenant = owner_name(topic, &full).tenant};
     self->settings = offload_settings_of(topic->topics->storage->context.offload, &layers);
     // Producers wait for what is read while the topic is loaded.
     managed_ledger_offload_by(topic->log, self->settings,
@@ -262,6 +340,7 @@ static void settings_take(struct broker_offload *self, struct rt_bytes space_rec
                                   topic->state == BROKER_TOPIC_LOADING);
     folder_identify(self);
     rt_buf_fini(&full);
+    json_decref(policy);
     json_decref(own);
     json_decref(record);
 }
@@ -373,7 +452,11 @@ static bool has_closed_ledger(const struct broker_topic *topic) {
 
 static void offload_configure(struct broker_topic *topic) {
     bool is_needed = topic->name.is_persistent && has_closed_ledger(topic);
-    if (is_needed || broker_offload_of(topic)) settings_renew(offload_need(topic));
+    struct broker_offload *self = is_needed ? offload_need(topic) : broker_offload_of(topic);
+    if (topic->name.is_persistent) pressure_watch(topic);
+    if (self && self->run && broker_offload_is_forbidden(topic))
+        offload_run_cancel(&self->run->run);
+    if (self) settings_renew(self);
 }
 
 static void offload_rolled(struct broker_topic *topic) {
@@ -403,6 +486,8 @@ static void offload_end(struct broker_part *part) {
 
 const struct broker_part_kind broker_part_offload = {
     .name = "offload",
+    .start = offload_start,
+    .stop = broker_pressure_stop,
     .load = offload_load,
     .configure = offload_configure,
     .rolled = offload_rolled,

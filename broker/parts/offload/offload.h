@@ -3,7 +3,8 @@
 //
 // Ledgers are offloaded when the topic gets a new ledger, and when retention is checked
 // (retentionCheckIntervalInSeconds), so that thresholds of age hold for quiet topics, too. After a
-// failure the next attempt waits, up to an hour.
+// failure the next attempt waits, up to an hour. Kafka's configs and bookies that fill up change
+// that (rules.h, pressure.h).
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_OFFLOAD_OFFLOAD_H
@@ -48,7 +49,7 @@ struct broker_offload {
 struct broker_offload *broker_offload_of(const struct broker_topic *topic);
 // Starts to offload all closed ledgers before that of the position, as an operator asks for it.
 // RT_EBUSY: such a run is not over. RT_EAGAIN: the policies of the namespace are not known.
-// RT_EUNSUPPORTED: the topic has no offload driver.
+// RT_EUNSUPPORTED: the topic has no offload driver. RT_EACCESS: its Kafka configs forbid it.
 RT_CHECK
 rt_err broker_offload_start(struct broker_topic *topic, struct proto_ml_position until);
 

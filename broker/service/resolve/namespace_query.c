@@ -134,6 +134,18 @@ static void defaults_answer(struct broker_deadline *deadline, rt_err err) {
     if (query) query->done(query, err);
 }
 
+static void store_describe(struct offload_storage *storage, const struct broker_namespace *space,
+                           struct broker_defaults_query *query) {
+    json_t *record = NULL;
+    if (broker_json_parse(rt_buf_bytes(&space->record), &record, NULL)) record = NULL;
+    const struct offload_settings *settings =
+        offload_settings_of(storage, &(struct offload_layers){.space = record});
+    json_decref(record);
+    query->has_store = *settings->driver != '\0';
+    query->offloads =
+        query->has_store && (settings->threshold_size >= 0 || settings->threshold_s >= 0);
+}
+
 static void on_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
                      rt_err err) {
     struct defaults_search *search = rt_container_of(wait, struct defaults_search, wait);
@@ -148,6 +160,7 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
                                                      space->settings.retention_bytes};
         query->ledger_age_max_ms = service->topics->options.age_max_ms;
         query->ledger_bytes_max = service->topics->options.bytes_max;
+        if (query->asks_for_store) store_describe(service->topics->storage->offload, space, query);
     }
     defaults_answer(&search->deadline, err);
     rt_free(search);

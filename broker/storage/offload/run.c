@@ -453,6 +453,10 @@ void offload_run_start(struct offload_run *run) {
     rt_timer_after(&run->again, 0);
 }
 
+void offload_run_stop(struct offload_run *run) {
+    run->stops = true;
+}
+
 void offload_run_cancel(struct offload_run *run) {
     struct offload_attempt *attempt = run->attempt;
     run->is_canceled = true;

@@ -40,6 +40,8 @@ struct offload_run {
 void offload_run_start(struct offload_run *run);
 // Ends the run soon, also while the store does not answer. `done` is called nevertheless.
 void offload_run_cancel(struct offload_run *run);
+// Lets the run end after the present ledger.
+void offload_run_stop(struct offload_run *run);
 // Whether the thresholds select a ledger now.
 bool offload_is_due(const struct managed_context *context, const struct managed_ledger *log,
                     const struct offload_settings *settings);

@@ -21,7 +21,7 @@ struct pair {
 #define STORAGE "it tunes files or replicas that only Kafka has"
 #define SYNCED "bookies sync each entry before it is acknowledged"
 #define CODEC "the level of a codec changes only the size of a batch"
-#define REMOTE "it needs remote.storage.enable, which is refused"
+#define REMOTE "it needs a store, which test_tiers.c has"
 
 // A topic with the configs `base` shows the behaviour `without`, and with `config` added `with`.
 static const struct row {

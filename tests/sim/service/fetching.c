@@ -120,6 +120,18 @@ void publish_bytes(size_t size) {
     free(text);
 }
 
+void publish_noise(size_t size) {
+    char *text = calloc(1, size + 1);
+    uint32_t state = 1;
+    cr_assert_not_null(text);
+    for (size_t i = 0; i < size; i++) {
+        state = state * 1664525 + 1013904223;
+        text[i] = (char)(state >> 24 | 0x80);
+    }
+    user_run(batch_send, text);
+    free(text);
+}
+
 static void on_begun(struct client_txn_beginning *beginning, client_result result,
                      const char *why) {
     cr_assert(!result, "%s", why);

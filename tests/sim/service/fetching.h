@@ -27,6 +27,7 @@ void producer_close(void);
 void publish(const char *words);
 void publish_numbers(unsigned first, unsigned count);  // an entry for each number
 void publish_bytes(size_t size);                       // an entry with one message of this size
+void publish_noise(size_t size);                       // the same, which bookies cannot compress
 void txn_begin(void);                                  // messages belong to it until its end
 void txn_suspend(void);                                // further messages do not
 void txn_end(bool commits);

@@ -34,7 +34,7 @@ Test(kafka_configs, values_are_checked_at_their_limits) {
         {"cleanup.policy", "compact , delete", "compact,keep"},
         {"message.timestamp.type", "LogAppendTime", "CreateTime, LogAppendTime"},
         {"preallocate", "TRUE", "yes"},
-        {"remote.storage.enable", "False", "true"},
+        {"errors.deadletterqueue.group.enable", "False", "true"},
         {"leader.replication.throttled.replicas", "0:1,1:1", "\xff"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

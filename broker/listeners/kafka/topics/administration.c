@@ -4,6 +4,7 @@
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "broker/listeners/kafka/topics/replicas.h"
 #include "broker/listeners/kafka/topics/subject.h"
+#include "broker/listeners/kafka/topics/tier_configs.h"
 #include "broker/service/queue_names.h"
 #include "proto/kafka/topics.h"
 
@@ -120,7 +121,8 @@ static bool configs_take(struct kafka_subject *subject,
     json_decref(subject->properties);
     subject->properties = kafka_new_topic_properties(subject->request->server);
     if (factor_of(wish) != USE_DEFAULT) kafka_factor_put(subject->properties, factor_of(wish));
-    if (!kafka_configs_patch(NULL, changes, wish->configs_count, subject->properties, &why))
+    if (!kafka_configs_patch(NULL, changes, wish->configs_count, subject->properties, &why) &&
+        !kafka_tier_configs_check(&subject->defaults, NULL, subject->properties, &why))
         return kafka_subject_size_check(subject, subject->properties, NULL);
     return refuse(subject, PROTO_KAFKA_INVALID_CONFIG, why.text);
 }

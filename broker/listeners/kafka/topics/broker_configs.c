@@ -35,6 +35,8 @@ static void settings_add(struct broker_call *self) {
     text_add(self, "auto.create.topics.enable", KAFKA_CONFIG_BOOLEAN,
              self->defaults.creates_topics ? "true" : "false");
     text_add(self, "delete.topic.enable", KAFKA_CONFIG_BOOLEAN, "true");
+    text_add(self, "remote.log.storage.system.enable", KAFKA_CONFIG_BOOLEAN,
+             self->defaults.has_store ? "true" : "false");
     number_add(self, "default.replication.factor", 1);
     number_add(self, "num.partitions", kafka_default_partitions(server, &self->defaults));
     number_add(self, "socket.request.max.bytes", settings->request_bytes_max);
@@ -89,7 +91,10 @@ static void on_nodes(struct kafka_request *request, const struct kafka_nodes *no
         return call->done(call, PROTO_KAFKA_INVALID_REQUEST,
                           "The name of the namespace is invalid");
     struct broker_call *self = rt_arena_alloc(&request->arena, sizeof(*self));
-    *self = (struct broker_call){.call = call, .node = nodes->self, .defaults.done = on_defaults};
+    *self = (struct broker_call){.call = call,
+                                 .node = nodes->self,
+                                 .defaults.done = on_defaults,
+                                 .defaults.asks_for_store = true};
     broker_survey_defaults(request->server->service, &any_topic, &self->defaults);
 }
 

@@ -49,6 +49,15 @@ static const struct config_row rows[] = {
     {INT("segment.bytes", NULL, 14, INT32_MAX), .broker_name = "log.segment.bytes"},
     {LONG("segment.ms", NULL, 1), .broker_name = "log.roll.ms"},
 
+    // Tiered storage (tier_configs.h).
+    {LONG("local.retention.bytes", "-2", -2)},
+    {LONG("local.retention.ms", "-2", -2)},
+    {LONG("remote.copy.lag.bytes", "-1", -1)},
+    {LONG("remote.copy.lag.ms", "0", -1)},
+    {FLAG("remote.log.copy.disable")},
+    {FLAG("remote.log.delete.on.disable")},
+    {ROW("remote.storage.enable", BOOLEAN, NULL)},
+
     // These are stored and have no effect, since they tune Kafka's own storage.
     {INT("compression.gzip.level", "-1", -1, 9)},
     {INT("compression.lz4.level", "9", 1, 17)},
@@ -59,13 +68,7 @@ static const struct config_row rows[] = {
     {ROW("follower.replication.throttled.replicas", LIST, "")},
     {INT("index.interval.bytes", "4096", 0, INT32_MAX)},
     {ROW("leader.replication.throttled.replicas", LIST, "")},
-    {LONG("local.retention.bytes", "-2", -2)},
-    {LONG("local.retention.ms", "-2", -2)},
     {FLAG("preallocate")},
-    {LONG("remote.copy.lag.bytes", "-1", -1)},
-    {LONG("remote.copy.lag.ms", "0", -1)},
-    {FLAG("remote.log.copy.disable")},
-    {FLAG("remote.log.delete.on.disable")},
     {INT("segment.index.bytes", "10485760", 4, INT32_MAX)},
     {LONG("segment.jitter.ms", "0", 0)},
     {FLAG("unclean.leader.election.enable"), .broker_name = "unclean.leader.election.enable"},
@@ -75,7 +78,6 @@ static const struct config_row rows[] = {
      .refusal = "share groups have no dead-letter topics"},
     {INT("max.decompressed.message.bytes", "2147483639", 1, INT32_MAX),
      .refusal = "the broker has one limit for all topics"},
-    {FLAG("remote.storage.enable"), .refusal = "set an offload policy with Pulsar's admin API"},
 };
 static_assert(sizeof(rows) / sizeof(rows[0]) == KAFKA_TOPIC_CONFIGS, "the header has their number");
 
@@ -113,6 +115,8 @@ struct kafka_config *kafka_topic_configs(const struct kafka_config_layers *layer
         const char *name = name_of(&rows[i]), *value = rows[i].standard;
         const char *own = json_string_value(json_object_get(layers->properties, rows[i].key));
         if (own) value = rt_arena_print(arena, "%.*s", KAFKA_CONFIG_VALUE_MAX, own);
+        if (!value && rows[i].type == KAFKA_CONFIG_BOOLEAN)  // remote.storage.enable
+            value = layers->defaults->offloads ? "true" : "false";
         if (!value) value = rt_arena_print(arena, "%" PRId64, inherited_value(name, layers));
         configs[i] =
             (struct kafka_config){.name = name,
@@ -199,9 +203,8 @@ struct patched {
 
 static struct rt_bytes patched_property(const void *source, const char *key) {
     const struct patched *patched = source;
-    const json_t *value = json_object_get(patched->patch, key);
-    if (!value) value = json_object_get(patched->properties, key);
-    return RT_BYTES(json_string_value(value), json_string_length(value));
+    return broker_log_patched_property(
+        &(struct broker_log_patched){patched->properties, patched->patch}, key);
 }
 
 // Appends the items of `list` that neither `out` nor `excluded` has.

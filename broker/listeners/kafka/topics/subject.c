@@ -72,6 +72,7 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     if (err && err != RT_EACCESS) return end_undecided(subject);
     subject->is_also_permitted = !err;
     subject->defaults.done = on_defaults;
+    subject->defaults.asks_for_store = true;
     broker_survey_defaults(subject->request->server->service, &subject->topic.name,
                            &subject->defaults);
 }

@@ -5,6 +5,7 @@
 #include "broker/listeners/kafka/topics/config_table.h"
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "broker/listeners/kafka/topics/subject.h"
+#include "broker/listeners/kafka/topics/tier_configs.h"
 #include "proto/kafka/errors.h"
 
 enum { MINUTE_MS = 60 * 1000, MIB = 1 << 20 };
@@ -40,6 +41,9 @@ static void policies_read(struct kafka_subject *subject, bool is_global);
 static void on_policies(struct kafka_subject *subject) {
     struct topic_call *self = call_of(subject);
     const json_t *policy = json_object_get(subject->managing.result.value, "retentionPolicies");
+    const json_t *offload = json_object_get(subject->managing.result.value, "offloadPolicies");
+    subject->defaults.has_store |=
+        json_string_length(json_object_get(offload, "managedLedgerOffloadDriver")) > 0;
     self->has_policy = json_is_object(policy);
     if (self->has_policy) {
         json_object_set_new(subject->properties, RETENTION_MS,
@@ -111,7 +115,8 @@ static void configs_alter(struct topic_call *self) {
     json_t *patch = json_object();
     if (call->replaces) kafka_configs_patch_remove_all(patch);
     if (kafka_configs_patch(self->subject.properties, call->changes, call->change_count, patch,
-                            &why))
+                            &why) ||
+        kafka_tier_configs_check(&self->subject.defaults, self->subject.properties, patch, &why))
         kafka_subject_end(&self->subject, PROTO_KAFKA_INVALID_CONFIG, why.text);
     else
         patch_store(self, patch);

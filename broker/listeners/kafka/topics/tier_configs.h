@@ -1,0 +1,14 @@
+// Checks of the configs of tiered storage against each other and the cluster. They take effect in
+// broker/parts/offload. Pure.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_TIER_CONFIGS_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_TIER_CONFIGS_H
+
+#include "broker/service/survey.h"
+
+// `present` are the topic's properties, or NULL for a new topic, and `patch` is the result of
+// kafka_configs_patch(). RT_EINVAL: `why` is for the client.
+RT_CHECK
+rt_err kafka_tier_configs_check(const struct broker_defaults_query *defaults, const json_t *present,
+                                const json_t *patch, struct rt_why *why);
+
+#endif
