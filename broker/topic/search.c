@@ -190,7 +190,8 @@ static void closed_pass(struct broker_search *search, bool avoids_store) {
     const struct broker_page *page = managed_ledger_closed_before(log, search->time_ms, &closed);
     if (closed > search->ordinal) search->low = search->ordinal = closed;
     if (!page || search->low >= managed_page_end(log, page))
-        return older_step(search, avoids_store && managed_ledger_reads_tiered(log, search->low + 1));
+        return older_step(search,
+                          avoids_store && managed_ledger_reads_tiered(log, search->low + 1));
     struct page_wait *wait = RT_NEW(struct page_wait);
     wait->search = search;
     wait->avoids_store = avoids_store;

@@ -1,6 +1,7 @@
 // Answers the questions of question.h.
 #include "broker/expansion_limit.h"
 #include "broker/forms/records.h"
+#include "broker/parts/offsets/paged.h"
 #include "broker/parts/offsets/record.h"
 #include "broker/parts/offsets/tiers.h"
 #include "broker/parts/offsets/walk.h"
@@ -81,6 +82,24 @@ static void position_find(struct inquiry *self, struct broker_offset_point from)
     self->walk.done = position_step;
     self->step_bytes = 1;
     position_step(&self->walk, RT_OK);
+}
+
+// A page of ledgers is read first, so that the position is in the right ledger.
+static void rough_position_find(void *inquiry, rt_err err) {
+    struct inquiry *self = inquiry;
+    struct broker_offset_answer *answer = &self->query->answer;
+    const int64_t wanted = self->query->question.value, start = answer->bounds.start;
+    const struct broker_offset_point point = {0, wanted > start ? wanted : start};
+    if (err || self->walk.topic->state != BROKER_TOPIC_READY) return inquiry_end(self, err);
+    broker_offsets_forget_trimmed(self->offsets);
+    const struct broker_segments *segments = &self->offsets->segments;
+    size_t i = broker_segments_find(segments, point);
+    const struct broker_segment *segment = i < segments->count ? &segments->items[i] : NULL;
+    if (segment && segment->is_summary)
+        return broker_offsets_refine(self->offsets, segment, rough_position_find, self);
+    if (segment && broker_offsets_place_roughly(self->offsets, segment, point.offset, answer))
+        return inquiry_end(self, RT_OK);
+    position_find(self, point);
 }
 
 // TIMESTAMPS
@@ -252,8 +271,7 @@ static void answer_find(struct inquiry *self) {
         answer->offset = bounds->end;
         break;
     case BROKER_OFFSET_TO_POSITION:
-        if (question->avoids_store && broker_offsets_place_roughly(self->offsets, in_log, answer))
-            break;
+        if (question->avoids_store) return rough_position_find(self, RT_OK);
         return position_find(self, (struct broker_offset_point){0, in_log});
     case BROKER_OFFSET_BEHIND_POSITION:
         return position_find(self, (struct broker_offset_point){asked_ordinal(self), -1});

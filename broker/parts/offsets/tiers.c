@@ -23,16 +23,14 @@ int64_t broker_offsets_last_tiered(const struct broker_offsets *self,
     return end > bounds->start ? end - 1 : -1;
 }
 
-bool broker_offsets_place_roughly(const struct broker_offsets *self, int64_t offset,
+bool broker_offsets_place_roughly(const struct broker_offsets *self,
+                                  const struct broker_segment *segment, int64_t offset,
                                   struct broker_offset_answer *answer) {
-    const struct broker_segments *segments = &self->segments;
-    size_t i = broker_segments_find(segments, (struct broker_offset_point){0, offset});
-    if (i == segments->count) return false;
-    struct broker_offset_point point = segments->items[i].begin;
+    struct broker_offset_point point = segment->begin;
     if (!managed_ledger_reads_tiered(self->part.topic->log, point.ordinal + 1)) return false;
     for (const struct broker_offset_point *mark = self->marks;
          mark < self->marks + BROKER_OFFSET_MARKS; mark++) {
-        if (mark->ordinal > point.ordinal && mark->ordinal < segments->items[i].end.ordinal &&
+        if (mark->ordinal > point.ordinal && mark->ordinal < segment->end.ordinal &&
             mark->offset <= offset)
             point = *mark;
     }

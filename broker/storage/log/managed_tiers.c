@@ -1,40 +1,25 @@
-// Ledgers in front of the first one in the topic's record are in tiered storage only.
+// A page with offloaded ledgers counts as being in tiered storage only. That is exact unless a
+// crowded record has made the page early (pages/README.md).
 #include "broker/storage/log/managed_tiers.h"
 
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/log/managed_internal.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/pages/rows.h"
 
 static const struct broker_ledger_span *span_at(const struct managed_ledger *ledger, size_t index) {
     return broker_ledger_list_find(&ledger->ledger_list,
                                    managed_ledger_stored(ledger)->ledgers[index].ledger);
 }
 
-// Returns the ordinal in front of the ledgers in the record.
-static uint64_t record_begin(const struct managed_ledger *ledger) {
-    const struct broker_ledger_span *span =
-        managed_ledger_stored(ledger)->ledger_count ? span_at(ledger, 0) : NULL;
-    return span ? span->before : broker_ledger_list_first(&ledger->ledger_list);
-}
-
-// Returns the index of the first ledger of the record that is not older than the entry's.
-static size_t index_of(const struct managed_ledger *ledger, uint64_t ordinal) {
-    const struct proto_ml_info *info = managed_ledger_stored(ledger);
-    int64_t id = broker_position_of(&ledger->ledger_list, ordinal).ledger;
-    size_t low = 0, high = info->ledger_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (info->ledgers[middle].ledger < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
 struct managed_tiers managed_ledger_tiers(const struct managed_ledger *ledger) {
     const struct proto_ml_info *info = managed_ledger_stored(ledger);
-    struct managed_tiers tiers = {record_begin(ledger), record_begin(ledger)};
+    const struct broker_directory *directory = managed_ledger_directory(ledger);
+    size_t pages = directory->count;
+    while (pages && !directory->pages[pages - 1].offloaded_bytes) pages--;
+    uint64_t paged = pages ? managed_page_end(ledger, &directory->pages[pages - 1])
+                           : broker_ledger_list_first(&ledger->ledger_list);
+    struct managed_tiers tiers = {paged, paged};
     for (size_t i = 0; i < info->ledger_count; i++) {
         const struct proto_ml_offload *offload = &info->ledgers[i].offload;
         const struct broker_ledger_span *span = offload->complete ? span_at(ledger, i) : NULL;
@@ -44,39 +29,51 @@ struct managed_tiers managed_ledger_tiers(const struct managed_ledger *ledger) {
     return tiers;
 }
 
-uint64_t managed_ledger_next_local(const struct managed_ledger *ledger, uint64_t ordinal) {
-    const struct proto_ml_info *info = managed_ledger_stored(ledger);
-    if (ordinal <= broker_ledger_list_first(&ledger->ledger_list) ||
-        ordinal > broker_ledger_list_last(&ledger->ledger_list) ||
+// Returns the end of the entry's ledger or page if a read of it goes to tiered storage, or else 0.
+static uint64_t tiered_upto(const struct managed_ledger *ledger, uint64_t ordinal) {
+    const struct broker_ledger_list *list = &ledger->ledger_list;
+    if (ordinal <= broker_ledger_list_first(list) || ordinal > broker_ledger_list_last(list) ||
         managed_tail_find(&ledger->tail, ordinal))
-        return ordinal;
-    if (ordinal <= record_begin(ledger)) ordinal = record_begin(ledger) + 1;
-    for (size_t i = index_of(ledger, ordinal); i < info->ledger_count; i++) {
-        const struct broker_ledger_span *span = span_at(ledger, i);
-        if (managed_source_next(ledger->context, &info->ledgers[i], NULL,
-                                ledger->options.prefers_bookies) == &managed_bookies)
-            break;
-        if (span && span->before + span->entries >= ordinal)
-            ordinal = span->before + span->entries + 1;
-    }
+        return 0;
+    int64_t id = broker_position_of(list, ordinal).ledger;
+    const struct broker_page *page = managed_ledger_page(ledger, id);
+    if (page) return page->offloaded_bytes ? managed_page_end(ledger, page) : 0;
+    const struct proto_ml_ledger *row = managed_ledger_row(ledger, id);
+    if (!row || managed_source_next(ledger->context, row, NULL, ledger->options.prefers_bookies) ==
+                    &managed_bookies)
+        return 0;
+    const struct broker_ledger_span *span = broker_ledger_list_find(list, id);
+    return span->before + span->entries;
+}
+
+bool managed_ledger_reads_tiered(const struct managed_ledger *ledger, uint64_t ordinal) {
+    return tiered_upto(ledger, ordinal) != 0;
+}
+
+uint64_t managed_ledger_next_local(const struct managed_ledger *ledger, uint64_t ordinal) {
+    for (uint64_t end; (end = tiered_upto(ledger, ordinal)) && end >= ordinal;) ordinal = end + 1;
     return ordinal;
 }
 
+// `passed` of `entries` lie in front of the entry.
+static uint64_t time_between(uint64_t begin_ms, uint64_t end_ms, uint64_t passed,
+                             uint64_t entries) {
+    if (!begin_ms || begin_ms > end_ms || passed >= entries) return end_ms;
+    return begin_ms + (uint64_t)((double)passed / (double)entries * (double)(end_ms - begin_ms));
+}
+
 uint64_t managed_ledger_time_estimate(const struct managed_ledger *ledger, uint64_t ordinal) {
-    const struct proto_ml_info *info = managed_ledger_stored(ledger);
-    size_t index = index_of(ledger, ordinal);
-    const struct broker_ledger_span *span =
-        index < info->ledger_count ? span_at(ledger, index) : NULL;
-    if (!span || info->ledgers[index].closed_ms <= 0) return 0;
+    const struct proto_ml_position at = broker_position_of(&ledger->ledger_list, ordinal);
+    const struct proto_ml_ledger *row = managed_ledger_row(ledger, at.ledger);
+    const struct broker_page *page = managed_ledger_page(ledger, at.ledger);
     uint64_t begin_ms = 0, end_ms = 0;
-    if (!managed_ledger_times(&info->ledgers[index], &begin_ms, &end_ms)) {
-        end_ms = (uint64_t)info->ledgers[index].closed_ms;
-        begin_ms = index ? (uint64_t)info->ledgers[index - 1].closed_ms : end_ms;
-    }
-    if (!begin_ms || begin_ms > end_ms) return end_ms;
-    if (ordinal <= span->before || !span->entries) return begin_ms;
-    double share = (double)(ordinal - span->before - 1) / (double)span->entries;
-    return begin_ms + (uint64_t)(share * (double)(end_ms - begin_ms));
+    if (row && managed_ledger_times(row, &begin_ms, &end_ms))
+        return time_between(begin_ms, end_ms, (uint64_t)at.entry, (uint64_t)row->entries);
+    if (row || !page) return row && row->closed_ms > 0 ? (uint64_t)row->closed_ms : 0;
+    begin_ms = page->times.are_known ? page->times.earliest_ms : (uint64_t)page->first_closed_ms;
+    end_ms = page->times.are_known ? page->times.latest_ms : (uint64_t)page->closed_ms;
+    return time_between(begin_ms, end_ms, ordinal - managed_page_before(ledger, page) - 1,
+                        page->entries);
 }
 
 uint64_t managed_ledger_end_beyond(const struct managed_ledger *ledger, int64_t ms, int64_t bytes) {

@@ -14,15 +14,11 @@ struct managed_tiers {
 };
 struct managed_tiers managed_ledger_tiers(const struct managed_ledger *ledger);
 
-// Returns the first ordinal from this one on whose read does not go to tiered storage first, or the
-// one behind the log.
+// Whether a read of the entry goes to tiered storage first. Statistics and regular checks do
+// without such entries.
+bool managed_ledger_reads_tiered(const struct managed_ledger *ledger, uint64_t ordinal);
+// Returns the first ordinal from this one on for which that is false.
 uint64_t managed_ledger_next_local(const struct managed_ledger *ledger, uint64_t ordinal);
-
-// Statistics and background checks do without such entries.
-static inline bool managed_ledger_reads_tiered(const struct managed_ledger *ledger,
-                                               uint64_t ordinal) {
-    return managed_ledger_next_local(ledger, ordinal) != ordinal;
-}
 
 // Estimates when an entry of a closed ledger was published, from the times in the topic's record.
 // 0: not known.

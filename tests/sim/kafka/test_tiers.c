@@ -7,6 +7,7 @@
 #include "broker/parts/offload/pressure.h"
 #include "broker/service/backlogs/backlog.h"
 #include "broker/storage/log/managed_tiers.h"
+#include "broker/storage/log/pages/rows.h"
 #include "broker/topic/mirror.h"
 #include "proto/kafka/configs.h"
 #include "runtime/file.h"
@@ -314,6 +315,28 @@ Test(sim_kafka_tiers, commits_do_not_read_the_store) {
     cr_expect_eq(mirrored_after(33), 33);
     cr_expect_eq(mirrored_after(3), 0);
     cr_expect(offset_at(SIM_KAFKA_EARLIEST) == 0 && offset_at(SIM_KAFKA_LATEST) == 35);
+    cr_expect_eq(store_bytes_read(), before);
+    reading_close();
+}
+
+Test(sim_kafka_tiers, ledgers_in_pages_need_the_store_no_more_than_others) {
+    BEGIN(STORE, AT_ONCE, NO_LAG, "--managedLedgerPageLedgers=3");
+    store_open();
+    change("PUT", TOPIC_PATH "/subscription/s", NULL);
+    publish_numbers(0, 95);
+    cluster_pass_ms(5 * SECOND);
+    const uint64_t published_ms = the_topic()->published_ms;
+    topic_reload();
+    tiers_expect(5, 94, 90);
+    const struct managed_ledger *log = the_topic()->log;
+    const uint64_t before = store_bytes_read(),
+                   first = broker_ledger_list_first(managed_ledger_spans(log));
+    cr_assert_geq(managed_ledger_directory(log)->count, 2);
+    cr_expect_eq(managed_ledger_next_local(log, first + 1), first + 91);
+    cr_expect_lt(llabs((int64_t)(managed_ledger_time_estimate(log, first + 45) - published_ms)),
+                 SECOND);
+    cr_expect_eq(mirrored_after(57), 50);
+    cr_expect_eq(owner_admin("GET", TOPIC_PATH "/stats?getEarliestTimeInBacklog=true", NULL), 200);
     cr_expect_eq(store_bytes_read(), before);
     reading_close();
 }
