@@ -52,7 +52,8 @@ void broker_backlog_close(struct broker_backlog *backlog) {
 // ADVANCING
 
 static void opening_advance(struct broker_backlog *self) {
-    bool is_counted = self->census.counted >= broker_topic_last_readable(self->topic);
+    bool is_counted = self->census.counted >= broker_topic_last_readable(self->topic) ||
+                      backlog_census_rests(self);
     if (!self->may_open || (!is_counted && rt_timer_is_armed(&self->patience))) return;
     rt_timer_cancel(&self->patience);
     self->is_open = true;

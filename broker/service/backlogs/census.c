@@ -196,6 +196,12 @@ static void on_read(void *context, const struct managed_read *read, rt_err err) 
     backlog_change(self);
 }
 
+bool backlog_census_rests(const struct broker_backlog *self) {
+    const struct backlog_census *census = &self->census;
+    return !census->needs_bytes && !census->needs_count && !census->seeks_urgent &&
+           managed_ledger_reads_tiered(self->topic->log, census->counted + 1);
+}
+
 void backlog_census_advance(struct broker_backlog *self) {
     struct backlog_census *census = &self->census;
     uint64_t last = broker_topic_last_readable(self->topic);
@@ -207,9 +213,7 @@ void backlog_census_advance(struct broker_backlog *self) {
     if (census->counted >= last || census->is_reading || self->purges ||
         rt_timer_is_armed(&census->pause) || !backlog_may_read(self))
         return;
-    if (!census->needs_bytes && !census->needs_count && !census->seeks_urgent &&
-        managed_ledger_reads_tiered(self->topic->log, census->counted + 1))
-        return;
+    if (backlog_census_rests(self)) return;
     census->is_reading = true;
     backlog_read(self, census->counted + 1, last, on_read, self);
 }

@@ -160,6 +160,8 @@ void backlog_read(struct broker_backlog *self, uint64_t first, uint64_t last, ba
 void backlog_census_init(struct broker_backlog *self);
 // Goes on from the checkpoint. `is_current`: the cursor has not changed since then.
 void backlog_census_begin(struct broker_backlog *self, bool is_current);
+// Whether it leaves the next entry uncounted, because that lies in tiered storage.
+bool backlog_census_rests(const struct broker_backlog *self);
 void backlog_census_advance(struct broker_backlog *self);
 void backlog_census_restart(struct broker_backlog *self);
 void backlog_census_check(struct broker_backlog *self);  // notices what others have withdrawn

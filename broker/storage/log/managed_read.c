@@ -265,6 +265,7 @@ static void read_send(struct managed_read *read) {
     bool is_outlined = read->suffices && source->kind->outline &&
                        source->kind->outline(source, (int64_t)skipped, &outline);
     if (is_outlined && outline.behind < left && read->suffices(read, &outline)) {
+        managed_probe_note_answer(read->handle);
         managed_handle_release(read->handle);
         return read_end_later(read, RT_OK);
     }
