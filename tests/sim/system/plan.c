@@ -8,12 +8,12 @@
 
 enum { STEPS_MIN = 8, PRODUCTION_PERCENT = 55, THREE_REPLICAS_PERCENT = 35 };
 enum { THIRD_REGION_PERCENT = 20 };  // of the seeds with replication
-enum { DISTANCE_PERCENT = 50 };
+enum { DISTANCE_PERCENT = 50, SMALL_PAGES_PERCENT = 60 };
 static_assert(FEATURES <= 64, "a plan has one bit for each feature");
 
-const char *const trait_names[TRAIT_COUNT] = {"production's shape", "three replicas",
-                                              "authorization",      "a third region",
-                                              "a standby",          "a distance"};
+const char *const trait_names[TRAIT_COUNT] = {
+    "production's shape", "three replicas", "authorization", "a third region",
+    "a standby",          "a distance",     "small pages"};
 
 static const struct act *row_find(const struct act *rows, unsigned count, const char *name) {
     for (const struct act *act = rows; act < rows + count; act++) {
@@ -93,6 +93,8 @@ void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_feature
         if (!(row->needs & ~plan->features) && is_chosen(seed, row->name, row->percent))
             plan->features |= WITH(f);
     }
+    if (plan->features & WITH(OFFLOAD) && is_chosen(seed, trait_names[6], SMALL_PAGES_PERCENT))
+        plan->traits |= SMALL_PAGES;
     bool may_have_third = !(plan->features & (WITH(MQTT) | WITH(AMQP)));
     if (may_have_third && plan->features & WITH(REPLICATION) &&
         is_chosen(seed, trait_names[3], THIRD_REGION_PERCENT))

@@ -91,7 +91,8 @@ enum trait {
     THIRD_REGION = 1 << 3,  // with replication; beside a standby it has another namespace
     STANDBY = 1 << 4,       // never drawn: one test gives it to all its seeds
     DISTANCE = 1 << 5,      // between the regions; drawn only beside a standby
-    TRAIT_COUNT = 6
+    SMALL_PAGES = 1 << 6,   // topics list offloaded ledgers in pages of two
+    TRAIT_COUNT = 7
 };
 extern const char *const trait_names[TRAIT_COUNT];
 

@@ -103,6 +103,7 @@ static int trait_flags_add(const char **flags) {
     int count = 0;
     for (unsigned i = 0; i < COUNT_OF(quorums[0]); i++) flags[count++] = own[i];
     if (!has_trait(PRODUCTION)) flags[count++] = "--brokerDeleteInactiveTopicsEnabled=false";
+    if (has_trait(SMALL_PAGES)) flags[count++] = "--managedLedgerPageLedgers=2";
     for (unsigned i = 0; has_trait(AUTHORIZATION) && i < COUNT_OF(authorization); i++)
         flags[count++] = authorization[i];
     return count;
