@@ -269,6 +269,33 @@ Test(managed_pages, a_crowded_record_gets_pages_without_a_store) {
     end();
 }
 
+static void on_deleted(struct managed_op *op, rt_err err) {
+    (void)op;
+    cr_assert_eq(err, RT_OK);
+}
+
+static void topic_delete(struct rt_task *task) {
+    static struct managed_op op;
+    (void)task;
+    managed_ledger_delete(user.ledger, &op, on_deleted);
+}
+
+// The credentials for the store may go with the namespace, so the collector would come too late.
+Test(managed_pages, a_deletion_begins_with_all_pages_although_the_store_refuses) {
+    struct rt_task task;
+    begin();
+    ledgers_add(4 * PAGE);
+    bucket.erase_failures = 4 * PAGE;
+    hand_in_turn(&user.hand, topic_delete, &task);
+    user_pass_ms(&user, 100);
+    cr_expect_eq(bucket.erased, 4 * PAGE);
+    cr_expect_eq(records_count(",x/p"), 3);
+    user_pass_ms(&user, 5000);
+    cr_expect_eq(objects_count() + records_count(BROKER_PAGES_ROOT), 0);
+    user_fini(&user);
+    bucket_fini(&bucket);
+}
+
 // FAULTS at each call of paging and trimming
 
 enum mishap { REFUSAL, LOST_REPLY, TAKEOVER, LATE_TAKEOVER, MISHAPS };

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "broker/names.h"
+#include "broker/storage/log/pages/rows.h"
+#include "broker/storage/log/thinning.h"
 #include "tests/sim/managed/user.h"
 
 static struct user user;  // of the source topic, persistent://t/n/x
@@ -179,5 +181,36 @@ Test(managed_shadow, an_entry_that_the_source_does_not_have_is_refused) {
     cr_expect_eq(run(copy), RT_OK);
     cr_expect_eq(entries(), 15);
     cr_expect_eq(run(close_shadow), RT_OK);
+    end();
+}
+
+static void expect_same_ordinals(void) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(shadow.open.ledger);
+    shadow.position = user.entries[user.numbers].position;
+    cr_assert_eq(run(copy), RT_OK);
+    for (unsigned number = 1; number <= user.numbers; number++) {
+        cr_assert_eq(broker_ordinal_of(spans, user.entries[number].position), number);
+        cr_assert_not(managed_ledger_has_dropped(shadow.open.ledger, number));
+    }
+}
+
+Test(managed_shadow, follows_ledgers_that_were_paged_before_it_saw_them) {
+    begin();
+    user_close(&user);
+    user.options.page_ledgers = 3;
+    user.storage.record_size_max = 3 << 10;  // so that ledgers on the bookies are paged
+    cr_assert_eq(user_open(&user), RT_OK);
+    cr_assert_eq(user_append(&user, 5), 0);
+    write_property("persistent://t/n/x");
+    cr_assert_eq(run(open_shadow), RT_OK, "%s", shadow.open.why.text);
+    for (unsigned load = 0; load < 2; load++) {
+        cr_assert_eq(user_append(&user, load ? 100 : 1100), 0);
+        expect_same_ordinals();
+        cr_assert_gt(managed_ledger_directory(shadow.open.ledger)->count, 1);
+        cr_assert_eq(run(close_shadow), RT_OK);
+        cr_assert_eq(run(open_shadow), RT_OK, "%s", shadow.open.why.text);
+        expect_same_ordinals();
+    }
+    expect_deleted();
     end();
 }
