@@ -29,7 +29,15 @@ struct managed_tiers managed_ledger_tiers(const struct managed_ledger *ledger) {
     return tiers;
 }
 
-// Returns the end of the entry's ledger or page if a read of it goes to tiered storage, or else 0.
+// Looks at the spans of the last of these pages only, since those of a page are unpacked on demand.
+static uint64_t offloaded_pages_end(const struct managed_ledger *ledger,
+                                    const struct broker_page *page) {
+    const struct broker_directory *directory = managed_ledger_directory(ledger);
+    while (page + 1 < directory->pages + directory->count && page[1].offloaded_bytes) page++;
+    return managed_page_end(ledger, page);
+}
+
+// Returns the end of the entry's ledger or pages if a read of it goes to tiered storage, or else 0.
 static uint64_t tiered_upto(const struct managed_ledger *ledger, uint64_t ordinal) {
     const struct broker_ledger_list *list = &ledger->ledger_list;
     if (ordinal <= broker_ledger_list_first(list) || ordinal > broker_ledger_list_last(list) ||
@@ -37,7 +45,7 @@ static uint64_t tiered_upto(const struct managed_ledger *ledger, uint64_t ordina
         return 0;
     int64_t id = broker_position_of(list, ordinal).ledger;
     const struct broker_page *page = managed_ledger_page(ledger, id);
-    if (page) return page->offloaded_bytes ? managed_page_end(ledger, page) : 0;
+    if (page) return page->offloaded_bytes ? offloaded_pages_end(ledger, page) : 0;
     const struct proto_ml_ledger *row = managed_ledger_row(ledger, id);
     if (!row || managed_source_next(ledger->context, row, NULL, ledger->options.prefers_bookies) ==
                     &managed_bookies)
