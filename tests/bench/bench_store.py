@@ -167,13 +167,10 @@ class Topic:
 
     def seek_offset(self, message):
         # Its queue is full with the first answer, so it sends one Fetch.
-        consumer = self.kafka_consumer(message["offset"], **{"queued.min.messages": 1, "fetch.queue.backoff.ms": 5000})
-        wait("nothing is fetched", lambda: self.store.requests > 1)
-        time.sleep(1)
-        cost = self.store.requests, self.store.bytes
+        consumer = self.kafka_consumer(message["offset"], **{"queued.min.messages": 1, "fetch.queue.backoff.ms": 1000})
         is_right = consumer.poll(PATIENCE_S).offset() == message["offset"]
         consumer.close()
-        return is_right, cost
+        return is_right, (self.store.requests, self.store.bytes)
 
     def seek_timestamp(self, message):
         consumer = self.kafka_consumer(None)

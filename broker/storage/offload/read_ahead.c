@@ -1,7 +1,7 @@
 #include "broker/storage/offload/read_ahead.h"
 
 enum {
-    READS_MIN = 3,         // a seek alone takes two
+    READS_MIN = 4,         // a seek with one Fetch takes up to three
     GAP_BYTES = 32 << 10,  // that a stream may leave out between two reads
     WINDOW_MAX = 16 << 20,
     IDLE_MS = 30000,

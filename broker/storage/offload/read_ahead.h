@@ -1,5 +1,5 @@
 // Read-ahead in an offloaded ledger. Reads that follow each other form a STREAM, and a ledger has
-// one for each place at which it is read. From its third read on, a stream fetches a window in
+// one for each place at which it is read. From its fourth read on, a stream fetches a window in
 // front of it. The window grows only when the reader had to wait, and never beyond what the stream
 // has read. Its chunks are kept in the cache until they are read, as far as its share permits
 // (cache.h), or until the stream has been idle for half a minute.
