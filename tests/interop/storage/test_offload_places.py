@@ -60,6 +60,14 @@ class PlacesCase(OffloadCase):
         self.unload()
         return moved
 
+    def time_inside(self):
+        """A time within the first ledger. For other times a search needs only the topic's record."""
+        reader = self.client.create_reader(f"persistent://{self.topic}", pulsar.MessageId.earliest)
+        first = reader.read_next(PATIENCE_MS).publish_timestamp()
+        reader.close()
+        self.unload()
+        return first + 1
+
     def awaited(self):
         return self.check(200, "GET", f"persistent/{self.topic}/stats").get("awaitedEntry", "")
 
@@ -100,12 +108,14 @@ class Stores(PlacesCase):
         store = self.enterContext(MemoryBucket())
         self.choose(store.policy())
         moved = self.fill()
+        search = f"persistent/{self.topic}/messageid/{self.time_inside()}"
         objects, store.objects = store.objects, {}
-        self.check(500, "GET", f"persistent/{self.topic}/messageid/1")
+        self.check(500, "GET", search)
         self.check(500, "GET", f"persistent/{self.topic}/ledger/{moved[0]}/entry/0")
         self.assertIn("neither a bookie nor tiered storage", self.awaited())
         store.objects = objects
-        self.assertEqual(self.check(200, "GET", f"persistent/{self.topic}/messageid/1")["ledgerId"], moved[0])
+        self.assertEqual(self.check(200, "GET", search)["ledgerId"], moved[0])
+        self.expect_messages(last=COUNT)
         self.assertEqual(self.awaited(), "")
 
     def test_a_replicator_waits_for_an_object_that_is_away(self):
@@ -137,12 +147,12 @@ class Stores(PlacesCase):
         store = self.enterContext(MemoryBucket())
         self.choose(store.policy())
         self.fill()
-        path = f"persistent/{self.topic}/subscription/s"
+        path, inside = f"persistent/{self.topic}/subscription/s", self.time_inside()
         self.check(204, "PUT", path)
         store.is_awake.clear()
         asked = len(store.signers)
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            reset = pool.submit(self.admin, "POST", f"{path}/resetcursor/1")
+            reset = pool.submit(self.admin, "POST", f"{path}/resetcursor/{inside}")
             self.wait("the store is not asked", lambda: len(store.signers) > asked)
             self.unload()
             self.assertGreaterEqual(reset.result()[0], 400)
@@ -189,6 +199,7 @@ class Guarded(PlacesCase):
         self.wait("the entry does not count", lambda: self.is_accepted(store.policy()))
         self.choose({**store.policy(), "s3ManagedLedgerOffloadCredentialSecret": None}, 403)
         self.fill()
+        inside = self.time_inside()
         self.permit(f"other={store.url}/bucket")
         self.wait("the entry still counts", lambda: not self.is_accepted(store.policy()))
         self.assertEqual(self.server.end(signal.SIGTERM), 0)
@@ -198,7 +209,7 @@ class Guarded(PlacesCase):
         self.expect_messages(last=COUNT)
         self.check(204, "DELETE", f"namespaces/{self.space}/removeOffloadPolicies")
         self.unload()
-        self.check(500, "GET", f"persistent/{self.topic}/messageid/1")
+        self.check(500, "GET", f"persistent/{self.topic}/messageid/{inside}")
         self.assertEqual(set(store.signers), {"own", "anonymous"})
 
 

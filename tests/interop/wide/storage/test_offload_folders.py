@@ -24,13 +24,14 @@ class Folders(PlacesCase):
         share, policy = self.folder()
         self.choose(policy)
         self.fill()
+        search = f"persistent/{self.topic}/messageid/{self.time_inside()}"
         share.rename(share.with_name("away"))
         share.mkdir()
         (share / ".objects").write_text("the id of another share\n")
         self.topic += "2"
         self.publish(COUNT)
         self.offload()
-        self.assertEqual(self.admin("GET", f"persistent/{self.topic[:-1]}/messageid/1")[0], 500)
+        self.assertEqual(self.admin("GET", search)[0], 500)
         self.assertEqual(os.listdir(share), [".objects"])
         shutil.rmtree(share)
         share.with_name("away").rename(share)
