@@ -237,6 +237,26 @@ Test(offload_costs, a_damaged_fine_index_is_ignored) {
     end();
 }
 
+static void on_checked(struct ledger_read *read, rt_err err) {
+    ledger_read_fini(read);
+    cr_expect_eq(err, RT_ECORRUPT);
+    the.is_done = true;
+}
+
+static void check_start(struct rt_task *task) {
+    (void)task;
+    the.read = (struct ledger_read){.first = the.entries - 1, .count_max = 1};
+    the.opens->source->kind->check(the.opens->source, &the.read, on_checked);
+}
+
+Test(offload_costs, the_check_of_a_small_ledger_sees_damage_at_its_start) {
+    begin((struct scene){1, 3 * MIB, 16 * KIB, 8 * MIB, FINE});
+    the.objects.items->data.data[OFFLOAD_BLOCK_HEADER_SIZE + OFFLOAD_ENTRY_HEADER_SIZE - 1]++;
+    turn(check_start);
+    cr_expect(the.is_done);
+    end();
+}
+
 Test(offload_costs, a_reader_that_stays_away_leaves_its_share_to_others) {
     begin((struct scene){2, 16 * MIB, 16 * KIB, 8 * MIB, FINE});
     const struct offload_cache *cache = &the.context.offload->cache;

@@ -254,10 +254,10 @@ static void reading_run(struct reading *self) {
 static void reading_start(struct rt_task *task) {
     struct reading *self = rt_container_of(task, struct reading, task);
     int64_t first = self->read->first;
-    self->at.entry = first;
+    if (!self->at.offset) self->at.entry = first;  // a check has chosen its place
     if (first > self->tiered->index.ledger.last_entry)
         return corrupt(self, "the index has fewer entries than the topic");
-    self->at = place_find(self->tiered, first);
+    if (!self->at.offset) self->at = place_find(self->tiered, first);
     reading_run(self);
 }
 
@@ -315,9 +315,9 @@ void offload_tiered_cancel_reads(struct managed_source *source) {
         offload_range_cancel(&rt_container_of(node, struct reading, link)->range);
 }
 
-// CHECKING THE LAST ENTRY. Without a fine index, the way to it may be 64 MiB long. If it is long,
-// only the end of the object is read. The entry ends there, too, so its header is the one with its
-// id and the right size.
+// CHECKING THE LAST ENTRY. The way to it begins at the start of its block, or else of its row. If
+// it is long, only the end of the object is read. The entry ends there, too, so its header is the
+// one with its id and the right size.
 enum { SHORT_CHUNKS = 4 };  // a way that is read as a whole, since it shows any damage on it
 
 static bool last_is_there(const struct reading *self) {
@@ -339,6 +339,7 @@ static bool last_is_there(const struct reading *self) {
 static void on_tail(struct offload_range *range, rt_err err) {
     struct reading *self = rt_container_of(range, struct reading, range);
     if (err || last_is_there(self)) return reading_end(self, err);
+    self->at.offset = 0;
     reading_start(&self->task);  // it is larger than the tail, or damaged
 }
 
@@ -347,10 +348,15 @@ void offload_tiered_check(struct managed_source *source, struct ledger_read *rea
     struct reading *self = reading_new(source, read, done);
     struct offload_object *object = &self->tiered->object;
     size_t size = object->size < object->chunk_size ? (size_t)object->size : object->chunk_size;
-    bool is_last = read->first == self->tiered->index.ledger.last_entry;
-    if (!is_last || self->tiered->is_canceled ||
-        place_find(self->tiered, read->first).offset + SHORT_CHUNKS * size >= object->size)
+    const struct offload_index *index = &self->tiered->index;
+    const struct offload_fine_index *fine = &self->tiered->fine;
+    if (read->first != index->ledger.last_entry || self->tiered->is_canceled)
         return reading_start_later(self);
+    const struct offload_block *block = &index->blocks[index->block_count - 1];
+    self->at = (struct offload_place){block->first_entry, block->offset + index->block_header_size};
+    if (object->size - self->at.offset > SHORT_CHUNKS * size && fine->row_count)
+        self->at = fine->rows[fine->row_count - 1].extent.begin;
+    if (object->size - self->at.offset <= SHORT_CHUNKS * size) return reading_start_later(self);
     self->at = (struct offload_place){read->first, object->size - size};
     self->range = (struct offload_range){
         .object = object, .offset = object->size - size, .size = size, .done = on_tail};
