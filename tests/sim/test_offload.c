@@ -418,6 +418,25 @@ Test(offload, a_long_block_is_not_read_to_check_its_last_entry) {
     end();
 }
 
+Test(offload, readers_in_many_ledgers_of_a_topic_fetch_each_once) {
+    enum { READERS = 12 };
+    struct running running;
+    uint64_t gone;
+    begin();
+    for (unsigned i = ENTRIES; i <= READERS * PER_LEDGER; i++)
+        cr_assert_eq(user_append(&user, 1), 0);
+    cr_assert(run(&running));
+    cr_assert_eq(offloaded(), READERS);
+    reopen();
+    uint64_t before = objects.calls;
+    for (unsigned step = 1; step <= PER_LEDGER; step++) {
+        for (unsigned i = 0; i < READERS; i++)
+            cr_assert_eq(user_read(&user, i * PER_LEDGER + step, &gone), RT_OK);
+    }
+    cr_expect_eq(objects.calls - before, 2 * READERS, "%d requests", (int)(objects.calls - before));
+    end();
+}
+
 Test(offload, objects_are_deleted_when_the_store_is_back_after_their_topic_was_closed) {
     offload_all();
     objects.refusal = RT_EUNREACHABLE;

@@ -2,6 +2,8 @@
 #include "broker/storage/log/managed_internal.h"
 
 enum { HANDLES_IDLE_MAX = 8 };
+// The read-ahead of a ledger ends with its handle, so more of those stay while they are in use.
+enum { HANDLES_AHEAD_MAX = 128, AHEAD_IDLE_MS = 30000 };
 
 static void handle_free(struct managed_handle *handle) {
     handle->owner->handle_count--;
@@ -14,7 +16,9 @@ static void handles_limit(struct managed_ledger *ledger) {
     rt_list_each_safe (node, &ledger->handles) {
         struct managed_handle *handle = rt_container_of(node, struct managed_handle, link);
         if (ledger->handle_count <= HANDLES_IDLE_MAX) return;
-        if (!handle->users) handle_free(handle);
+        bool stays = handle->kind->read_ahead && ledger->handle_count <= HANDLES_AHEAD_MAX &&
+                     managed_now_ms(ledger) - handle->used_ms < AHEAD_IDLE_MS;
+        if (!handle->users && !stays) handle_free(handle);
     }
 }
 
@@ -32,6 +36,7 @@ void managed_handle_release(struct managed_handle *handle) {
     struct managed_ledger *ledger = handle->owner;
     if (--handle->users) return;
     if (handle->is_gone) return handle_free(handle);
+    if (handle->kind->read_ahead) handle->used_ms = managed_now_ms(ledger);
     rt_list_remove(&handle->link);
     rt_list_push_back(&ledger->handles, &handle->link);
     handles_limit(ledger);

@@ -313,6 +313,7 @@ static void source_open_failed(struct managed_read *read, int64_t id, rt_err err
 }
 
 static void read_ahead(struct managed_handle *handle, size_t bytes) {
+    handle->used_ms = managed_now_ms(handle->owner);
     handle->kind->read_ahead(handle->source, bytes);
     next_read_ahead(handle);
 }
