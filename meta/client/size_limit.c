@@ -5,8 +5,9 @@
 #include "runtime/log.h"
 
 enum {
-    ANNOUNCED_MIN = 1024,     // the lowest jute.maxbuffer of geminga meta
-    SUSPECT_SIZE_MIN = 4096,  // no working ZooKeeper has a lower limit
+    ANNOUNCED_MIN = 1024,  // the lowest jute.maxbuffer of geminga meta
+    // A server that restarts again and again must not look like one with a tiny limit.
+    SUSPECT_SIZE_MIN = 512 << 10,
     STRIKES_MAX = 3,
     PAUSE_S_MIN = 60,
     PAUSE_S_MAX = 24 * 3600

@@ -3,8 +3,8 @@
 // A server closes the connection on a request above its jute.maxbuffer, which also breaks all other
 // requests in flight. So the client refuses such a request itself. geminga meta announces its limit
 // in the handshake. With Apache ZooKeeper the client infers it: after three connections that the
-// server has closed on a large request, it refuses requests of about that size for a minute. Then
-// it lets one pass, and doubles the pause if that one fails, too.
+// server has closed on a request above 512 KiB, it refuses requests of about that size for a
+// minute. Then it lets one pass, and doubles the pause if that one fails, too.
 //
 // Loop: that of the client.
 #ifndef GEMINGA_META_CLIENT_SIZE_LIMIT_H

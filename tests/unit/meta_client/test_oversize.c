@@ -66,7 +66,7 @@ static struct {
     size_t size;       // of the next write
     size_t stored;     // size of a write that the server has carried out without a reply
     size_t known_max;  // meta_records_size_max() after the last write
-    unsigned hang_ups;
+    unsigned hang_ups, hang_ups_max;  // 0: no maximum
     bool stores, is_done;  // `stores`: the server carries out the writes on which it hangs up
     rt_err err;
 } w;
@@ -76,7 +76,8 @@ static const uint8_t zeros[2 << 20];
 // Closes the connection on a request above its limit, as ZooKeeper does.
 static void serve(struct fake_conn *conn, const struct proto_zk_request *request) {
     const struct proto_zk_op *op = &request->op;
-    if (op->opcode == PROTO_ZK_OP_SET_DATA && op->set_data.data.size > w.limit) {
+    if (op->opcode == PROTO_ZK_OP_SET_DATA && op->set_data.data.size > w.limit &&
+        (!w.hang_ups_max || w.hang_ups < w.hang_ups_max)) {
         w.hang_ups++;
         if (w.stores) w.stored = op->set_data.data.size;
         return fake_conn_hang_up(conn);
@@ -156,16 +157,16 @@ Test(meta_client_oversize, an_announced_limit_costs_no_connection) {
 }
 
 Test(meta_client_oversize, an_inferred_limit_spares_later_writes_and_ends_by_itself) {
-    writes_open(SERVER_LIMIT, false);
-    cr_assert_eq(written(SERVER_LIMIT + 200), RT_ETOOBIG);
-    cr_assert_eq(written(SERVER_LIMIT + 100), RT_ETOOBIG);
+    writes_open(PROTO_ZK_FRAME_SIZE_MAX, false);
+    cr_assert_eq(written(PROTO_ZK_FRAME_SIZE_MAX + 200), RT_ETOOBIG);
+    cr_assert_eq(written(PROTO_ZK_FRAME_SIZE_MAX + 100), RT_ETOOBIG);
     cr_assert_eq(written(w.known_max), RT_OK);
     cr_assert_eq(w.hang_ups, 3);
     stage_run(&w.stage, 60000);
-    cr_assert_eq(written(SERVER_LIMIT + 200), RT_ETOOBIG);
+    cr_assert_eq(written(PROTO_ZK_FRAME_SIZE_MAX + 200), RT_ETOOBIG);
     cr_assert_eq(w.hang_ups, 4);
     stage_run(&w.stage, 60000);  // the second pause is twice as long
-    cr_assert_eq(written(SERVER_LIMIT + 200), RT_ETOOBIG);
+    cr_assert_eq(written(PROTO_ZK_FRAME_SIZE_MAX + 200), RT_ETOOBIG);
     cr_assert_eq(w.hang_ups, 4);
     w.limit = sizeof(zeros);
     stage_run(&w.stage, 60000);
@@ -174,10 +175,19 @@ Test(meta_client_oversize, an_inferred_limit_spares_later_writes_and_ends_by_its
 }
 
 Test(meta_client_oversize, a_write_that_was_carried_out_is_not_reported_as_too_big) {
-    writes_open(SERVER_LIMIT, false);
+    writes_open(PROTO_ZK_FRAME_SIZE_MAX, false);
     w.stores = true;
     cr_assert_eq(written(sizeof(zeros)), RT_OK);
     cr_assert_eq(w.op.version, VERSION + 1);
+    writes_close();
+}
+
+Test(meta_client_oversize, resets_during_a_small_write_are_no_evidence_of_a_limit) {
+    writes_open(0, false);
+    w.hang_ups_max = 4;
+    cr_assert_eq(written(5000), RT_OK);
+    cr_assert_eq(w.hang_ups, 4);
+    cr_assert_gt(w.known_max, PROTO_ZK_FRAME_SIZE_MAX);
     writes_close();
 }
 
