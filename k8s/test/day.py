@@ -46,6 +46,7 @@ FORMER_TOPICS = 10
 OUTAGE_S = 70  # longer than a ledger stays open (values/day.yaml)
 MOST_BROKERS = 5
 TRAFFIC_MIN = 5  # messages a second; a broker's own topics have fewer
+COUNTING_S = 3  # between two counts of a journal, which take much processor time
 REST_S = 100  # ledgers are closed, trimmed and collected
 LOST_NODE = "3"
 PLANNED_PAUSE_S = 15
@@ -100,13 +101,22 @@ def check_flow() -> None:
             wait_for_number(route, event, lane, number)
 
 
+def wait_until_read(route: str, reader: str) -> None:
+    """A backlog grows with the length of the day, so only a reader that gets no further runs out of time."""
+    while unread := count(route, reader).lost:
+        time.sleep(COUNTING_S)
+        wait_until(f"{route} {reader} reads on, with {unread} messages left",
+                   lambda: count(route, reader).lost < unread)
+
+
 def read_everything() -> None:
     check_flow()  # so each lane ends with a confirmed message
     stop("publish")
     start("backlog")
     try:
-        wait_until("all is read",
-                   lambda: not any(count(route, reader).lost for route in routes() for reader in READERS))
+        for route in routes():
+            for reader in READERS:
+                wait_until_read(route, reader)
         stop(*READERS)
     finally:
         faulty = report_counts()
