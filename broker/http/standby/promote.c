@@ -7,8 +7,8 @@
 #include "broker/service/definitions/definitions.h"
 
 enum { ENDS_TRIES = 10, ALONE_TRIES = 20, PAUSE_MS = 50 };
-// The next visit of a broker may come only after its wait for the other cluster.
-enum { SURE_MS = STANDBY_PATIENCE_MS + 2000, SURE_PAUSE_MS = 200 };
+// A broker may wait for the other cluster in its present visit, and does so again in the next one.
+enum { SURE_MS = 2 * STANDBY_PATIENCE_MS + 2000, SURE_PAUSE_MS = 200 };
 enum { APPLY_TRIES = 100, APPLY_PAUSE_MS = 20 };
 // An active cluster that goes on without its standby gets ahead of all beats that it may have lost.
 #define BEAT_LEAP (UINT64_C(1) << 30)
