@@ -49,7 +49,7 @@ static void expect_at(int64_t offset, unsigned number) {
     snprintf(wanted, sizeof(wanted), "%lld:%u", (long long)offset, number);
     const char *got = reading_from(offset);
     size_t size = strcspn(got, " ");
-    cr_expect(size == strlen(wanted) && !strncmp(got, wanted, size), "%s: %s", wanted, got);
+    cr_expect(size == strlen(wanted) && strncmp(got, wanted, size) == 0, "%s: %s", wanted, got);
 }
 
 static unsigned summaries_count(void) {
