@@ -159,7 +159,7 @@ static void read_start(struct rt_task *task) {
     the.source->kind->read(the.source, &the.read, on_read);
 }
 
-// Returns the entry behind those that were read.
+// Returns the entry behind the last one that was read.
 static int64_t entries_read(unsigned partition, int64_t first, unsigned count) {
     the.source = the.opens[partition].source;
     the.read = (struct ledger_read){.first = first, .count_max = count, .size_max = MIB};

@@ -18,7 +18,7 @@ static int spot_compare(const void *a, const void *b) {
     return (x->hash > y->hash) - (x->hash < y->hash);
 }
 
-// Returns how many of the spots are those of the first bundle.
+// Returns how many of the spots belong to the first bundle.
 static size_t cuts_find(const struct broker_load_spot *spots, size_t count, double least,
                         struct broker_load_stats *stats) {
     double most = stats->work / PART_OF_BUNDLE > least ? stats->work / PART_OF_BUNDLE : least;

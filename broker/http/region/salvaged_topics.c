@@ -304,7 +304,7 @@ static int64_t number_or(const json_t *object, const char *key, int64_t fallback
     return json_is_integer(value) ? json_integer_value(value) : fallback;
 }
 
-// Makes room for `more` ledgers behind those of the earlier parts. Returns false if these are
+// Makes room for `more` ledgers behind the earlier parts. Returns false if these are
 // invalid.
 static bool earlier_take(struct topic_call *self, const char *text, size_t more) {
     struct rt_arena *arena = self->call.arena;

@@ -29,7 +29,7 @@ struct managed_tiers managed_ledger_tiers(const struct managed_ledger *ledger) {
     return tiers;
 }
 
-// Looks at the spans of the last of these pages only, since those of a page are unpacked on demand.
+// Looks at the spans of only the last of these pages, since spans are unpacked on demand.
 static uint64_t offloaded_pages_end(const struct managed_ledger *ledger,
                                     const struct broker_page *page) {
     const struct broker_directory *directory = managed_ledger_directory(ledger);

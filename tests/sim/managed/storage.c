@@ -289,7 +289,7 @@ void ledger_close(struct ledger *ledger, struct ledger_op *op, ledger_op_done_fn
 
 static struct storage_record *record_of(const struct rt_buf *path);
 
-// Returns the ledgers of a topic's record, behind those of its pages.
+// Returns the ledgers of a topic: first from its pages, then from its record.
 static struct proto_ml_info ledgers_all(const struct storage_record *topic,
                                         struct rt_arena *arena) {
     struct broker_log_record record;
