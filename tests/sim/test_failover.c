@@ -29,6 +29,7 @@ struct server {
 static struct world world;
 static struct server servers[BROKERS];
 static const char *load_manager;  // flag of the brokers
+static bool moves_by_hand;        // the leader moves and splits no bundle by itself
 
 static void on_serving(struct broker_node *node) {
     (void)node;
@@ -40,9 +41,11 @@ static void on_failed(struct broker_node *node, rt_err err, const char *what) {
 }
 
 static void server_boot(struct rt_sim_program *program, struct rt_machine *machine) {
-    const char *const flags[] = {"--clusterName=c", "--metadataStoreUrl=m:2181", load_manager};
+    const char *const flags[] = {"--clusterName=c", "--metadataStoreUrl=m:2181", load_manager,
+                                 "--loadBalancerSheddingEnabled=false"};
     struct server *self = rt_container_of(program, struct server, program);
-    const struct rt_config_source source = {.argc = 3, .argv = (const char **)flags};
+    const struct rt_config_source source = {.argc = moves_by_hand ? 4 : 3,
+                                            .argv = (const char **)flags};
     struct rt_config_report report = {0};
     struct rt_why why = {{0}};
     self->config = (struct broker_config){0};
@@ -313,11 +316,15 @@ Test(sim_failover, with_the_extensible_load_manager_they_are_away_a_little_longe
     kill_each(EXTENSIBLE, 750);
 }
 
+// The moves fall between two sends. A send that meets a move is repeated after a pause.
 static void move_around(const char *manager) {
+    moves_by_hand = true;
     cluster_open(4, manager);
     struct rt_sim_node *node = mover_add(USED_BUNDLE);
-    for (unsigned i = 0; i < 2 * BROKERS; i++)
-        cr_expect_leq(move_ms(node, i % BROKERS), 2 * PACE_MS, "to x%u", i % BROKERS + 1);
+    for (unsigned i = 0; i < 2 * BROKERS; i++) {
+        const uint64_t ms = move_ms(node, i % BROKERS);
+        cr_expect_leq(ms, 2 * PACE_MS, "to x%u: %llu ms", i % BROKERS + 1, (unsigned long long)ms);
+    }
     cr_expect_eq(mover.moved, 2 * BROKERS);
     rt_sim_free(world.sim);
 }
