@@ -113,9 +113,11 @@ class OneBroker(unittest.TestCase):
                 with self.assertRaisesRegex(Refused, word):
                     self.client(protocol, "busy/space/a").send(Message(b""))
             kafka = self.client("kafka", "busy/space/a")
-            kafka.producer.produce("a", b"")
+            reports = []
+            kafka.producer.produce("a", b"", on_delivery=lambda error, _: reports.append(error))
             wait_until("Kafka's client is refused", lambda: "limit of connections" in self.server.whole_log())
-            self.assertEqual(kafka.producer.flush(0), 1)
+            self.assertGreaterEqual(kafka.producer.flush(0), 1)  # it counts the client's error events, too
+            self.assertEqual(reports, [])
             kafka.close()
             first.send(Message(b""))
             with CLIENTS["amqp"](self.server, "busy/space/a", ROOT) as operator:
