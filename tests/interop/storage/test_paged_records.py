@@ -64,7 +64,7 @@ class Topic:
     def write(self, *numbers):
         """Writes the record with these pages."""
         change = self.meta.transaction()
-        self.meta.ensure_path(folder_of(self.path) + "/x")  # keeps the folder from being swept
+        self.meta.create(folder_of(self.path) + "/x", makepath=True)  # keeps the folder from being swept
         for number in numbers:
             if not self.meta.exists(self.page(number)):
                 change.create(self.page(number), page_of(self.pages[number]))
