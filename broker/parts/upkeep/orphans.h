@@ -22,7 +22,7 @@
 // A record names what its pages name. A page that cannot be read keeps the ledger or the objects.
 //
 // A PAGE is deleted if two sweeps in a row find that the topic's record does not name it and never
-// can. It stands for the intent to delete its objects, so those that the topic lacks go first.
+// can. It is the intent to delete its objects, so the objects that the topic lacks go first.
 //
 // A SIDE LOG is deleted if two sweeps in a row find that no property of its topic has its id. That
 // property is stored before the log is created, and no id is used twice. Its ledgers follow as

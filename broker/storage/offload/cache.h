@@ -3,7 +3,7 @@
 // number of requests at a time, so reading old messages takes no memory from new ones.
 //
 // A KEEPER holds chunks that will be read soon, so that they are not evicted before. Keepers share
-// three quarters of the cache, and those that want more than there is get equal parts.
+// three quarters of the cache, and keepers that want more than there is get equal parts.
 //
 // Loop: that of the storage.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CACHE_H

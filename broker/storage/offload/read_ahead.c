@@ -81,7 +81,7 @@ static void idle_streams_stop(struct offload_cache *cache, uint64_t now_ns) {
 }
 
 // Where the share of the stream is small, so are its requests. But they are never smaller than
-// those that the reader would make without read-ahead.
+// the requests that the reader would make without read-ahead.
 static void window_fill(struct offload_stream *stream, size_t wanted) {
     struct offload_object *object = stream->keeper.object;
     uint64_t at = stream->last.end.offset, end = smaller(at + stream->window, object->size);

@@ -12,9 +12,8 @@
 #include "tests/sim/ledger/world.h"
 
 enum { CLUSTER_BROKERS = 2, CLUSTER_LOOPS = 2, CLUSTER_BOOKIES = 3, CLUSTER_TEXT_SIZE = 4096 };
-enum {
-    CLUSTER_BROKERS_MAX = 6
-};  // with those that a test starts itself; they get no HTTP requests
+// Includes the brokers that a test starts itself, which get no HTTP requests.
+enum { CLUSTER_BROKERS_MAX = 6 };
 
 struct cluster_broker {
     struct rt_sim_program program;

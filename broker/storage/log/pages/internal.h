@@ -66,7 +66,7 @@ const struct broker_table_line *managed_page_line(const struct managed_ledger *l
 struct rt_bytes managed_page_stored(const struct managed_ledger *ledger,
                                     const struct broker_page *page);
 void managed_page_fetches_cancel(struct managed_ledger *ledger);
-// Frees the pages in memory. spares_used: only those that were not used since the last call.
+// Frees the pages in memory. spares_used: only pages that were not used since the last call.
 void managed_page_cache_clear(struct managed_ledger *ledger, bool spares_used);
 
 // paging.c
