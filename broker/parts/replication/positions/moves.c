@@ -12,6 +12,7 @@
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/share_names.h"
 #include "broker/storage/log/cursor_numbers.h"
+#include "proto/pulsar/move_names.h"
 
 #define TARGET_PREFIX "geminga.movedTo."  // then a full name; the value is the time of a late move
 
@@ -43,6 +44,28 @@ void replication_move_note(struct broker_subscription *source, struct rt_bytes t
             : targets_count(source->cursor) < REPLICATION_TARGETS_MAX)
         managed_cursor_set_number(source->cursor, name, &now_ms);
     rt_buf_fini(&key);
+}
+
+// A consumer must not make brokers load the topics of other tenants.
+void moves_note_consumer(struct broker_consumer *consumer) {
+    struct broker_subscription *source = consumer->subscription;
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(&consumer->party.metadata));
+    struct proto_pulsar_property pair;
+    while (source->topic->settings.standby && broker_party_next(&r, &pair)) {
+        if (!rt_bytes_starts_with(pair.key, RT_BYTES_LITERAL(PROTO_PULSAR_MOVES_TO))) continue;
+        struct rt_buf full = {0};
+        struct broker_name target;
+        broker_name_complete(pair.value, &full);
+        if (!broker_name_parse(rt_buf_bytes(&full), &target) &&
+            rt_bytes_equal(target.tenant, source->topic->name.tenant))
+            replication_move_note(source, target.full);
+        rt_buf_fini(&full);
+    }
+}
+
+void moves_note_consumers(struct broker_subscription *source) {
+    rt_list_each (node, &source->consumers)
+        moves_note_consumer(rt_container_of(node, struct broker_consumer, link));
 }
 
 // The standby has the copies of all moves before `asked_ms`.
@@ -172,6 +195,7 @@ void held_ask(struct traveller *self) {
     self->held.next = (struct report_writer){0};
     self->held.asked_ms = now_ms_of(topic);
     self->held.wait.done = on_copies_arrived;
+    moves_note_consumers(self->subscription);  // so the answer forgets none of their targets
     targets_list(self->subscription, &targets);
     if (!wait_start(topic, &self->held.wait, rt_buf_bytes(&targets))) asked_write(self);
     rt_buf_fini(&targets);

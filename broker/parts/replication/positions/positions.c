@@ -480,6 +480,7 @@ static void positions_configure(struct broker_topic *topic) {
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (self->role == BROKER_STANDBY_FOLLOWS && traveller_find(at))
             traveller_find(at)->is_joined = false;
+        moves_note_consumers(at);
     }
     positions_tick_later(self);
 }
@@ -546,6 +547,7 @@ const struct broker_part_kind broker_part_positions = {
     .opened = positions_opened,
     .closes = positions_closes,
     .moved = positions_moved,
+    .welcomes = moves_note_consumer,
     .close = positions_close,
     .end = positions_end,
     .drains = positions_drains,

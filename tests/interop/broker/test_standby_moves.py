@@ -1,0 +1,113 @@
+"""Messages that consumers move to a topic whose replication stands still, and a promotion of the standby."""
+
+import contextlib
+import json
+import unittest
+import urllib.error
+
+import pulsar
+import websocket
+
+from tests.interop.support.amqp_wire import unique
+from tests.interop.support.listener_servers import ListenerStandalone
+from tests.interop.support.region_pair import PATIENCE_MS, QUIET
+from tests.interop.support.regions import STANDSTILL, introduce
+from tests.interop.support.servers import wait_until
+
+CONFIG = ["replicatedSubscriptionsSnapshotFrequencyMillis=100", "webSocketServiceEnabled=true"]
+
+
+class MovesTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.east, cls.west = cls.both = [cls.enterClassContext(ListenerStandalone(name, CONFIG))
+                                         for name in ("east", "west")]
+        introduce(cls.both)
+
+    def setUp(self):
+        self.space = f"public/{unique('n')}"
+        self.clients = {region: pulsar.Client(region.url, logger=QUIET) for region in self.both}
+        for region in self.both:
+            self.addCleanup(self.clients[region].close)
+            region.ask("PUT", f"namespaces/{self.space}", {"replication_clusters": ["east", "west"]})
+
+    def turn_on(self):
+        self.east.ask("POST", f"namespaces/{self.space}/standby/enable?to=east")
+
+    def publish(self, topic, body, region=None):
+        producer = self.clients[region or self.east].create_producer(f"{self.space}/{topic}", batching_enabled=False)
+        producer.send(body)
+        producer.close()
+
+    def subscribe(self, topic, name="s", region=None, **options):
+        return self.clients[region or self.east].subscribe(
+            f"persistent://{self.space}/{topic}", name, pulsar.ConsumerType.Shared,
+            initial_position=pulsar.InitialPosition.Earliest, **options)
+
+    def stop_replication(self, topic):
+        self.east.ask("PUT", f"persistent/{self.space}/{topic}")
+        self.east.ask("POST", f"persistent/{self.space}/{topic}/replicatorDispatchRate", STANDSTILL)
+        self.publish(topic, b"first")
+
+    def await_ack(self, region, topic, name):
+        def has_passed():
+            with contextlib.suppress(urllib.error.HTTPError, KeyError):
+                cursor = region.ask("GET", f"persistent/{self.space}/{topic}/internalStats")["cursors"][name]
+                return tuple(map(int, cursor["markDeletePosition"].split(":"))) >= (place.ledger_id(), place.entry_id())
+            return False
+        reader = self.clients[region].create_reader(f"{self.space}/{topic}", pulsar.MessageId.earliest)
+        place = reader.read_next(PATIENCE_MS).message_id()
+        reader.close()
+        wait_until(f"{name} has passed the message in {region.name}", has_passed)
+
+    def assert_promotion_keeps_it(self, topic="t"):
+        """Other subscriptions acknowledge after `s`, one after another, and the standby hears of each."""
+        self.await_ack(self.east, topic, "s")
+        for name in "one", "two", "three":
+            witness = self.subscribe(topic, name)
+            witness.acknowledge(witness.receive(PATIENCE_MS))
+            self.await_ack(self.west, topic, name)
+        self.west.ask("POST", f"namespaces/{self.space}/standby/promote?force=true")
+        self.publish(topic, b"later", self.west)
+        self.assertEqual(self.subscribe(topic, region=self.west).receive(PATIENCE_MS).data(), b"moved")
+
+    def test_a_dead_letter_of_a_websocket_consumer(self):
+        self.turn_on()
+        self.stop_replication("letters")
+        socket = websocket.create_connection(
+            f"ws://127.0.0.1:{self.east.http_port}/ws/v2/consumer/persistent/{self.space}/t/s?subscriptionType=Shared"
+            f"&negativeAckRedeliveryDelay=10&maxRedeliverCount=1&deadLetterTopic={self.space}/letters",
+            timeout=PATIENCE_MS / 1000)
+        self.addCleanup(socket.close)
+        self.publish("t", b"moved")
+        for _ in range(2):
+            message = json.loads(socket.recv())
+            socket.send(json.dumps({"type": "negativeAcknowledge", "messageId": message["messageId"]}))
+        self.assert_promotion_keeps_it()
+
+    def test_a_copy_of_a_consumer_that_has_named_its_targets_before_the_mode_was_on(self):
+        consumer = self.subscribe("t", properties={"geminga.movesTo": f"{self.space}/unused",
+                                                   "geminga.movesTo.retries": f"{self.space}/again"})
+        self.turn_on()
+        self.stop_replication("again")
+        self.publish("t", b"moved")
+        message = consumer.receive(PATIENCE_MS)
+        self.publish("again", message.data())
+        consumer.acknowledge(message)
+        consumer.close()
+        self.assert_promotion_keeps_it()
+
+    def test_wrong_targets_hold_no_position_up(self):
+        self.turn_on()
+        names = ["", "a/b", "x\0y", "other/tenant/t", "public/missing/t", "public/missing/t-partition-0",
+                 f"non-persistent://{self.space}/t", f"{self.space}/t", f"{self.space}/none-partition-3"]
+        consumer = self.subscribe("t", properties={f"geminga.movesTo.{i}": name for i, name in enumerate(names)})
+        self.publish("t", b"moved")
+        consumer.acknowledge(consumer.receive(PATIENCE_MS))
+        self.await_ack(self.west, "t", "s")
+        self.assertNotIn("other/tenant", str(self.east.ask("GET", f"persistent/{self.space}/t/internalStats")))
+        self.east.ask("POST", f"namespaces/{self.space}/standby/switch?to=west")
+
+
+if __name__ == "__main__":
+    unittest.main()
