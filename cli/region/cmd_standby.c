@@ -39,7 +39,8 @@ static void ends_print(struct region_run *run, json_t *state) {
             "A transaction can also have arrived in only some of its topics, which is not "
             "listed. Its rest goes to TOPIC-unsent when the former cluster returns.");
     if (broker_json_text_of(state, "objection")[0])
-        SAY(run, "Not all topics have answered. %s", broker_json_text_of(state, "objection"));
+        SAY(run, "Not all topics have answered, so some may still refuse producers. %s",
+            broker_json_text_of(state, "objection"));
 }
 
 static void state_print(struct region_run *run, json_t *state) {

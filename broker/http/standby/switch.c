@@ -5,6 +5,7 @@
 //   2. It stores that it drains. Producers are closed, and open transactions are aborted.
 //   3. It waits until messages, positions, definitions and sessions have arrived and were applied.
 //   4. It stores that the other cluster is active, in the next epoch, and tells it so.
+//   5. It waits until the topics there take producers.
 //
 // Turning the mode on is the same, except that the other cluster's producers go on all the time, so
 // that only the messages of this one are waited for. Subscriptions travel only once the mode is on,
@@ -79,8 +80,9 @@ static void outcome_reply(struct standby_job *job) {
     json_t *state = standby_state(job);
     if (self->drained_ns) field_int(state, "pauseMs", self->pause_ms);
     field_int(state, "abortedTransactions", self->aborted);
-    if (self->enables && self->base.objection)
-        field_text(state, "unprotected", rt_bytes_of(self->base.objection));
+    if (self->base.objection)
+        field_text(state, self->enables ? "unprotected" : "objection",
+                   rt_bytes_of(self->base.objection));
     standby_reply(job, state);
 }
 
@@ -112,11 +114,21 @@ static void arrival_ask(struct standby_job *job) {
     standby_check_peer(job, arrivals[at].check, on_arrival);
 }
 
+static void open_ask(struct standby_job *job);
+
+// The roles have changed, whatever the topics answer.
 static void on_open(struct standby_job *job) {
     struct switch_call *self = switch_of(job);
+    if (self->base.objection && !is_late(job))
+        return standby_pause(job, poll_ms(job, self->began_ns), open_ask);
     self->pause_ms = ms_since(job, self->drained_ns);
     if (self->enables) return arrival_ask(job);
     outcome_reply(job);
+}
+
+static void open_ask(struct standby_job *job) {
+    if (standby_is_active_here(job)) return standby_check(job, "open", on_open);
+    standby_await_open(job, on_open);
 }
 
 static void on_told(struct standby_job *job) {
@@ -128,8 +140,7 @@ static void on_told(struct standby_job *job) {
                               "%s is the active cluster here, but may not know it. %s. The brokers "
                               "keep trying; repeat the command to see the outcome",
                               self->to, job->trouble);
-    if (standby_is_active_here(job)) return on_open(job);
-    standby_await_open(job, on_open);
+    open_ask(job);
 }
 
 static void on_handed_over(struct standby_job *job) {

@@ -45,6 +45,57 @@ Test(sim_system, switches_end_although_their_checks_take_longer_than_a_beat) {
     script_check(checks_outlast_a_beat, WITHOUT_DEVICES, 0);
 }
 
+static struct {
+    struct rt_sim_check begin;
+    struct rt_sim_event end;
+    bool has_begun;
+} outage;
+
+static void outage_end(struct rt_sim_event *event, struct rt_sim *sim) {
+    (void)event;
+    rt_sim_heal_all(sim);
+}
+
+static void outage_begin(struct rt_sim_check *check, struct rt_sim *sim) {
+    (void)check;
+    if (outage.has_begun || !log_has_awaited()) return;
+    outage.has_begun = true;
+    for (unsigned i = 0; i < region_member_count(); i++) {
+        rt_sim_cut(sim, region_member(WEST, i), region_broker(WEST, 1));
+        rt_sim_reset_connections(sim, region_member(WEST, i), region_broker(WEST, 1));
+    }
+    outage.end = (struct rt_sim_event){outage_end, "repair"};
+    rt_sim_schedule(sim, &outage.end, SECONDS(20));
+}
+
+// West's second broker loses its metadata service at the moment at which east hands over.
+static void switch_with_outage(unsigned timeout_s) {
+    CHECK(takes_message(EAST));
+    log_await("the standby record has changed namespace=" SPACE " active=west");
+    outage.begin.check = outage_begin;
+    rt_sim_add_check(run.sim, &outage.begin);
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/switch?to=west&timeout=%u", timeout_s) == 200);
+}
+
+static void outage_ends_in_time(void) {
+    switch_with_outage(60);
+    CHECK(!rest_json("objection", NULL));
+    CHECK(takes_message(WEST));
+}
+
+static void outage_outlasts_the_timeout(void) {
+    switch_with_outage(3);
+    CHECK(rest_json("objection", NULL));
+    rest_insist(WEST, "POST", NULL, STANDBY_PATH "/switch?to=west");
+    CHECK(!rest_json("objection", NULL));
+    CHECK(takes_message(WEST));
+}
+
+Test(sim_system, switches_wait_for_a_broker_that_misses_the_record_or_say_so) {
+    script_check(outage_ends_in_time, 2, WITH(TWO_BROKERS));
+    script_check(outage_outlasts_the_timeout, 2, WITH(TWO_BROKERS));
+}
+
 // A consumer that asks for replication leaves such a subscription if it ends before it has joined.
 static void plain_namesake_in_the_standby(void) {
     subscribe(WEST, "namesake", "");
