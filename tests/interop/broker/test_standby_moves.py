@@ -108,6 +108,25 @@ class MovesTest(unittest.TestCase):
         self.assertNotIn("other/tenant", str(self.east.ask("GET", f"persistent/{self.space}/t/internalStats")))
         self.east.ask("POST", f"namespaces/{self.space}/standby/switch?to=west")
 
+    def refuse_twice(self, topic):
+        consumer = self.subscribe("t", negative_ack_redelivery_delay_ms=10,
+                                  dead_letter_policy=pulsar.ConsumerDeadLetterPolicy(1))
+        self.stop_replication(f"{topic}-s-DLQ")
+        self.publish("t", b"moved")
+        for _ in range(2):
+            consumer.negative_acknowledge(consumer.receive(PATIENCE_MS))
+
+    def test_a_dead_letter_of_apaches_library(self):
+        self.turn_on()
+        self.refuse_twice("t")
+        self.assert_promotion_keeps_it()
+
+    def test_a_dead_letter_of_apaches_library_from_a_partition(self):
+        self.turn_on()
+        self.east.ask("PUT", f"persistent/{self.space}/t/partitions", 1)
+        self.refuse_twice("t-partition-0")
+        self.assert_promotion_keeps_it("t-partition-0")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -6,12 +6,14 @@
 #include "broker/half_names.h"
 #include "broker/kafka_names.h"
 #include "broker/mirror_names.h"
+#include "broker/partitions.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/share_names.h"
 #include "broker/storage/log/cursor_numbers.h"
+#include "broker/topic/queue_topic.h"
 #include "proto/pulsar/move_names.h"
 
 #define TARGET_PREFIX "geminga.movedTo."  // then a full name; the value is the time of a late move
@@ -63,7 +65,29 @@ void moves_note_consumer(struct broker_consumer *consumer) {
     }
 }
 
+static void letters_note(struct broker_subscription *source, struct rt_bytes local) {
+    const struct broker_name *name = &source->topic->name;
+    struct rt_buf full = {0};
+    rt_buf_append(&full, RT_BYTES(name->full.data, name->full.size - name->local.size));
+    rt_buf_append(&full, local);
+    rt_buf_print(&full, "-%s-DLQ", source->name);
+    replication_move_note(source, rt_buf_bytes(&full));
+    rt_buf_fini(&full);
+}
+
+// Apache's libraries announce no target. They make a dead letter only of a redelivered message, and
+// by default name its topic after the partition or after the whole topic.
+void moves_note_redeliveries(struct broker_subscription *source) {
+    const struct broker_name *name = &source->topic->name;
+    if (!source->topic->settings.standby || broker_label_is_of_leases(rt_bytes_of(source->name)) ||
+        broker_subscription_is_queue(source) || broker_subscription_feeds_queue(source))
+        return;
+    letters_note(source, name->local);
+    if (name->partition >= 0) letters_note(source, broker_partitions_local(name));
+}
+
 void moves_note_consumers(struct broker_subscription *source) {
+    if (source->redeliveries) moves_note_redeliveries(source);
     rt_list_each (node, &source->consumers)
         moves_note_consumer(rt_container_of(node, struct broker_consumer, link));
 }

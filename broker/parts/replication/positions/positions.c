@@ -128,6 +128,15 @@ static void positions_departs(struct broker_part *part, struct broker_consumer *
     if (positions_lead(part->topic)) broker_subscription_note_consumed(consumer->subscription);
 }
 
+// NOLINTBEGIN(readability-non-const-parameter): the table of parts gives the type
+static void positions_attempts(struct broker_part *part, struct broker_consumer *consumer,
+                               uint64_t ordinal, uint32_t *count) {
+    (void)part;
+    (void)ordinal;
+    if (*count) moves_note_redeliveries(consumer->subscription);
+}
+// NOLINTEND(readability-non-const-parameter)
+
 void replication_note_swept(struct broker_subscription *subscription, uint64_t done) {
     struct traveller *traveller = traveller_find(subscription);
     if (traveller && traveller->has_news && traveller->done == done)
@@ -558,4 +567,5 @@ const struct broker_part_kind broker_part_positions = {
     .stored = positions_stored,
     .departs = positions_departs,
     .frees = positions_frees,
+    .attempts = positions_attempts,
 };

@@ -191,7 +191,8 @@ void reporter_name_all(const struct broker_topic *topic, struct report_writer *r
 
 // moves.c
 void moves_note_consumer(struct broker_consumer *consumer);  // the targets that it names
-void moves_note_consumers(struct broker_subscription *source);
+void moves_note_redeliveries(struct broker_subscription *source);
+void moves_note_consumers(struct broker_subscription *source);  // both, for all its consumers
 bool held_is_needed(const struct traveller *self);  // whether its news belong into `held.next`
 void held_ask(struct traveller *self);              // after news were added there
 void held_drop(struct traveller *self);
