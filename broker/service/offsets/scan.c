@@ -6,6 +6,7 @@
 #include "broker/forms/entry_facts.h"
 #include "broker/forms/records.h"
 #include "broker/parts/queues/filters/filter.h"
+#include "broker/service/offsets/copy_wait.h"
 #include "broker/service/resolve.h"
 #include "broker/service/rpc/remote.h"
 #include "broker/topic/property_inline.h"
@@ -36,6 +37,7 @@ struct broker_scan {
     struct broker_message message;
     struct rt_buf properties;
     bool is_open;
+    struct broker_copy_wait room;  // `bytes` above 0: the next entry lacks it
 
     struct broker_scan_read read;  // `done` NULL: none is under way
     size_t read_bytes;
@@ -93,7 +95,7 @@ static void entry_forget(struct broker_scan *self) {
 
 static void entries_drop(struct broker_scan *self) {
     broker_polled_reset(&self->polled, self->offset);
-    self->used = 0;
+    self->used = self->room.bytes = 0;
     self->is_open = false;
 }
 
@@ -119,6 +121,16 @@ static void entry_open(struct broker_scan *self, const struct broker_polled_entr
     self->message.producer_name = RT_BYTES(NULL, 0);
     self->message.broker_time_ms = broker_entry_time(&messages->parts, 0);
     self->is_open = true;
+}
+
+// The caller copies the messages. What another broker has sent is not shared, and has found room.
+static bool entry_admit(struct broker_scan *self) {
+    const size_t expanded = self->messages.plain.size + self->messages.converted.size;
+    const size_t shared = self->local.poll ? self->polled.bytes : 0;
+    const size_t bytes = expanded > shared ? expanded : shared;
+    self->room.bytes = broker_copy_has_room(budget_of(self), bytes) ? 0 : bytes;
+    if (self->room.bytes) entry_forget(self);
+    return !self->room.bytes;
 }
 
 static void property_add(struct broker_scan *self, struct proto_pulsar_property property) {
@@ -176,6 +188,7 @@ const struct broker_message *broker_scan_peek(struct broker_scan *scan,
         *work -= MESSAGE_WORK;
         if (!scan->is_open) {
             entry_open(scan, entry);
+            if (!entry_admit(scan)) return NULL;
             *work -= (int64_t)((entry->bytes.size + scan->messages.plain.size) / BYTES_PER_STEP);
         }
         const struct broker_entry_message *item = item_find(scan, entry);
@@ -192,6 +205,10 @@ const struct broker_message *broker_scan_peek(struct broker_scan *scan,
     if (scan->offset < scan->polled.end) scan->offset = scan->polled.end;
     entries_drop(scan);
     return NULL;
+}
+
+bool broker_scan_lacks_memory(const struct broker_scan *scan) {
+    return scan->room.bytes;
 }
 
 void broker_scan_pass(struct broker_scan *scan) {
@@ -282,9 +299,10 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
     struct broker_scan *self = rt_container_of(call, struct broker_scan, call);
     struct broker_owner_result result = {.polled = {.begin = self->offset, .end = self->offset}};
     struct rt_slice answer = {0};
-    if (!refusal)
+    const bool is_taken = !refusal && broker_copy_has_room(budget_of(self), bytes.size);
+    if (is_taken)
         answer = rt_slice_copy(rt_loop_slabs(self->service->loop), budget_of(self), bytes);
-    if (refusal || !broker_owner_result_decode(answer, self->offset, &result))
+    if (!is_taken || !broker_owner_result_decode(answer, self->offset, &result))
         result.outcome = BROKER_OFFSETS_NOT_HERE;
     rt_slice_drop(&answer);
     call->place = refusal ? BROKER_MACHINE_ANYWHERE : call->found;
@@ -297,18 +315,25 @@ static void on_timer(struct rt_timer *timer) {
     read_ahead_drop(self);
 }
 
+static void on_room(struct broker_copy_wait *room, bool has_room) {
+    struct broker_scan *self = rt_container_of(room, struct broker_scan, room);
+    if (!has_room) read_ahead_drop(self);
+    read_end(self, BROKER_OFFSETS_OK);
+}
+
 void broker_scan_read(struct broker_scan *scan, const struct broker_scan_read *read) {
     const uint64_t now_ns = rt_loop_now(scan->service->loop);
     assert(!scan->read.done && read->bytes_max);
+    scan->read = *read;
+    rt_timer_cancel(&scan->timer);
+    if (scan->room.bytes) return broker_copy_wait_start(&scan->room, scan->service->loop);
     entries_drop(scan);
     entry_forget(scan);
     if (rt_budget_is_scarce(budget_of(scan))) scan->read_bytes = FIRST_READ_BYTES;
-    scan->read = *read;
     scan->failures = 0;
     scan->wait_end_ns = now_ns + read->wait_ms * RT_NS_PER_MS;
     scan->patience_end_ns = now_ns + BROKER_OWNER_PATIENCE_MS * RT_NS_PER_MS;
     if (scan->patience_end_ns < scan->wait_end_ns) scan->patience_end_ns = scan->wait_end_ns;
-    rt_timer_cancel(&scan->timer);
     attempt_start(scan, 0);
 }
 
@@ -339,6 +364,7 @@ struct broker_scan *broker_scan_open(struct broker_service *service,
     self->account = rt_account_get(rt_loop_machine(service->loop), name->tenant);
     self->read_bytes = FIRST_READ_BYTES;
     self->local.round.done = on_polled;
+    self->room = (struct broker_copy_wait){.account = self->account, .done = on_room};
     self->call = (struct broker_remote_call){.topic = self->name.full, .done = on_answer};
     rt_timer_init(&self->timer, service->loop, on_timer, "service.scan");
     broker_service_ref(service);
@@ -349,6 +375,7 @@ void broker_scan_close(struct broker_scan *scan) {
     if (!scan) return;
     scan->is_closed = true;
     rt_timer_cancel(&scan->timer);
+    broker_copy_wait_cancel(&scan->room);
     broker_remote_call_abandon(&scan->call);
     read_ahead_drop(scan);
     if (scan->is_polling) return broker_poll_hurry(scan->local.poll);

@@ -42,6 +42,8 @@ struct broker_offset_bounds broker_scan_bounds(const struct broker_scan *scan);
 // `*work`, from which it subtracts steps of a few nanoseconds, is not above 0.
 const struct broker_message *broker_scan_peek(struct broker_scan *scan,
                                               struct filter_expression *filter, int64_t *work);
+// Whether it has returned NULL since a copy would not fit into memory. A read then waits for that.
+bool broker_scan_lacks_memory(const struct broker_scan *scan);
 void broker_scan_pass(struct broker_scan *scan);  // the message that was returned last
 // The caller does not go on at once. Gives memory back, all of it if that is scarce.
 void broker_scan_rest(struct broker_scan *scan);

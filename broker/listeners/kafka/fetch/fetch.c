@@ -17,12 +17,26 @@ static struct kafka_session_partition *unbound_of(struct rt_list *node) {
 
 // WAITING FOR RECORDS
 
+static void on_room(struct broker_copy_wait *room, bool has_room) {
+    struct kafka_session *session = rt_container_of(room, struct kafka_session, room);
+    struct kafka_request *request = session->request;
+    kafka_fetch_response_fill(request, session, kafka_fetch_is_full(request->body),
+                              has_room ? kafka_fetch_converted_max(request->conn) : 0);
+    kafka_request_answer(request);
+}
+
 static void on_polled(struct broker_poll_round *round) {
     struct kafka_session *session = rt_container_of(round, struct kafka_session, round);
-    struct kafka_request *request = session->request;
-    broker_principal_release(&request->conn->principal, round->bytes_min);
-    kafka_fetch_response_fill(request, session, kafka_fetch_is_full(request->body));
-    kafka_request_answer(request);
+    struct kafka_conn *conn = session->conn;
+    struct broker_copy_wait *room = &session->room;
+    broker_principal_release(&conn->principal, round->bytes_min);
+    if (!kafka_conn_lacks_memory(conn)) return on_room(room, true);
+    *room = (struct broker_copy_wait){.account = broker_principal_account(&conn->principal),
+                                      .bytes = kafka_fetch_bytes_to_copy(session),
+                                      .done = on_room};
+    if (broker_copy_has_room(rt_flight_budget(conn->server->loop, room->account), room->bytes))
+        return on_room(room, true);
+    broker_copy_wait_start(room, conn->server->loop);
 }
 
 static void fetch_hurry(struct kafka_request *request) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/expansion_limit.h"
+#include "broker/forms/entry_facts.h"
 #include "broker/forms/to_kafka.h"
 #include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/fetch/targets.h"
@@ -227,6 +228,24 @@ static void topics_fill(struct filling *self, const struct candidate *candidates
     }
 }
 
+static size_t bytes_to_copy(const struct broker_polled *polled) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < polled->count; i++) {
+        struct broker_entry_facts facts;
+        const rt_err err = broker_entry_facts(rt_slice_bytes(polled->entries[i].bytes), &facts);
+        if (err || !facts.needs_conversion) return polled->bytes;  // it is in Pulsar's form
+        if (facts.parts.payload.size < SHARED_BYTES_MIN) bytes += facts.parts.payload.size;
+    }
+    return bytes;
+}
+
+size_t kafka_fetch_bytes_to_copy(const struct kafka_session *session) {
+    size_t bytes = 0;
+    rt_list_each (node, &session->round.news)
+        bytes += bytes_to_copy(&news_partition(node)->item->polled);
+    return bytes;
+}
+
 size_t kafka_fetch_converted_max(struct kafka_conn *conn) {
     struct rt_account *account = broker_principal_account(&conn->principal);
     bool is_busy = rt_account_contends(account, conn->server->loop, RT_RESOURCE_LOOPS) ||
@@ -235,13 +254,13 @@ size_t kafka_fetch_converted_max(struct kafka_conn *conn) {
 }
 
 void kafka_fetch_response_fill(struct kafka_request *request, struct kafka_session *session,
-                               bool is_full) {
+                               bool is_full, size_t converted_max) {
     struct proto_kafka_fetch_response *response = request->response;
     struct kafka_fetches *fetches = request->server->states[KAFKA_FETCH];
     struct filling filling = {.request = request,
                               .session = session,
                               .scratch = &fetches->scratch,
-                              .converted_max = kafka_fetch_converted_max(request->conn)};
+                              .converted_max = converted_max};
     fetches->scratch.pulsar_plain_max = broker_expansion_max(request->server->loop);
     struct rt_buf candidates = {0};
     failed_unbind(session);

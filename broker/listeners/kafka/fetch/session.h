@@ -8,6 +8,7 @@
 
 #include "broker/forms/form.h"
 #include "broker/listeners/kafka/core/request.h"
+#include "broker/service/offsets/copy_wait.h"
 #include "broker/service/offsets/poll.h"
 #include "proto/kafka/fetch.h"
 #include "runtime/hash.h"
@@ -77,6 +78,7 @@ struct kafka_session {
     struct broker_poll *poll;
     struct broker_poll_round round;
     struct kafka_request *request;  // of the round
+    struct broker_copy_wait room;   // for its response
 };
 
 // Whether the request names all of its partitions.

@@ -119,7 +119,8 @@ static void more_read(struct pull *self) {
         now_ns < self->wait_end_ns ? (self->wait_end_ns - now_ns) / RT_NS_PER_MS : 0;
     const int64_t offset = broker_scan_offset(scan);
     const bool is_at_end = self->has_read && offset >= broker_scan_bounds(scan).stable;
-    const bool has_advanced = offset > self->first, is_stuck = self->has_read && !has_advanced;
+    const bool has_advanced = offset > self->first;
+    const bool is_stuck = self->has_read && !has_advanced && !broker_scan_lacks_memory(scan);
     if (self->work <= 0 || (!wait_ms && (is_at_end || is_stuck)))
         return pull_end(self,
                         is_at_end && !has_advanced ? PROTO_ROCKETMQ_NO_MESSAGES

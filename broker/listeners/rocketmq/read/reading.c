@@ -110,6 +110,7 @@ static void on_read(void *context, enum broker_offset_outcome outcome) {
     const int64_t offset = broker_scan_offset(self->scan);
     if (offset > self->wanted || (!stored && offset >= bounds.stable))
         return search_from(self, offset);
+    if (broker_scan_lacks_memory(self->scan)) return wanted_read(self);
     if (!stored) return search_end(self, broker_offset_refusal(BROKER_OFFSETS_UNREADABLE));
     if (!message_take(self, stored)) return search_end(self, &ambiguous);
     if (self->found && self->finding->id.size) return search_end(self, NULL);
