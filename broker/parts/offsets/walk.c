@@ -333,8 +333,8 @@ static void read_start(struct broker_walk_read *step, uint64_t last, size_t size
     if (!probe && !walk->suspects_damage) {
         step->read.size_max = skips ? SKIP_BYTES : size_max;
         step->read.count_max = count_estimate(walk, step->read.size_max, left);
-        step->read.is_shared = walk->is_shared;
     }
+    step->read.is_shared = walk->is_shared && !walk->suspects_damage;
     if (walk->place.compacted_ledger == IN_LOG && (probe || skips))
         step->read.suffices = probe ? probe_suffices : count_suffices;
     bool is_started = broker_walk_place_read(walk->topic, &walk->place, &step->read,

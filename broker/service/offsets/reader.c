@@ -232,7 +232,7 @@ static enum broker_reader_state step_prepare(struct broker_reader *base) {
         chunks_forget(self);
         self->must_seek = base->is_blocked = false;
     }
-    broker_offset_walk_note_end(&self->walk);  // readers share their reads, but not their searches
+    broker_offset_walk_note_end(&self->walk);
     base->has_memory = self->chunks && self->chunks->charge.bytes;
     base->next = self->chunks && !base->has_memory ? 1 : next_ordinal(self);  // 1 is not at hand
     return range_check(self);

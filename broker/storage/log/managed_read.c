@@ -18,6 +18,11 @@ static struct managed_read *read_of(struct rt_list *node) {
     return rt_container_of(node, struct managed_read, link);
 }
 
+// A search for one entry shares just that.
+static bool reads_ahead(const struct managed_read *read) {
+    return read->is_shared && (!read->suffices || read->count_max > 1);
+}
+
 static void read_finish(struct rt_task *task) {
     struct managed_read *read = rt_container_of(task, struct managed_read, finish);
     read->done(read, managed_absence_judge(read, read->err));
@@ -245,7 +250,7 @@ static size_t entry_bytes_guess(const struct managed_read *read,
 static void coming_charge(struct managed_read *read, const struct proto_ml_ledger *item) {
     size_t entry = entry_bytes_guess(read, item), size = size_allowed(read);
     uint64_t count = broker_ledger_list_last(&read->ledger->ledger_list) - read->first + 1;
-    if (!read->is_shared && count > read->count_max) count = read->count_max;
+    if (!reads_ahead(read) && count > read->count_max) count = read->count_max;
     if (!size || (entry && count < size / entry)) size = count * entry;
     if (size < entry) size = entry;
     rt_charge_set(&read->charge, budget_of(read->ledger),
@@ -273,8 +278,8 @@ static void read_send(struct managed_read *read) {
     const struct proto_ml_ledger item = ledger_of(read);
     size_t size = size_allowed(read), entry = entry_bytes_guess(read, &item);
     coming_charge(read, &item);
-    if (read->is_shared && count < SHARED_COUNT) count = SHARED_COUNT;
-    if (read->is_shared) count = managed_read_cache_plan(read->ledger, read->first, count);
+    if (reads_ahead(read) && count < SHARED_COUNT) count = SHARED_COUNT;
+    if (reads_ahead(read)) count = managed_read_cache_plan(read->ledger, read->first, count);
     if (size && entry > size / BLIND_COUNT && count > size / entry)
         count = size > entry ? (unsigned)(size / entry) : 1;
     read->read = (struct ledger_read){.first = (int64_t)skipped,
@@ -542,6 +547,7 @@ static bool waits_for_other_read(struct managed_read *read) {
         struct managed_read *other = rt_container_of(node, struct managed_read, fetch);
         unsigned count =
             other->read.count_max > SHARED_COUNT ? other->read.count_max : SHARED_COUNT;
+        if (!reads_ahead(other)) count = 1;
         if (read->first < other->first || read->first - other->first >= count) continue;
         rt_list_push_back(&other->followers, &read->link);
         return true;

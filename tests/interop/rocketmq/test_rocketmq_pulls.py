@@ -298,6 +298,17 @@ class StoresTest(unittest.TestCase):
         reads = wait_until("the bookie has counted", lambda: server.metric("bookie_READ_BYTES") // len(large))
         self.assertEqual(reads, 1)
 
+    def test_pulls_that_seek_one_offset_share_their_reads(self):
+        server = self.enterContext(RocketStandalone(["numIOThreads=1"]))
+        wire, large = self.enterContext(Wire(server.rocketmq_port)), os.urandom(2 << 20)
+        for body in b"old", large:
+            wire.send("t", body).ok()
+        wait_until("the group is served", lambda: wire.pull("g", "t", 2).code == NONE)
+        pulls = [wire.start_pull("g", "t", 1) for _ in range(24)]
+        self.assertLessEqual({result_of(wire.answer(pull)) for pull in pulls}, {(0, 2), (AGAIN, 1)})
+        reads = wait_until("the bookie has counted", lambda: server.metric("bookie_READ_BYTES") // len(large))
+        self.assertLess(reads, 6)
+
     def test_the_brokers_time_replaces_that_of_a_producer_with_a_wrong_clock(self):
         server = self.enterContext(RocketStandalone())
         self.enterContext(Wire(server.rocketmq_port)).create("t").ok()
