@@ -246,8 +246,10 @@ static size_t entry_bytes_guess(const struct managed_read *read,
 
 // Charges the entries before they are asked for, so that readers who begin at the same time see
 // each other. Tiered storage has limits of its own, and its outage must not stop reads from the
-// bookies.
+// bookies. Searches do not wait for memory and keep no entries, so beyond the tenant's room their
+// charges would only take that of other tenants.
 static void coming_charge(struct managed_read *read, const struct proto_ml_ledger *item) {
+    if (!read->charge.bytes && !rt_budget_admits(budget_of(read->ledger), 0)) return;
     size_t entry = entry_bytes_guess(read, item), size = size_allowed(read);
     uint64_t count = broker_ledger_list_last(&read->ledger->ledger_list) - read->first + 1;
     if (!reads_ahead(read) && count > read->count_max) count = read->count_max;

@@ -15,7 +15,7 @@ from tests.interop.support.rocketmq_servers import RocketStandalone
 from tests.interop.support.rocketmq_wire import Wire
 from tests.interop.support.servers import START_TIMEOUT_S, free_ports, wait_until
 
-READERS, WAIT_MS, NONE, AGAIN = 40, 20_000, 19, 20
+READERS, WAIT_MS, NONE, AGAIN, AT_TIME = 40, 20_000, 19, 20, 29
 
 
 class SmallServer(RocketStandalone):
@@ -94,6 +94,15 @@ class LargeAnswersTest(unittest.TestCase):
 
     def test_fetches_of_a_compressed_message_take_turns(self):
         self.check(Fetcher, b"x" * 4 * MIB, compression_type=pulsar.CompressionType.ZSTD)
+
+    def test_searches_reserve_no_memory_beyond_the_budget(self):
+        server = self.enterContext(SmallServer())
+        wire = self.enterContext(Wire(server.rocketmq_port))
+        wire.send("t", os.urandom(4 * MIB)).ok()
+        question = {"topic": "t", "queueId": 0, "timestamp": wire.pull("g", "t").messages()[0].stored_ms}
+        for opaque in [wire.start(AT_TIME, question) for _ in range(READERS)]:
+            self.assertEqual(wire.answer(opaque).ok().number("offset"), 0)
+        self.assertLess(server.metric("geminga_memory_budget_peak_bytes"), 48 * MIB)
 
 
 if __name__ == "__main__":
