@@ -19,6 +19,9 @@
 #define TARGET_PREFIX "geminga.movedTo."  // then a full name; the value is the time of a late move
 
 enum { RENEWAL_MS = 10000, TARGET_KEPT_MS = 60000, PATIENCE_S = 10 };
+// Of a subscription at a time. An AMQP queue keeps further targets in memory, since an exchange
+// routes its dead letters. Yet more are not awaited.
+enum { STORED_TARGETS_MAX = 100, FURTHER_TARGETS_MAX = 10000 };
 
 static int64_t now_ms_of(const struct broker_topic *topic) {
     return (int64_t)broker_stats_now_ms(topic->topics);
@@ -34,6 +37,13 @@ static size_t targets_count(const struct managed_cursor *cursor) {
     return found;
 }
 
+static void further_target_note(struct traveller *self, const char *target, int64_t now_ms) {
+    if (!self->held.further) self->held.further = json_object();
+    if (json_object_size(self->held.further) < FURTHER_TARGETS_MAX ||
+        json_object_get(self->held.further, target))
+        json_object_set_new_nocheck(self->held.further, target, json_integer(now_ms));
+}
+
 void replication_move_note(struct broker_subscription *source, struct rt_bytes target) {
     if (!source->topic->settings.standby || !source->cursor || !target.size) return;
     const int64_t now_ms = now_ms_of(source->topic);
@@ -41,10 +51,13 @@ void replication_move_note(struct broker_subscription *source, struct rt_bytes t
     int64_t noted_ms = 0;
     rt_buf_print(&key, TARGET_PREFIX "%.*s%c", (int)target.size, (const char *)target.data, 0);
     const char *name = (const char *)key.data;
-    if (managed_cursor_number(source->cursor, name, &noted_ms)
-            ? noted_ms < now_ms - RENEWAL_MS
-            : targets_count(source->cursor) < REPLICATION_TARGETS_MAX)
+    const bool is_stored = managed_cursor_number(source->cursor, name, &noted_ms);
+    if (is_stored ? noted_ms < now_ms - RENEWAL_MS
+                  : targets_count(source->cursor) < STORED_TARGETS_MAX)
         managed_cursor_set_number(source->cursor, name, &now_ms);
+    else if (!is_stored && broker_subscription_is_queue(source) && positions_of(source->topic) &&
+             replication_position_travels(source))
+        further_target_note(traveller_get(source), name + strlen(TARGET_PREFIX), now_ms);
     rt_buf_fini(&key);
 }
 
@@ -92,14 +105,22 @@ void moves_note_consumers(struct broker_subscription *source) {
         moves_note_consumer(rt_container_of(node, struct broker_consumer, link));
 }
 
-// The standby has the copies of all moves before `asked_ms`.
-static void targets_forget(struct managed_cursor *cursor, int64_t asked_ms) {
+// The standby has the copies of all moves before `held.asked_ms`.
+static void targets_forget(struct traveller *self) {
+    struct managed_cursor *cursor = self->subscription->cursor;
+    const int64_t oldest_ms = self->held.asked_ms - TARGET_KEPT_MS;
+    const char *target;
+    json_t *noted_ms;
+    void *next;
+    json_object_foreach_safe(self->held.further, next, target, noted_ms) {
+        if (json_integer_value(noted_ms) < oldest_ms) json_object_del(self->held.further, target);
+    }
     size_t count, kept = 0;
     const struct proto_ml_number *former = managed_cursor_position_properties(cursor, &count);
     struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));
     for (size_t i = 0; i < count; i++) {
         if (!rt_bytes_starts_with(former[i].name, RT_BYTES_LITERAL(TARGET_PREFIX)) ||
-            former[i].value >= asked_ms - TARGET_KEPT_MS)
+            former[i].value >= oldest_ms)
             numbers[kept++] = former[i];
     }
     if (kept < count) managed_cursor_set_position_properties(cursor, numbers, kept);
@@ -115,7 +136,8 @@ static void group_target_add(const struct broker_name *topic, const char *prefix
 }
 
 // A consumer of RocketMQ may store its copies through any broker, before it commits.
-static void targets_list(const struct broker_subscription *source, struct rt_buf *targets) {
+static void targets_list(const struct traveller *self, struct rt_buf *targets) {
+    const struct broker_subscription *source = self->subscription;
     struct rt_bytes group = rt_bytes_of(source->name);
     const bool pulls =
         source->is_mirror &&
@@ -131,6 +153,10 @@ static void targets_list(const struct broker_subscription *source, struct rt_buf
         if (rt_bytes_strip(&name, TARGET_PREFIX))
             rt_buf_print(targets, "%.*s%c", (int)name.size, (const char *)name.data, 0);
     }
+    const char *target;
+    json_t *noted_ms;
+    json_object_foreach(self->held.further, target, noted_ms)
+        rt_buf_print(targets, "%s%c", target, 0);
 }
 
 // ASKING
@@ -187,7 +213,7 @@ bool held_is_needed(const struct traveller *self) {
     const struct broker_subscription *source = self->subscription;
     struct rt_buf targets = {0};
     if (self->held.wait.job) return true;
-    if (source->topic->settings.standby) targets_list(source, &targets);
+    if (source->topic->settings.standby) targets_list(self, &targets);
     const bool has_targets = targets.size;
     rt_buf_fini(&targets);
     return has_targets && standby_of(source->topic);
@@ -204,7 +230,7 @@ static void on_copies_arrived(struct replication_targets_wait *wait) {
     struct traveller *self = rt_container_of(wait, struct traveller, held.wait);
     struct positions *positions = positions_of(self->subscription->topic);
     const bool was_full = self->held.next.bytes.size >= REPORT_BYTES;
-    if (self->subscription->cursor) targets_forget(self->subscription->cursor, self->held.asked_ms);
+    if (self->subscription->cursor) targets_forget(self);
     asked_write(self);
     held_ask(self);
     positions->released(positions, was_full);
@@ -220,7 +246,7 @@ void held_ask(struct traveller *self) {
     self->held.asked_ms = now_ms_of(topic);
     self->held.wait.done = on_copies_arrived;
     moves_note_consumers(self->subscription);  // so the answer forgets none of their targets
-    targets_list(self->subscription, &targets);
+    targets_list(self, &targets);
     if (!wait_start(topic, &self->held.wait, rt_buf_bytes(&targets))) asked_write(self);
     rt_buf_fini(&targets);
 }

@@ -10,10 +10,6 @@
 
 #include "broker/topic/topic.h"
 
-enum {
-    REPLICATION_TARGETS_MAX = 100
-};  // of a subscription at a time; further ones are not awaited
-
 // The subscription's acknowledgements of the next 30 s may be those of moves to the topic with this
 // full name. Groups of RocketMQ need no call, since their names give their targets.
 void replication_move_note(struct broker_subscription *source, struct rt_bytes target);

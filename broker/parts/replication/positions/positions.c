@@ -39,6 +39,7 @@ static void positions_frees(struct broker_part *part, struct broker_subscription
     (void)part;
     if (!self) return;
     held_drop(self);
+    json_decref(self->held.further);
     broker_note_remove(&subscription->notes, &self->note);
     broker_acks_fini(&self->told);
     broker_ordinal_set_clear(&self->retries);

@@ -3,6 +3,7 @@
 #define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_STATE_H
 
 #include "broker/gaps.h"
+#include "broker/json.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/positions/moves.h"
 #include "broker/parts/replication/positions/origins.h"
@@ -46,7 +47,8 @@ struct traveller {
         struct report_writer asked, next;  // `wait` is for the first; the second is being filled
         struct replication_targets_wait wait;
         int64_t asked_ms;
-        unsigned owed;  // so many of them are in front of the request of a handover
+        json_t *further;  // targets that the cursor has no room for, with their times; or NULL
+        unsigned owed;    // so many of them are in front of the request of a handover
     } held;
 
     // Receiving.
