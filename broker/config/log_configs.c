@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "broker/config/log_exemption.h"
+#include "broker/config/log_origin.h"
+#include "broker/topic_identity.h"
 #include "proto/decimal.h"
 
 enum { DAY_MS = 24 * 3600 * 1000, NUMBER_SIZE = 64, KEY_SIZE = 80 };
@@ -123,6 +125,12 @@ static bool retains_by_timestamps(broker_log_property_fn *property, const void *
                                 RT_BYTES_LITERAL(BROKER_LOG_NONCE_OF_TIMESTAMPS));
 }
 
+bool broker_log_is_of_rocketmq(broker_log_property_fn *property, const void *source) {
+    const struct rt_bytes prefix = RT_BYTES_LITERAL(BROKER_LOG_NONCE_OF_ROCKETMQ);
+    return rt_bytes_starts_with(property(source, BROKER_LOG_NONCE), prefix) ||
+           rt_bytes_starts_with(property(source, BROKER_TOPIC_COPY_OF), prefix);
+}
+
 struct broker_log_configs broker_log_configs_read(broker_log_property_fn *property,
                                                   const void *source) {
     struct broker_log_configs configs = {.dirty_ratio_min = DIRTY_RATIO};
@@ -136,8 +144,7 @@ struct broker_log_configs broker_log_configs_read(broker_log_property_fn *proper
     tiering_read(property, source, &configs);
     cleanup_policy_read(property(source, BROKER_LOG_CONFIG_PREFIX "cleanup.policy"), &configs);
     configs.retains_by_timestamps = retains_by_timestamps(property, source);
-    const bool has_three_days = rt_bytes_starts_with(
-        property(source, BROKER_LOG_NONCE), RT_BYTES_LITERAL(BROKER_LOG_NONCE_OF_ROCKETMQ));
+    const bool has_three_days = broker_log_is_of_rocketmq(property, source);
     configs.default_retention_ms = has_three_days ? INT64_C(3) * DAY_MS : BROKER_LOG_RETENTION_MS;
     configs.stamps_append_time =
         rt_bytes_equal(broker_log_value_trim(stamps), RT_BYTES_LITERAL("LogAppendTime"));

@@ -4,11 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/config/log_configs.h"
+#include "broker/config/log_origin.h"
 #include "broker/topic/entry.h"
 #include "broker/topic/properties.h"
 #include "broker/topic/topic.h"
-#include "broker/topic_identity.h"
 #include "runtime/log.h"
 
 static const char index_key[] = "index";
@@ -99,9 +98,8 @@ static void on_last(struct managed_read *read, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static bool is_rocketmq_id(const struct broker_topic *topic, const char *key) {
-    return rt_bytes_starts_with(broker_topic_own_property(topic, key),
-                                RT_BYTES_LITERAL(BROKER_LOG_NONCE_OF_ROCKETMQ));
+static struct rt_bytes property_of(const void *topic, const char *key) {
+    return broker_topic_own_property(topic, key);
 }
 
 static void metadata_load(struct broker_topic *topic, bool has_cursor) {
@@ -112,8 +110,7 @@ static void metadata_load(struct broker_topic *topic, bool has_cursor) {
         stored.size && rt_bytes_equal(stored, managed_ledger_property(topic->log, final_key));
     bool counts = settings->adds_indexes ||
                   (stored.size && !is_final && !managed_ledger_is_shadow(topic->log));
-    const bool needs_times =
-        is_rocketmq_id(topic, BROKER_LOG_NONCE) || is_rocketmq_id(topic, BROKER_TOPIC_COPY_OF);
+    const bool needs_times = broker_log_is_of_rocketmq(property_of, topic);
     if (!settings->adds_broker_times && !needs_times && !counts) return;
     struct broker_entry_metadata *self = RT_NEW(struct broker_entry_metadata);
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);

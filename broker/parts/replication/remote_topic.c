@@ -44,7 +44,7 @@ static json_t *configs_of(const struct replication_remote_topic *self) {
             json_object_del(all, key);
     }
     int64_t retention_ms = configs.deletes ? configs.retention_ms : -1;
-    if (retention_ms == BROKER_LOG_UNSET) retention_ms = BROKER_LOG_RETENTION_MS;
+    if (retention_ms == BROKER_LOG_UNSET) retention_ms = configs.default_retention_ms;
     json_object_set_new(all, BROKER_LOG_SOURCE_RETENTION, json_sprintf("%" PRId64, retention_ms));
     return all;
 }

@@ -318,6 +318,18 @@ class RegionsTest(unittest.TestCase):
         stats = regions[1].ask("GET", f"{path_of(topic + '-partition-1')}/stats")
         self.assertEqual(stats["kafkaRetentionLimitMs"], 72 * HOUR_MS)
 
+    def test_a_copy_that_the_replicator_creates_keeps_72_hours(self):
+        east, west = regions = [self.enterContext(RocketStandalone(name=name)) for name in ("east", "west")]
+        here, there = (self.enterContext(Wire(region.rocketmq_port)) for region in regions)
+        here.create("t").ok()
+        here.send("t", b"early").ok()
+        introduce(regions)
+        replicate(regions)
+        wait_until("west has a message", lambda: not here.send("t", b"x").code and there.pull("g", "t").messages())
+        for region in (east, west):
+            stats = region.ask("GET", f"{path_of('t-partition-0')}/stats")
+            self.assertEqual(stats["kafkaRetentionLimitMs"], 72 * HOUR_MS)
+
     def test_a_leap_of_offsets_is_not_counted_as_messages(self):
         east, west = regions = [self.enterContext(RocketStandalone(name=name)) for name in ("east", "west")]
         introduce(regions)
