@@ -5,8 +5,10 @@ import contextlib
 import json
 import os
 import signal
+import tempfile
 import unittest
 import urllib.request
+from pathlib import Path
 
 from tests.interop.listeners.test_pulsar_access import SECRET, token
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
@@ -14,7 +16,7 @@ from tests.interop.support.rocketmq_wire import Wire
 from tests.interop.support.servers import START_TIMEOUT_S, wait_until
 
 LEAVE, MEMBERS, CHANGED, CONSUMERS, PRODUCERS, STATUS, REPLY, PUSH_REPLY = 35, 38, 40, 203, 204, 307, 325, 326
-PULL = 11
+PULL, ROUTE = 11, 105
 ERROR, UNAVAILABLE, NOT_PERMITTED, NO_MESSAGES, NO_SUBSCRIPTION, BAD_ARGUMENT, OFFLINE = 1, 14, 16, 19, 24, 29, 206
 ADMIN = token({"sub": "admin"})
 SECURED = ("authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=admin",
@@ -138,7 +140,8 @@ class ClusterTest(unittest.TestCase):
 class RightsTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.server = cls.enterClassContext(RocketStandalone(SECURED))
+        cls.audit = Path(cls.enterClassContext(tempfile.TemporaryDirectory()), "audit")
+        cls.server = cls.enterClassContext(RocketStandalone([*SECURED, f"geminga.auditLog={cls.audit}"]))
 
     def wire(self, role):
         return self.enterContext(Wire(self.server.rocketmq_port, token({"sub": role})))
@@ -171,6 +174,15 @@ class RightsTest(unittest.TestCase):
         groups["many"] = {f"t{number}": "*" for number in range(2000)}
         wait_until("she has joined all", lambda: not eve.heartbeat("eve", groups).code)
         self.assertEqual([members(admin, group) for group in groups], [["eve"], ["eve", "reader"], ["eve"]])
+
+    def test_the_route_of_pops_retries_is_refused_without_a_line_in_the_audit_log(self):
+        fay = self.wire("fay")
+        for topic in ("%RETRY%quiet_orders", "%RETRY%loud", "loud_topic"):
+            self.assertEqual(fay.ask(ROUTE, {"topic": topic}).code, NOT_PERMITTED)
+        self.assertEqual(fay.send("%RETRY%loud_orders", b"x").code, NOT_PERMITTED)
+        for name in (" loud in", "loud_topic", "loud_orders"):
+            wait_until(f"the audit log has {name}", lambda name=name: name in self.audit.read_text())
+        self.assertNotIn("quiet_orders", self.audit.read_text())
 
     def address_of(self, wire, client, topic):
         """Where a consumer of the client's request sends its reply."""

@@ -97,7 +97,9 @@ void rocketmq_route_get(struct rocketmq_request *request) {
         return rocketmq_refuse(request, PROTO_ROCKETMQ_NO_TOPIC, "%s", rocketmq_illegal_topic);
     self->lookup = rocketmq_lookup_of(request, given, on_found);
     if (asks_for(self, ROCKETMQ_TEMPLATE_TOPIC)) return defaults_read(self);
-    rocketmq_request_permit(
-        request, rocketmq_topic_access(request, &self->name, RT_BYTES(NULL, 0), BROKER_OP_DESCRIBE),
-        on_permitted);
+    struct broker_access access =
+        rocketmq_topic_access(request, &self->name, RT_BYTES(NULL, 0), BROKER_OP_DESCRIBE);
+    // Java 5 keeps asking for %RETRY%GROUP_TOPIC by itself, which reads like another group's.
+    access.is_quiet = rocketmq_topic_holds_retries(given) && memchr(given.data, '_', given.size);
+    rocketmq_request_permit(request, access, on_permitted);
 }
