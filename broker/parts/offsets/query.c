@@ -13,6 +13,7 @@
 // A search is given up when its client has done so, or the repeated ones would pile up.
 enum { WAIT_MAX_MS = 5000, SEARCH_MAX_MS = 25000, SCAN_BYTES = 256 << 10 };
 enum { VISITS_MAX = 100 };  // so many entries without a record count as one
+enum { RECHECK_BYTES_MAX = 4 << 20 };
 
 struct inquiry {
     struct broker_offset_query *query;
@@ -23,7 +24,7 @@ struct inquiry {
     uint64_t stable_goal;  // the last stable entry when the question came
     bool has_stable_goal;
     struct broker_offset_walk walk;
-    size_t step_bytes;
+    size_t step_bytes, rechecked_bytes;
     struct broker_search search;
     struct broker_offsets_save save;
     struct managed_op proof;
@@ -158,11 +159,26 @@ static void publish_time_check(struct inquiry *self, const struct broker_walked_
     self->is_found = true;
 }
 
+// Bisection ends too late if it meets an old publish time: a late copy, or a slow clock. So the
+// entries in front of its result are checked, from where the bounds of timestamps reach the time.
+// Those are event times, which may mean anything, so this has a budget. An entry from the future
+// does not count, or each search would end there.
+static void publish_time_recheck(struct inquiry *self, const struct broker_walked_entry *entry) {
+    const int64_t found = self->query->answer.offset;
+    if ((found >= 0 && entry->offset >= found) || self->rechecked_bytes > RECHECK_BYTES_MAX)
+        self->is_found = true;
+    else if (entry->facts.publish_ms <= broker_stats_now_ms(self->walk.topic->topics))
+        publish_time_check(self, entry);
+    self->rechecked_bytes += entry->stored->payload.size;
+}
+
 static bool time_visit(struct broker_offset_walk *walk, const struct broker_walked_entry *entry) {
     struct inquiry *self = inquiry_of(walk);
     struct broker_form_summary summary = broker_form_summarize(&entry->facts.parts);
     if (entry->offset >= self->query->answer.bounds.end)
         self->is_found = true;
+    else if (self->query->question.by_publish_time && walk->timestamp_min)
+        publish_time_recheck(self, entry);
     else if (self->query->question.by_publish_time)
         publish_time_check(self, entry);
     else if ((!summary.has_max_timestamp || summary.max_timestamp >= walk->timestamp_min) &&
@@ -182,6 +198,10 @@ static void time_step(struct broker_offset_walk *walk, rt_err err) {
         !self->looks_further) {
         self->looks_further = true;  // the record that gave the segments their bound is deleted
         return time_find(self, 0);
+    }
+    if (!self->err && question->by_publish_time && question->value > 0 && !walk->timestamp_min) {
+        walk->from.ordinal = 0;
+        return time_find(self, question->value);
     }
     if (!question->reads_uncommitted && answer->offset >= answer->bounds.stable)
         answer->offset = answer->timestamp = -1;
@@ -210,7 +230,7 @@ static void on_time_searched(struct broker_search *search) {
     time_find(self, 0);
 }
 
-// The bounds in stamps and segments say nothing about publish times.
+// The bounds in stamps and segments do not cover the publish time of a message with an event time.
 static void given_time_find(struct inquiry *self) {
     const struct broker_offset_question *question = &self->query->question;
     if (question->value <= 0) return time_find(self, 0);

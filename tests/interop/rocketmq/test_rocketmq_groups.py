@@ -12,7 +12,7 @@ import urllib.request
 
 from tests.interop.listeners.test_pulsar_access import token
 from tests.interop.rocketmq.test_rocketmq_clients import ADMIN, SECURED, STATUS, pause, permit
-from tests.interop.support.pulsar_wire import CONNECT, frame, read_command, varint
+from tests.interop.support.pulsar_wire import CONNECT, fields, frame, message_frame, read_command, varint
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
 from tests.interop.support.rocketmq_wire import BROKER, Wire
 from tests.interop.support.servers import START_TIMEOUT_S, wait_until
@@ -206,6 +206,26 @@ class GroupsTest(unittest.TestCase):
             ("shown", 1): {"brokerOffset": 0, "consumerOffset": 0, "lastTimestamp": 0, "pullOffset": 0}})
         self.assertEqual([len(table(self.c.ask(PROGRESS, {"consumerGroup": "online"} | more)))
                           for more in ({}, {"topic": "shown"}, {"topic": "absent"})], [0, 2, 0])
+
+
+class TimesTest(unittest.TestCase):
+    def test_a_reset_skips_nothing_in_front_of_messages_with_old_publish_times(self):
+        server = self.enterContext(RocketStandalone())
+        wire = self.enterContext(Wire(server.rocketmq_port))
+        peer = self.enterContext(socket.create_connection(("127.0.0.1", server.port), START_TIMEOUT_S))
+        peer.sendall(CONNECT)
+        read_command(peer, 3)
+        for producer, topic in enumerate(("counted", "stamped")):
+            peer.sendall(frame(5, f1=f"persistent://public/default/{topic}".encode(), f2=producer, f3=producer))
+            read_command(peer, 17)
+            if topic == "stamped":
+                wire.pull("g", topic)
+            for sequence, publish_ms in enumerate((100, 200, 1 << 50, 300, *[1] * 8, 400, 1)):
+                peer.sendall(message_frame(producer, sequence, b"x", fields(f3=publish_ms)))
+                read_command(peer, 7)
+            for time_ms, offset in ((100, 0), (101, 1), (300, 3), (301, 12), (401, 14)):
+                wire.ask(RESET, {"group": "g", "topic": topic, "timestamp": time_ms}).ok()
+                self.assertEqual(stored(wire, "g", topic), offset, (topic, time_ms))
 
 
 class FailuresTest(unittest.TestCase):
