@@ -479,6 +479,11 @@ static void on_retry(struct client_link *link, const struct client_response *res
 static void on_failed(struct client_link *link, const struct client_response *response) {
     struct client_sender *sender = sender_of(link);
     sender->failure = response->result;
+    rt_list_each (node, &sender->entries) {
+        struct client_pending_entry *pending =
+            rt_container_of(node, struct client_pending_entry, link);
+        if (*response->text) pending->why = response->text;
+    }
     fail_all(sender, response->result);
     room_report(sender);
     if (sender->was_opened) return sender->events->ended(sender, response->result, response->text);

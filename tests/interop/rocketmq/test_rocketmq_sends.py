@@ -199,6 +199,7 @@ class SendsTest(unittest.TestCase):
         bodies = [b"%1000d" % number for number in range(2000)]
         answers = send_together(wire, "t", bodies)
         self.assertEqual({(answer.code, "quota" in answer.remark) for answer in answers}, {(0, False), (ERROR, True)})
+        self.assertEqual({answer.remark for answer in answers if answer.code}, {wire.send("t", b"later").remark})
         self.assertLessEqual({body for body, answer in zip(bodies, answers, strict=True) if not answer.code},
                              {message.body for message in read_all(wire, "t")})
 

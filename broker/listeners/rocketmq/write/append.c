@@ -115,9 +115,6 @@ static void on_written(struct broker_write *write, const struct broker_write_res
     entry_move(first, &ended);
     if (!status && !line->failure) line->why[0] = '\0';
     if (!status) line->stored_ns = rt_loop_now(line->server->loop);
-    // The writer reports its end only after its entries, whose results do not name the quota.
-    if (status == BROKER_HANDLE_QUOTA)
-        failure_note(line, status, broker_handle_status_text(status));
     appends_end(&ended, status, line->failure ? line->why : written->result.why,
                 !status && written->has_index ? (int64_t)written->index : -1);
 }
