@@ -4,7 +4,7 @@
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/pop/popper.h"
 #include "broker/listeners/rocketmq/read/reading.h"
-#include "broker/listeners/rocketmq/write/append.h"
+#include "broker/listeners/rocketmq/write/delays.h"
 
 // Unlike ../retries/letters.h this copies the stored form, so that a message of another protocol
 // needs not keep the limits of RocketMQ's producers.
@@ -62,30 +62,25 @@ static void letter_make(struct burial *self, const struct broker_message *stored
     struct proto_pulsar_property *properties =
         rt_arena_zero(arena, stored->properties_count + ADDED_PROPERTIES, sizeof(*properties));
     char id[PROTO_ROCKETMQ_ID_DIGITS];
-    size_t count = 0;
-    proto_rocketmq_id_encode(message->store_host, message->locator, id);
-    properties[count++] = (struct proto_pulsar_property){
-        .key = RT_BYTES_LITERAL(ROCKETMQ_RETRIES_PROPERTY),
-        .value = rt_bytes_of(rt_arena_print(arena, "%lld", message->retries + 1LL))};
-    if (!is_from_letters) {
-        properties[count++] = (struct proto_pulsar_property){.key = RT_BYTES_LITERAL("RETRY_TOPIC"),
-                                                             .value = message->topic};
-        properties[count++] =
-            (struct proto_pulsar_property){.key = RT_BYTES_LITERAL("ORIGIN_MESSAGE_ID"),
-                                           .value = rt_arena_copy(arena, RT_BYTES(id, sizeof(id)))};
-    }
-    for (size_t i = 0; i < stored->properties_count; i++) {
-        if (!is_replaced(stored->properties[i].key, is_from_letters))
-            properties[count++] = stored->properties[i];
-    }
     self->letter = (struct broker_message){.payload = stored->payload,
                                            .key = stored->key,
                                            .properties = properties,
-                                           .properties_count = count,
                                            .event_time_ms = message->born_ms,
                                            .has_key = stored->has_key,
                                            .key_is_base64 = stored->key_is_base64,
                                            .is_null = stored->is_null};
+    proto_rocketmq_id_encode(message->store_host, message->locator, id);
+    rocketmq_message_add(&self->letter, ROCKETMQ_RETRIES_PROPERTY,
+                         rt_bytes_of(rt_arena_print(arena, "%lld", message->retries + 1LL)));
+    if (!is_from_letters) {
+        rocketmq_message_add(&self->letter, "RETRY_TOPIC", message->topic);
+        rocketmq_message_add(&self->letter, "ORIGIN_MESSAGE_ID",
+                             rt_arena_copy(arena, RT_BYTES(id, sizeof(id))));
+    }
+    for (size_t i = 0; i < stored->properties_count; i++) {
+        if (!is_replaced(stored->properties[i].key, is_from_letters))
+            properties[self->letter.properties_count++] = stored->properties[i];
+    }
 }
 
 // THE STEPS, from the last to the first
@@ -145,9 +140,8 @@ static void letter_store(struct burial *self) {
         self->failure = "It is too large";
         return letter_next(self);
     }
-    const struct broker_name queue = rocketmq_queue_name(&self->lookup.topic, 0, &request->arena);
     self->append = (struct rocketmq_append){.done = on_stored};
-    rocketmq_append_start(request->server, &queue, &self->letter, 1, &self->append);
+    rocketmq_queue_append(request, &self->lookup.topic, 0, &self->letter, 1, 0, &self->append);
 }
 
 static void on_topic(struct rocketmq_lookup *lookup) {

@@ -85,10 +85,7 @@ static void on_topic(struct rocketmq_lookup *lookup) {
         why = rocketmq_delay_of(self->message.properties, rocketmq_wall_ms(server), &due_ms);
     if (why) return rocketmq_refuse(request, PROTO_ROCKETMQ_ILLEGAL_MESSAGE, "%s", why);
     self->append.done = on_appended;
-    if (due_ms)
-        return rocketmq_append_later(server, topic, 0, &self->converted, due_ms, &self->append);
-    const struct broker_name queue = rocketmq_queue_name(topic, 0, &request->arena);
-    rocketmq_append_start(server, &queue, &self->converted, 1, &self->append);
+    rocketmq_queue_append(request, topic, 0, &self->converted, 1, due_ms, &self->append);
 }
 
 void rocketmq_letter_store(struct rocketmq_request *request, struct rt_bytes group,

@@ -78,9 +78,7 @@ static void on_found(struct rocketmq_finding *finding, const struct broker_refus
 void rocketmq_send_back_handle(struct rocketmq_request *request) {
     const struct rt_bytes group = rocketmq_field(request, "group");
     int64_t locator;
-    if (!rocketmq_need_group(request, group) ||
-        !rocketmq_need_number(request, "offset", 0, INT64_MAX, &locator))
-        return;
+    if (!rocketmq_need_number(request, "offset", 0, INT64_MAX, &locator)) return;
     struct send_back *self = rt_arena_zero(&request->arena, 1, sizeof(*self));
     self->finding = (struct rocketmq_finding){.request = request,
                                               .locator = locator,

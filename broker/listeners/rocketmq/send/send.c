@@ -1,5 +1,5 @@
 // The sends of producers: their fields, where their messages go, and the receipt.
-#include <ctype.h>
+#include <string.h>
 
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
@@ -10,10 +10,7 @@
 #include "broker/listeners/rocketmq/write/delays.h"
 #include "proto/decimal.h"
 
-enum {
-    BATCH_MAX = 65536,  // messages; filters and splitting look into no larger batch
-    CREATED_QUEUES_MAX = 8
-};
+enum { BATCH_MAX = 65536 };  // messages; filters and splitting look into no larger batch
 
 // In the order of their short names, which are the letters from "a".
 enum field {
@@ -57,9 +54,7 @@ static int64_t number_of(const struct sending *self, enum field field, int64_t f
 
 // As Java reads a boolean.
 static bool is_true(struct rt_bytes text) {
-    bool is_same = text.size == strlen("true");
-    for (size_t i = 0; is_same && i < text.size; i++) is_same = tolower(text.data[i]) == "true"[i];
-    return is_same;
+    return text.size == 4 && strncasecmp((const char *)text.data, "true", text.size) == 0;
 }
 
 // THE RECEIPT
@@ -109,11 +104,10 @@ static void on_prepared(struct rocketmq_request *request, int64_t locator, int64
 
 static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct sending *self = request->state;
-    struct rocketmq_server *server = request->server;
     const uint32_t queues = topic->write_queues ? topic->write_queues : topic->partitions;
     self->queue = self->message.queue >= 0
                       ? (uint32_t)self->message.queue
-                      : (uint32_t)rt_random_below(rt_loop_random(server->loop), queues);
+                      : (uint32_t)rt_random_below(rt_loop_random(request->server->loop), queues);
     self->append.done = on_appended;
     if (self->is_retry) {
         self->queue = 0;
@@ -124,11 +118,8 @@ static void on_topic(struct rocketmq_request *request, const struct rocketmq_top
     if (self->is_half)
         return rocketmq_half_prepare(request, topic, self->queue, self->fields[GROUP],
                                      self->message.properties, self->stored, on_prepared);
-    if (self->due_ms)
-        return rocketmq_append_later(server, topic, self->queue, self->stored, self->due_ms,
-                                     &self->append);
-    const struct broker_name name = rocketmq_queue_name(topic, self->queue, &request->arena);
-    rocketmq_append_start(server, &name, self->stored, self->count, &self->append);
+    rocketmq_queue_append(request, topic, self->queue, self->stored, self->count, self->due_ms,
+                          &self->append);
 }
 
 // READING. Each function returns why the send is illegal, or NULL.
@@ -214,7 +205,7 @@ static uint32_t created_queues(const struct sending *self) {
     const int64_t queues = number_of(self, TEMPLATE_QUEUES, 0);
     if (rocketmq_group_of_topic(self->fields[TOPIC]).size) return 1;
     if (!self->fields[TEMPLATE].size || queues <= 0) return 0;
-    return queues < CREATED_QUEUES_MAX ? (uint32_t)queues : CREATED_QUEUES_MAX;
+    return queues < UINT32_MAX ? (uint32_t)queues : UINT32_MAX;
 }
 
 // Bodies are expanded before anything is waited for, so that the connection's limit counts them.

@@ -58,18 +58,17 @@ const char *rocketmq_delay_of(struct rt_bytes properties, uint64_t now_ms, uint6
     return level <= 0 && has_timer ? timer_read(properties, now_ms, due_ms) : NULL;
 }
 
-void rocketmq_append_later(struct rocketmq_server *server, const struct rocketmq_topic *topic,
-                           uint32_t queue, struct broker_message *message, uint64_t due_ms,
-                           struct rocketmq_append *append) {
-    struct rt_arena arena = {0};
+void rocketmq_queue_append(struct rocketmq_request *request, const struct rocketmq_topic *topic,
+                           uint32_t queue, struct broker_message *messages, size_t count,
+                           uint64_t due_ms, struct rocketmq_append *append) {
+    struct broker_name name = rocketmq_queue_name(topic, queue, &request->arena);
+    if (!due_ms) return rocketmq_append_start(request->server, &name, messages, count, append);
     struct rt_buf full = {0};
-    struct broker_name companion = rocketmq_queue_name(topic, queue, &arena);
-    broker_delays_companion(&companion, broker_record_tag(topic->id), &full);
-    const rt_err err = broker_name_parse(rt_buf_bytes(&full), &companion);
-    assert(!err &&
-           broker_name_holds_delays(&companion));  // a client's name is short and has no dot
-    message->deliver_at_ms = due_ms;
-    rocketmq_append_start(server, &companion, message, 1, append);
+    broker_delays_companion(&name, broker_record_tag(topic->id), &full);
+    const rt_err err = broker_name_parse(rt_buf_bytes(&full), &name);
+    assert(!err && broker_name_holds_delays(&name));  // a client's name is short and has no dot
+    assert(count == 1);
+    messages->deliver_at_ms = due_ms;
+    rocketmq_append_start(request->server, &name, messages, count, append);
     rt_buf_fini(&full);
-    rt_arena_fini(&arena);
 }
