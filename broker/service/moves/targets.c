@@ -181,6 +181,8 @@ static void job_run(struct rt_timer *pause) {
     for (; self->targets.size; target_end(self)) {
         if (broker_name_parse(target_first(self), &self->target) || !self->target.is_persistent)
             continue;
+        // It is never replicated, and a question would assign a bundle of any such name.
+        if (broker_namespace_needs_no_record(self->target.space)) continue;
         if (self->target.partition < 0)
             return broker_record_watch_start(&self->record, self->service, &self->target);
         log_add(self, self->target.full);

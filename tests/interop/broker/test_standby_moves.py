@@ -108,6 +108,16 @@ class MovesTest(unittest.TestCase):
         self.assertNotIn("other/tenant", str(self.east.ask("GET", f"persistent/{self.space}/t/internalStats")))
         self.east.ask("POST", f"namespaces/{self.space}/standby/switch?to=west")
 
+    def test_a_target_makes_no_broker_own_an_invented_namespace(self):
+        self.turn_on()
+        consumer = self.subscribe("t", properties={"geminga.movesTo": "public/east/invented/t-partition-0"})
+        self.publish("t", b"moved")
+        consumer.acknowledge(consumer.receive(PATIENCE_MS))
+        self.await_ack(self.west, "t", "s")
+        owned = str(self.east.ask("GET", f"brokers/east/127.0.0.1:{self.east.http_port}/ownedNamespaces"))
+        self.assertIn(self.space, owned)
+        self.assertNotIn("invented", owned)
+
     def refuse_twice(self, topic):
         consumer = self.subscribe("t", negative_ack_redelivery_delay_ms=10,
                                   dead_letter_policy=pulsar.ConsumerDeadLetterPolicy(1))
