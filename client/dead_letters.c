@@ -184,21 +184,13 @@ bool client_dead_letters_send(struct client_dead_letters *letters, const struct 
 
 // OPENING AND CLOSING
 
-// The property must not make a broker refuse the consumer.
 void client_dead_letters_announce(struct client_consumer_options *options, struct rt_arena *arena,
                                   const char *topic) {
-    enum { PROPERTIES_SIZE_MAX = 1024 };  // the default of maxConsumerMetadataSize
     const size_t count = options->properties_count;
     struct proto_pulsar_property *all = rt_arena_zero(arena, count + 1, sizeof(*all));
     all[count].key = RT_BYTES_LITERAL(PROTO_PULSAR_MOVES_TO);
     all[count].value = rt_bytes_of(topic);
-    size_t size = all[count].key.size + all[count].value.size;
-    for (size_t i = 0; i < count; i++) {
-        all[i] = options->properties[i];
-        size += all[i].key.size + all[i].value.size;
-        if (rt_bytes_equal(all[i].key, all[count].key)) return;
-    }
-    if (size > PROPERTIES_SIZE_MAX) return;
+    for (size_t i = 0; i < count; i++) all[i] = options->properties[i];
     options->properties = all;
     options->properties_count++;
 }

@@ -17,7 +17,7 @@ struct client_dead_letters_owner {
                     bool is_stored);
 };
 
-// Names the topic, which is borrowed, in the consumer's properties, if they have room.
+// Names the topic, which is borrowed, in a new last property of the consumer.
 void client_dead_letters_announce(struct client_consumer_options *options, struct rt_arena *arena,
                                   const char *topic);
 

@@ -42,10 +42,11 @@ struct client_receiver {
     bool is_stale;  // the broker redelivers the rest of `current`
     bool is_spent;  // all messages of the current entry are acknowledged already
     bool is_reader, was_opened, is_active;
-    bool is_gone;                  // refused for good
-    bool is_at_end;                // the topic is terminated and everything was delivered
-    uint64_t epoch;                // incremented when all messages are requested again
-    bool was_encrypted;            // encrypted messages were logged
+    bool omits_target;   // it subscribes without the property of client_dead_letters_announce
+    bool is_gone;        // refused for good
+    bool is_at_end;      // the topic is terminated and everything was delivered
+    uint64_t epoch;      // incremented when all messages are requested again
+    bool was_encrypted;  // encrypted messages were logged
     uint64_t unreadable_count;     // encrypted and damaged entries that a reader has passed
     struct client_id start, last;  // last: the message taken last
     bool has_start, start_inclusive, has_last, was_sought;

@@ -138,5 +138,24 @@ class MovesTest(unittest.TestCase):
         self.assert_promotion_keeps_it("t-partition-0")
 
 
+class SmallPropertiesTest(unittest.TestCase):
+    def test_the_name_of_its_dead_letter_topic_keeps_no_consumer_out(self):
+        server = self.enterContext(ListenerStandalone("east", [*CONFIG, "maxConsumerMetadataSize=20"]))
+
+        def subscribe(name, query):
+            self.addCleanup(websocket.create_connection(
+                f"ws://127.0.0.1:{server.http_port}/ws/v2/consumer/persistent/public/default/t/{name}"
+                f"?subscriptionType=Shared&maxRedeliverCount=1{query}", timeout=PATIENCE_MS / 1000).close)
+            stats = server.ask("GET", "persistent/public/default/t/stats")
+            return stats["subscriptions"][name]["consumers"][0]["metadata"]
+
+        with self.subTest("plain"):
+            self.assertEqual(subscribe("plain", ""), {})
+        with self.subTest("with a filter"):
+            self.assertEqual(subscribe("filtered", "&queue.tags=a"), {"queue.tags": "a"})
+        with self.assertRaises(websocket.WebSocketBadStatusException):
+            subscribe("large", "&queue.tags=" + "a" * 20)
+
+
 if __name__ == "__main__":
     unittest.main()
