@@ -167,9 +167,10 @@ static int choose_in_turn(const struct placement *placement, struct rt_random *r
 }
 
 static bool fill(const struct placement *placement, const uint64_t *weights,
-                 struct rt_random *random, int *chosen) {
+                 struct rt_random *random, bool ignores_quarantine, int *chosen) {
     for (unsigned slot = 0; slot < placement->shape.ensemble_size; slot++) {
-        for (unsigned last_resort = 0; last_resort < 2 && chosen[slot] < 0; last_resort++) {
+        for (unsigned last_resort = ignores_quarantine; last_resort < 2 && chosen[slot] < 0;
+             last_resort++) {
             chosen[slot] = placement->policy == PLACEMENT_ROUND_ROBIN
                                ? choose_in_turn(placement, random, chosen, slot, last_resort)
                                : choose_one(placement, weights, random, chosen, slot, last_resort);
@@ -213,9 +214,11 @@ rt_err placement_choose(const struct placement *placement, struct rt_random *ran
     if (!placement->count) return explain(placement, false, why);
     uint64_t *weights = rt_alloc_zero(placement->count, sizeof(*weights));
     weigh(placement, weights);
-    for (unsigned i = 0; i < TRIES && !is_spread; i++) {
+    // Enforced racks may need quarantined bookies, which get a second round.
+    unsigned tries = placement->enforces_racks ? 2 * TRIES : TRIES;
+    for (unsigned i = 0; i < tries && !is_spread; i++) {
         memcpy(attempt, chosen, size);
-        if (!fill(placement, weights, random, attempt)) break;
+        if (!fill(placement, weights, random, i >= TRIES, attempt)) break;
         is_complete = true;
         is_spread = placement_is_spread(placement, attempt);
         memcpy(complete, attempt, size);

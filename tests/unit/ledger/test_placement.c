@@ -72,6 +72,20 @@ Test(ledger_placement, read_only_and_excluded_bookies_are_never_chosen) {
     }
 }
 
+Test(ledger_placement, a_quarantined_bookie_is_chosen_if_enforced_racks_need_it) {
+    static const char *const racks[] = {"/a", "/b"};
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct fixture f =
+            fixture_of(PLACEMENT_RACKAWARE, (struct ledger_shape){2, 2, 2}, racks, 2);
+        for (unsigned i = 1; i < BOOKIES; i += 2) f.bookies[i].is_quarantined = true;
+        cr_assert_eq(choose(&f, seed), RT_OK);
+        cr_assert(f.chosen[0] % 2 == 0 && f.chosen[1] % 2 == 0);
+        f.placement.enforces_racks = true;
+        cr_assert_eq(choose(&f, seed), RT_OK, "%s", f.why.text);
+        cr_assert(placement_is_spread(&f.placement, f.chosen));
+    }
+}
+
 Test(ledger_placement, a_replacement_keeps_the_ensemble_spread_over_racks) {
     static const char *const racks[] = {"/a", "/b", "/c"};
     struct fixture f = fixture_of(PLACEMENT_RACKAWARE, (struct ledger_shape){3, 3, 2}, racks, 3);
