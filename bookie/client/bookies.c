@@ -2,6 +2,8 @@
 #include <assert.h>
 
 #include "bookie/client/bookies_internal.h"
+#include "bookie/client/registry.h"
+#include "bookie/client/slow.h"
 #include "proto/bookkeeper/ledger_entry.h"
 
 enum {
@@ -131,6 +133,25 @@ void bookies_await_room(struct bookies *bookies, struct bookies_op *op, struct r
     struct bookies_peer *peer = bookies_peer_get(bookies, bookie);
     rt_list_push_back(&peer->waiting, &op->link);
     bookies_peer_release(peer, 0);
+}
+
+static void probe_ended(struct bookies_op *op, enum bookies_result result,
+                        const struct bookies_answer *answer) {
+    (void)result, (void)answer;  // the channel has noted an answer
+    rt_container_of(op, struct bookies_peer, probe)->is_probed = false;
+}
+
+bool bookies_probe_silent(struct bookies *bookies) {
+    static const struct bookies_request request = {.kind = PROTO_BK_BOOKIE_INFO};
+    struct bookie_registry *registry = bookies->options.registry;
+    bool has_silent = false;
+    for (struct bookies_peer *peer = bookies->peers; peer; peer = peer->hh.next) {
+        struct rt_bytes id = RT_BYTES(peer->id, peer->id_size);
+        if (!peer->is_silent || (registry && !bookie_registry_find(registry, id))) continue;
+        if (!peer->is_probed) bookies_send(bookies, &peer->probe, id, &request, probe_ended);
+        has_silent = peer->is_probed = true;
+    }
+    return has_silent;
 }
 
 // CLOSING

@@ -96,6 +96,9 @@ struct bookies_peer {
         uint64_t mean_ns;                   // in the period before; 0: unknown
         uint64_t slow_until_ns;
     } latency;
+    uint64_t heard_ns;  // of the last answer on any channel
+    bool is_silent, is_probed;
+    struct bookies_op probe;
     enum bookies_zone zone;
     uint64_t zone_until_ns;  // then the zone is looked up again
     size_t id_size;
@@ -142,6 +145,8 @@ void bookies_peer_ended(struct bookies_peer *peer, enum bookies_result result);
 
 // slow.c
 void bookies_peer_added(struct bookies_peer *peer, uint64_t started_ns);
+void bookies_peer_heard(struct bookies_peer *peer, uint64_t now);
+void bookies_peer_unanswered(struct bookies_peer *peer, uint64_t started_ns);
 
 // zones.c
 enum bookies_zone bookies_peer_zone(struct bookies_peer *peer);

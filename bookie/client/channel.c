@@ -130,6 +130,7 @@ static void timer_fire(struct rt_timer *timer) {
     for (enum channel_list list = CHANNEL_WRITES; list <= CHANNEL_POLLS; list++) {
         while ((call = first_due(channel, list, now)) != NULL) {
             struct bookies_op *op = call->op;
+            bookies_peer_unanswered(channel->peer, call->started_ns);
             call_give_up(call);
             bookies_peer_ended(channel->peer, BOOKIES_TIMED_OUT);
             bookies_op_end_later(bookies, op, BOOKIES_TIMED_OUT);
@@ -181,6 +182,7 @@ static void frame_arrived(struct rt_conn *conn, const struct rt_frame *frame) {
                                         response.ledger, response.entry);
         struct bookies_call *call = bookies_calls_find(&channel->calls, &key);
         channel->heard_ns = rt_loop_now(bookies->loop);
+        bookies_peer_heard(channel->peer, channel->heard_ns);
         bookies->stats.answers++;
         bookies->traffic.received[bookies_peer_zone(channel->peer)] += LENGTH_SIZE + frame->size;
         // No call: an unexpected or very late answer.
@@ -218,6 +220,7 @@ void bookies_channel_break(struct bookies_channel *channel, rt_err why,
             struct bookies_call *call =
                 rt_container_of(channel->lists[list].next, struct bookies_call, link);
             struct bookies_op *op = call->op;
+            if (why == RT_EUNREACHABLE) bookies_peer_unanswered(channel->peer, call->started_ns);
             call_free(call);
             if (!op) continue;
             op->was_cut_off = result == BOOKIES_UNREACHABLE && channel->heard_ns;

@@ -1,6 +1,7 @@
 // Chooses bookies for a ledger from the registered ones.
 #include "bookie/client/ledger_internal.h"
 #include "bookie/client/racks.h"
+#include "bookie/client/slow.h"
 #include "runtime/log.h"
 
 struct candidates {
@@ -23,7 +24,7 @@ static void candidate_add(struct ledger_client *client, struct candidates *candi
                                         .free_bytes = ledger_client_free_bytes(client, id),
                                         .is_read_only = is_read_only,
                                         .is_quarantined =
-                                            bookies_is_quarantined(client->options.bookies, id)};
+                                            bookies_is_last_resort(client->options.bookies, id)};
     if (topology && !client->options.spread.ignores_racks)
         bookie->location = topology->location(topology, id);
 }

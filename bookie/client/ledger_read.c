@@ -5,6 +5,7 @@
 
 #include "bookie/client/archive.h"
 #include "bookie/client/ledger_internal.h"
+#include "bookie/client/slow.h"
 #include "bookie/client/zones.h"
 #include "runtime/log.h"
 
@@ -190,14 +191,19 @@ void ledger_reads_tick(struct ledger_client *client) {
     }
 }
 
-static uint64_t near_slots(const struct ledger *ledger, int64_t entry) {
-    uint64_t near = 0;
+static void search_begin(struct ledger *ledger, struct ledger_search *search, int64_t entry) {
+    struct bookies *bookies = ledger->client->options.bookies;
+    uint64_t near = 0, silent = 0;
     for (uint64_t rest = ledger_write_set(&ledger->shape, entry); rest; rest &= rest - 1) {
         unsigned slot = ledger_slot_lowest(rest);
-        if (bookies_is_near(ledger->client->options.bookies, bookie_of(ledger, entry, slot)))
-            near |= ledger_slot_bit(slot);
+        struct rt_bytes bookie = bookie_of(ledger, entry, slot);
+        if (bookies_is_near(bookies, bookie)) near |= ledger_slot_bit(slot);
+        if (bookies_is_silent(bookies, bookie)) silent |= ledger_slot_bit(slot);
     }
-    return near;
+    if (rt_loop_now(ledger->client->loop) - ledger->avoided_ns > NEAR_AGAIN_S * RT_NS_PER_S)
+        ledger->avoided &= ~near;
+    ledger_search_init(search, &ledger->shape, entry, ledger->avoided | silent, false);
+    search->near = near;
 }
 
 static void read_start(struct ledger_read *range, unsigned index, bool is_batch) {
@@ -212,11 +218,7 @@ static void read_start(struct ledger_read *range, unsigned index, bool is_batch)
     range->reads[index % READ_AHEAD] = read;
     ledger_hold(ledger);
     rt_list_push_back(&ledger->client->reads, &read->link);
-    uint64_t near = near_slots(ledger, range->first + index);
-    if (rt_loop_now(ledger->client->loop) - ledger->avoided_ns > NEAR_AGAIN_S * RT_NS_PER_S)
-        ledger->avoided &= ~near;
-    ledger_search_init(&read->search, &ledger->shape, range->first + index, ledger->avoided, false);
-    read->search.near = near;
+    search_begin(ledger, &read->search, range->first + index);
     ask_next(read);
 }
 

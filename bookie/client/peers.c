@@ -123,6 +123,15 @@ bool bookies_is_quarantined(const struct bookies *bookies, struct rt_bytes booki
     return peer && rt_loop_now(bookies->loop) < peer->quarantined_until_ns;
 }
 
+bool bookies_is_silent(const struct bookies *bookies, struct rt_bytes bookie) {
+    const struct bookies_peer *peer = bookies_peer_of(bookies, bookie);
+    return peer && peer->is_silent;
+}
+
+bool bookies_is_last_resort(const struct bookies *bookies, struct rt_bytes bookie) {
+    return bookies_is_silent(bookies, bookie) || bookies_is_quarantined(bookies, bookie);
+}
+
 bool bookies_is_slow(const struct bookies *bookies, struct rt_bytes bookie) {
     const struct bookies_peer *peer = bookies_peer_of(bookies, bookie);
     return peer && rt_loop_now(bookies->loop) < peer->latency.slow_until_ns;

@@ -50,3 +50,18 @@ void bookies_peer_added(struct bookies_peer *peer, uint64_t started_ns) {
     if (lower_ns > SLOW_MS * RT_NS_PER_MS && is_slow_among_others(peer, lower_ns, now))
         slow_mark(peer, now);
 }
+
+// SILENCE
+
+void bookies_peer_heard(struct bookies_peer *peer, uint64_t now) {
+    if (peer->is_silent)
+        rt_log_info("bookies", "a bookie answers again id=%.*s", (int)peer->id_size, peer->id);
+    peer->is_silent = false;
+    peer->heard_ns = now;
+}
+
+void bookies_peer_unanswered(struct bookies_peer *peer, uint64_t started_ns) {
+    if (peer->is_silent || peer->heard_ns > started_ns) return;
+    peer->is_silent = true;
+    rt_log_warn("bookies", "a bookie does not answer id=%.*s", (int)peer->id_size, peer->id);
+}

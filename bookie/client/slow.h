@@ -5,6 +5,10 @@
 // Of every three bookies in use, one may be slow. If more seem so, the load is too high or the
 // client itself is slow, and moving ledgers would make it worse.
 //
+// A bookie is silent if a request has timed out or found no route, and the bookie has sent nothing
+// since that request began. It stays silent until it answers again. Silence only changes which
+// bookie is preferred: every request to it is still sent and waited for.
+//
 // Loop: that of the bookies.
 #ifndef GEMINGA_BOOKIE_CLIENT_SLOW_H
 #define GEMINGA_BOOKIE_CLIENT_SLOW_H
@@ -13,5 +17,11 @@
 
 bool bookies_is_slow(const struct bookies *bookies, struct rt_bytes bookie);
 bool bookies_any_is_slow(const struct bookies *bookies);
+
+bool bookies_is_silent(const struct bookies *bookies, struct rt_bytes bookie);
+// Silent or quarantined: chosen for an ensemble only if the others do not suffice.
+bool bookies_is_last_resort(const struct bookies *bookies, struct rt_bytes bookie);
+// Keeps one request under way to each registered bookie that is silent. False: there is none.
+bool bookies_probe_silent(struct bookies *bookies);
 
 #endif

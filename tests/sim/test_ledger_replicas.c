@@ -1,4 +1,4 @@
-// Replicas that look sound but are not: they lack entries without knowing it, or they are slow.
+// Replicas that look sound but are not: they lack entries without knowing it, are slow, or silent.
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
@@ -231,4 +231,99 @@ Test(replicas, a_slow_bookie_stays_while_the_metadata_are_away) {
     add_for(60);
     rt_sim_start(world.service.sim_node);
     ledger_end(ledger, 1);
+}
+
+// SILENT BOOKIES. All times are simulated.
+
+enum { LEDGERS = 20, SPECULATIVE_MS = 2000 };
+
+static bool names(int64_t ledger, const struct rt_sim_node *bookie) {
+    return member(ledger, 0) == bookie || member(ledger, 1) == bookie;
+}
+
+// Cuts the client off from a bookie, which stays registered, and lets one request time out.
+static struct rt_sim_node *silence(int64_t ledger, unsigned slot) {
+    struct rt_sim_node *bookie = member(ledger, slot);
+    rt_sim_cut(world.sim, tester.node, bookie);
+    tester.from = tester_metadata(ledger)->segments[0].bookies[slot];
+    cr_assert_neq(tester_act(copy_act), RT_OK);
+    return bookie;
+}
+
+static unsigned new_ledgers_on(const struct rt_sim_node *bookie) {
+    unsigned count = 0;
+    for (unsigned i = 0; i < LEDGERS; i++) count += names(tester_ledger_make(0, true), bookie);
+    return count;
+}
+
+static uint64_t act_ms(void (*act)(struct tester *self)) {
+    uint64_t begin_ns = rt_sim_now(world.sim);
+    cr_assert_eq(tester_act(act), RT_OK);
+    return (rt_sim_now(world.sim) - begin_ns) / RT_NS_PER_MS;
+}
+
+Test(replicas, a_silent_bookie_gets_no_new_ledgers_until_it_answers) {
+    recoverer_world_start();
+    struct rt_sim_node *silent = silence(tester_ledger_make(1, true), 0);
+    cr_expect_eq(new_ledgers_on(silent), 0);
+    rt_sim_run_for(world.sim, 600 * RT_NS_PER_S);
+    cr_expect_eq(new_ledgers_on(silent), 0);
+    rt_sim_heal_all(world.sim);
+    rt_sim_run_for(world.sim, 15 * RT_NS_PER_S);
+    cr_expect_gt(new_ledgers_on(silent), 0);
+    recoverer_world_end();
+}
+
+Test(replicas, a_silent_bookie_is_used_if_there_is_no_other) {
+    recoverer_world_start();
+    silence(tester_ledger_make(1, true), 0);
+    tester.shape = (struct ledger_shape){WORLD_BOOKIES, 3, 2};
+    int64_t ledger = tester_ledger_make(ENTRIES, false);
+    add_for(600);
+    ledger_end(ledger, 1);
+}
+
+Test(replicas, an_idle_ledger_replaces_a_silent_bookie_without_a_timeout_of_its_own) {
+    recoverer_world_start();
+    int64_t ledger = tester_ledger_make(1, false);
+    silence(ledger, 0);
+    cr_expect_lt(act_ms(tester_add_act), BOOKIES_CALL_TIMEOUT_MS);
+    ledger_end(ledger, 2);
+}
+
+static void on_range(struct ledger_read *range, rt_err err) {
+    ledger_read_fini(range);
+    tester_end(err);
+}
+
+static void range_act(struct tester *self) {
+    self->range = (struct ledger_read){.count_max = 1};
+    ledger_read(self->ledger, &self->range, on_range);
+}
+
+Test(replicas, a_read_asks_a_silent_bookie_last) {
+    for (unsigned slot = 0; slot < 2; slot++) {
+        recoverer_world_start();
+        int64_t ledger = tester_ledger_make(1, false);
+        silence(ledger, slot);
+        cr_expect_lt(act_ms(range_act), SPECULATIVE_MS);
+        rt_sim_crash(member(ledger, !slot), RT_SIM_KILL);
+        rt_sim_heal_all(world.sim);
+        cr_expect_eq(tester_act(range_act), RT_OK);
+        ledger_end(ledger, 1);
+    }
+}
+
+Test(replicas, a_recovery_waits_once_for_a_silent_bookie) {
+    int64_t ledger = open_ledger_make((struct ledger_shape){2, 2, 2});
+    silence(ledger, 0);
+    rt_sim_run_for(world.sim, 30 * RT_NS_PER_S);
+    uint64_t ms = act_ms(recover_act);
+    cr_expect_geq(ms, BOOKIES_CALL_TIMEOUT_MS, "it may have entries that the other has lost");
+    cr_expect_lt(ms, 2 * BOOKIES_CALL_TIMEOUT_MS);
+    cr_expect_eq(tester_metadata(ledger)->last_entry, ENTRIES - 1);
+    rt_sim_heal_all(world.sim);
+    rt_sim_run_for(world.sim, 15 * RT_NS_PER_S);
+    cr_expect_eq(tester_copies_missing(ledger), 0);
+    ledger_end(ledger, 2);
 }
