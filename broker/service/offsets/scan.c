@@ -14,6 +14,7 @@
 
 enum {
     FIRST_READ_BYTES = 64 << 10,
+    SMALL_READ_BYTES = 8 << 10,  // its copy never waits for memory
     KEEP_MS = 5000,
     HELD_BACK_MS = 100,  // the least wait for entries that are there and were not read
     MESSAGE_WORK = 32,
@@ -33,7 +34,7 @@ struct broker_scan {
     size_t used;                            // entries of it that were passed
     struct broker_entry_messages messages;  // of the next one, if `is_open`
     const char *opaque;                     // why they cannot be read
-    struct rt_charge charge;                // for them
+    struct rt_charge charge;                // for them, or for an answer that is asked for again
     struct broker_message message;
     struct rt_buf properties;
     bool is_open;
@@ -41,6 +42,7 @@ struct broker_scan {
 
     struct broker_scan_read read;  // `done` NULL: none is under way
     size_t read_bytes;
+    size_t refused_bytes;  // of the owner's last answer, if memory had no room for it
     unsigned failures;
     uint64_t wait_end_ns, patience_end_ns;
     struct broker_owner_poll local;
@@ -124,8 +126,7 @@ static void entry_open(struct broker_scan *self, const struct broker_polled_entr
 }
 
 // The caller copies the messages. What another broker has sent is not shared, and has found room.
-static bool entry_admit(struct broker_scan *self) {
-    const size_t expanded = self->messages.plain.size + self->messages.converted.size;
+static bool entry_admit(struct broker_scan *self, size_t expanded) {
     const size_t shared = self->local.poll ? self->polled.bytes : 0;
     const size_t bytes = expanded > shared ? expanded : shared;
     self->room.bytes = broker_copy_has_room(budget_of(self), bytes) ? 0 : bytes;
@@ -187,8 +188,10 @@ const struct broker_message *broker_scan_peek(struct broker_scan *scan,
         if (*work <= 0) return NULL;
         *work -= MESSAGE_WORK;
         if (!scan->is_open) {
+            if (!entry_admit(scan, 0)) return NULL;
             entry_open(scan, entry);
-            if (!entry_admit(scan)) return NULL;
+            if (!entry_admit(scan, scan->messages.plain.size + scan->messages.converted.size))
+                return NULL;
             *work -= (int64_t)((entry->bytes.size + scan->messages.plain.size) / BYTES_PER_STEP);
         }
         const struct broker_entry_message *item = item_find(scan, entry);
@@ -252,6 +255,8 @@ static void attempt_start(struct broker_scan *self, uint64_t wait_min_ms) {
     const struct broker_owner_read read = {self->offset, (uint32_t)self->read_bytes,
                                            (uint32_t)wait_ms};
     struct rt_buf bytes = {0};
+    self->room.bytes = self->refused_bytes;
+    if (self->room.bytes) return broker_copy_wait_start(&self->room, self->service->loop);
     self->is_polling = self->local.poll || broker_resolve_is_here(self->service, &self->name);
     if (self->is_polling)
         return broker_owner_poll_start(&self->local, self->service, &self->name, &read);
@@ -270,6 +275,7 @@ static void attempt_end(struct broker_scan *self, const struct broker_owner_resu
     const enum broker_offset_outcome outcome = result->outcome;
     const bool is_stopping = broker_service_is_stopping(self->service);
     const bool is_patient = !is_stopping && ms_until(self, self->patience_end_ns);
+    rt_charge_end(&self->charge);
     self->polled = result->polled;
     if (!outcome || outcome == BROKER_OFFSETS_OUT_OF_RANGE) self->bounds = result->bounds;
     if (self->polled.bytes > self->read_bytes / 2) self->read_bytes *= 2;
@@ -298,12 +304,16 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
                       struct rt_bytes bytes) {
     struct broker_scan *self = rt_container_of(call, struct broker_scan, call);
     struct broker_owner_result result = {.polled = {.begin = self->offset, .end = self->offset}};
-    struct rt_slice answer = {0};
-    const bool is_taken = !refusal && broker_copy_has_room(budget_of(self), bytes.size);
-    if (is_taken)
+    const bool has_room = self->charge.bytes || broker_copy_has_room(budget_of(self), bytes.size);
+    struct rt_slice answer = rt_slice_static(bytes);
+    if (!refusal && has_room)
         answer = rt_slice_copy(rt_loop_slabs(self->service->loop), budget_of(self), bytes);
-    if (!is_taken || !broker_owner_result_decode(answer, self->offset, &result))
+    if (refusal || !broker_owner_result_decode(answer, self->offset, &result)) {
         result.outcome = BROKER_OFFSETS_NOT_HERE;
+    } else if (!has_room) {
+        broker_polled_reset(&result.polled, self->offset);
+        self->refused_bytes = bytes.size;
+    }
     rt_slice_drop(&answer);
     call->place = refusal ? BROKER_MACHINE_ANYWHERE : call->found;
     attempt_end(self, &result);
@@ -318,7 +328,10 @@ static void on_timer(struct rt_timer *timer) {
 static void on_room(struct broker_copy_wait *room, bool has_room) {
     struct broker_scan *self = rt_container_of(room, struct broker_scan, room);
     if (!has_room) read_ahead_drop(self);
-    read_end(self, BROKER_OFFSETS_OK);
+    if (!has_room || !self->refused_bytes) return read_end(self, BROKER_OFFSETS_OK);
+    rt_charge_set(&self->charge, budget_of(self), self->refused_bytes);
+    self->refused_bytes = 0;
+    attempt_start(self, 0);
 }
 
 void broker_scan_read(struct broker_scan *scan, const struct broker_scan_read *read) {
@@ -330,6 +343,8 @@ void broker_scan_read(struct broker_scan *scan, const struct broker_scan_read *r
     entries_drop(scan);
     entry_forget(scan);
     if (rt_budget_is_scarce(budget_of(scan))) scan->read_bytes = FIRST_READ_BYTES;
+    if (!broker_copy_has_room(budget_of(scan), FIRST_READ_BYTES))
+        scan->read_bytes = SMALL_READ_BYTES;
     scan->failures = 0;
     scan->wait_end_ns = now_ns + read->wait_ms * RT_NS_PER_MS;
     scan->patience_end_ns = now_ns + BROKER_OWNER_PATIENCE_MS * RT_NS_PER_MS;
@@ -343,6 +358,7 @@ void broker_scan_seek(struct broker_scan *scan, int64_t offset) {
     assert(!scan->read.done && offset >= 0);
     if (offset == scan->offset) return;
     scan->offset = offset;
+    scan->refused_bytes = 0;
     read_ahead_drop(scan);
 }
 

@@ -549,7 +549,7 @@ static bool waits_for_other_read(struct managed_read *read) {
         struct managed_read *other = rt_container_of(node, struct managed_read, fetch);
         unsigned count =
             other->read.count_max > SHARED_COUNT ? other->read.count_max : SHARED_COUNT;
-        if (!reads_ahead(other)) count = 1;
+        if (!reads_ahead(other) || !reads_ahead(read)) count = 1;
         if (read->first < other->first || read->first - other->first >= count) continue;
         rt_list_push_back(&other->followers, &read->link);
         return true;

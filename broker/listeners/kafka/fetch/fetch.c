@@ -20,6 +20,7 @@ static struct kafka_session_partition *unbound_of(struct rt_list *node) {
 static void on_room(struct broker_copy_wait *room, bool has_room) {
     struct kafka_session *session = rt_container_of(room, struct kafka_session, room);
     struct kafka_request *request = session->request;
+    has_room &= !request->conn->is_closed;
     kafka_fetch_response_fill(request, session, kafka_fetch_is_full(request->body),
                               has_room ? kafka_fetch_converted_max(request->conn) : 0);
     kafka_request_answer(request);

@@ -99,6 +99,8 @@ static void search_from(struct search *self, int64_t least) {
 static void on_read(void *context, enum broker_offset_outcome outcome) {
     static const struct broker_refusal ambiguous = {BROKER_REASON_NOT_ALLOWED,
                                                     "Several messages of the queue have this id"};
+    static const struct broker_refusal held_back = {
+        BROKER_REASON_NOT_READY, "The read waits for memory, a dispatch rate or storage"};
     struct search *self = context;
     const struct broker_offset_bounds bounds = broker_scan_bounds(self->scan);
     int64_t work = INT64_MAX;
@@ -111,7 +113,7 @@ static void on_read(void *context, enum broker_offset_outcome outcome) {
     if (offset > self->wanted || (!stored && offset >= bounds.stable))
         return search_from(self, offset);
     if (broker_scan_lacks_memory(self->scan)) return wanted_read(self);
-    if (!stored) return search_end(self, broker_offset_refusal(BROKER_OFFSETS_UNREADABLE));
+    if (!stored) return search_end(self, &held_back);
     if (!message_take(self, stored)) return search_end(self, &ambiguous);
     if (self->found && self->finding->id.size) return search_end(self, NULL);
     search_from(self, offset + 1);
