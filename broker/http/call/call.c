@@ -9,6 +9,7 @@
 #include "broker/cluster/owners/owners.h"
 #include "broker/http/call/http_server.h"
 #include "broker/http/call/peer_urls.h"
+#include "broker/service/identity/role_account.h"
 #include "broker/shards.h"
 
 // READING THE REQUEST
@@ -315,12 +316,24 @@ static void answer_run(struct admin_call *call) {
         rt_http_reply(admin_take_request(call), answer.status, answer.type, answer.body);
 }
 
+static void answer_count(const struct admin_call *call, void (*count)(struct rt_budget *, size_t)) {
+    struct rt_account *account = broker_role_account_get(call->site->topics->loop, call->role);
+    count(rt_flight_budget(call->site->topics->loop, account), call->answer.body.size);
+    rt_account_drop(account);
+}
+
+static void on_answer_arrived(struct admin_call *call) {
+    answer_count(call, rt_budget_release);
+    answer_run(call);
+}
+
 // The body is copied if the answer is not sent at once, because the caller releases it.
 static void answer_send(struct admin_call *call, struct admin_answer answer) {
     call->answer = answer;
-    if (call->shard)
-        call->answer.body.data = (const uint8_t *)rt_arena_text(call->arena, answer.body);
-    admin_visit(call, 0, answer_run);
+    if (!call->shard) return answer_run(call);
+    call->answer.body.data = (const uint8_t *)rt_arena_text(call->arena, answer.body);
+    answer_count(call, rt_budget_charge);
+    admin_visit(call, 0, on_answer_arrived);
 }
 
 void admin_reply(struct admin_call *call, int status, const char *type, struct rt_bytes body) {

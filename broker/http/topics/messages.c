@@ -10,6 +10,8 @@
 #include "broker/parts/queues/split/piece_search.h"
 #include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/figures.h"
+#include "broker/service/identity/role_account.h"
+#include "broker/service/offsets/copy_wait.h"
 #include "broker/storage/log/absence.h"
 #include "broker/storage/log/backward_read.h"
 #include "broker/storage/log/managed_stats.h"
@@ -214,6 +216,13 @@ static rt_err uncompress(const struct proto_pulsar_metadata *metadata, struct rt
     return err;
 }
 
+static bool has_room(const struct topic_call *self, size_t size) {
+    struct rt_account *account = broker_role_account_get(self->topic->loop, self->call.role);
+    const bool fits = broker_copy_has_room(rt_flight_budget(self->topic->loop, account), size);
+    rt_account_drop(account);
+    return fits;
+}
+
 static void entry_reply(struct topic_call *self, const struct managed_entry *entry) {
     struct proto_pulsar_entry parts;
     struct proto_pulsar_metadata metadata;
@@ -228,6 +237,8 @@ static void entry_reply(struct topic_call *self, const struct managed_entry *ent
                          &body);
     if (err) {
         topic_refuse(self, 500, "Failed to decode the message: %s", rt_err_text(err));
+    } else if (!has_room(self, body.size)) {
+        topic_refuse(self, 503, "The broker has no memory for answers now; retry later");
     } else {
         struct headers to = {self->call.http, arena};
         const char *id = rt_arena_print(arena, "%" PRId64 ":%" PRId64, entry->position.ledger,
