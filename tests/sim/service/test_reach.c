@@ -200,17 +200,27 @@ Test(sim_reach, an_owner_steps_aside_if_a_namespace_needs_the_one_bookie_that_it
     cluster_close();
 }
 
-// Each new ledger that names the silent bookie waits for one add timeout, and then replaces it.
+// The first ledger that names the silent bookie waits for one add timeout, and then replaces it.
+// With the shortest ticks and a slow successor, that wait is long enough for a verdict.
 Test(sim_reach, an_owner_stays_if_its_ledgers_can_replace_the_one_bookie_that_it_misses) {
-    BEGIN(FLAGS);
+    BEGIN(FLAGS, "--metadataStoreSessionTimeoutMillis=5000");
     publish("a");
     cluster_pass_ms(3000);
     unsigned owner = cluster_owner(TOPIC);
     link_cut(owner, cluster.world.sim_nodes[0], BOTH_WAYS);
-    uint64_t cut_ms = cluster_now_ms();
-    publish_numbers(0, 100);
+    const struct rt_sim_link slow = {.latency_min_ns = 700 * RT_NS_PER_MS,
+                                     .latency_max_ns = 700 * RT_NS_PER_MS};
+    for (unsigned i = 1; i < CLUSTER_BOOKIES; i++)
+        rt_sim_link_set(cluster.world.sim, cluster.world.sim_nodes[i],
+                        cluster.brokers[owner].sim_node, &slow);
+    uint64_t longest_ms = 0;
+    for (unsigned i = 0; i < 100; i++) {
+        uint64_t begin_ms = cluster_now_ms();
+        publish_numbers(i, 1);
+        if (cluster_now_ms() - begin_ms > longest_ms) longest_ms = cluster_now_ms() - begin_ms;
+    }
     cr_assert_eq(cluster_owner(TOPIC), owner);
-    cr_assert_geq(cluster_now_ms() - cut_ms, BOOKIES_CALL_TIMEOUT_MS, "no add has timed out");
+    cr_assert_geq(longest_ms, BOOKIES_CALL_TIMEOUT_MS, "no add has timed out");
     expect_readiness(READY, READY, SETTLE_MS);
     rt_sim_heal_all(cluster.world.sim);
     producer_close();
