@@ -1,11 +1,12 @@
-// What a planned switch has to await in a topic for AMQP's listener.
+// What a cluster that goes on standby has to await in a topic for AMQP's listener.
 #include "broker/parts/parts.h"
-#include "broker/topic/queue_topic.h"
+#include "broker/parts/replication/positions/feeds.h"
+#include "broker/topic/topic.h"
 
 // The other cluster leaves this cluster's messages to the queue here.
 static const char *feeds_drain(const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (broker_subscription_feeds_queue(at) && broker_subscription_backlog(at))
+        if (replication_feeds_here(at) && broker_subscription_backlog(at))
             return "an AMQP queue has not taken all messages of its x-pulsar-topic";
     }
     return NULL;

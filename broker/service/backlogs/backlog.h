@@ -192,6 +192,8 @@ void broker_backlog_note_move(struct broker_backlog *backlog, struct rt_bytes ta
 RT_CHECK
 rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_bytes cluster,
                                    const char *partition, struct rt_bytes entry);
+// As queue_copies_feed_rests.
+bool broker_backlog_feed_rests(const struct broker_backlog *backlog, struct rt_bytes source);
 // For a queue that deletes itself when it is not used. With `asks` it returns whether the queue is
 // unused in all regions; if not, the caller asks again at `changed`, and after some seconds.
 bool broker_backlog_note_unused(struct broker_backlog *backlog, bool is_unused, bool asks);

@@ -31,6 +31,10 @@ rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_byt
                           : RT_EAGAIN;
 }
 
+bool broker_backlog_feed_rests(const struct broker_backlog *backlog, struct rt_bytes source) {
+    return backlog->topic && queue_copies_feed_rests(backlog->topic, source);
+}
+
 bool broker_backlog_note_unused(struct broker_backlog *backlog, bool is_unused, bool asks) {
     if (!backlog->topic) return false;
     queue_copies_set_unused(backlog->topic, is_unused);

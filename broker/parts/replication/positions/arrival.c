@@ -5,6 +5,7 @@
 #include "broker/auth/grants.h"
 #include "broker/own_names.h"
 #include "broker/parts/offsets/offsets.h"
+#include "broker/parts/replication/positions/feeds.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/removals.h"
@@ -96,6 +97,19 @@ void arrival_resume(const struct arrival *self, struct broker_subscription *subs
     group_note_copy(self, subscription);
 }
 
+// A feed stays behind the messages that only this cluster has, and that are in the queue.
+static uint64_t restart_ordinal(const struct broker_subscription *subscription) {
+    const struct broker_subscription *partner = replication_partner_cursor(subscription->topic);
+    const struct broker_ledger_list *spans = managed_ledger_spans(subscription->topic->log);
+    const uint64_t first = broker_ledger_list_first(spans);
+    if (!partner || !replication_feeds_here(subscription)) return first;
+    const struct proto_ml_position older = replication_lacks_older(partner);
+    const uint64_t done = broker_subscription_acks(subscription)->done;
+    uint64_t kept = older.ledger < 0 ? 0 : broker_ordinal_upto(spans, older);
+    if (kept > done) kept = done;
+    return kept > first ? kept : first;
+}
+
 // The group begins again at the start of the log, and the sender tells it all that it has consumed.
 static void group_restart(struct broker_subscription *subscription, struct replication_group *group,
                           int64_t pending) {
@@ -107,10 +121,9 @@ static void group_restart(struct broker_subscription *subscription, struct repli
     // The epoch of a promotion only undoes what was consumed here.
     const bool is_reset = group->epoch > positions_epoch_min(subscription->topic);
     const int64_t kept_from = broker_offsets_kept_from(subscription);
-    if (group->epoch) replication_start_note(subscription);
+    if (group->epoch || replication_feeds_here(subscription)) replication_start_note(subscription);
     positions_of(subscription->topic)->is_resetting = true;
-    broker_subscription_reset(
-        subscription, broker_ledger_list_first(managed_ledger_spans(subscription->topic->log)));
+    broker_subscription_reset(subscription, restart_ordinal(subscription));
     positions_of(subscription->topic)->is_resetting = false;
     if (!is_reset) broker_offsets_keep_from(subscription, kept_from);
     replication_mirror_trust(subscription);
@@ -216,7 +229,9 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
         !queue_copies_admit_report(subscription, self->cluster,
                                    (int64_t)head->subscription.moved_ms))
         return false;
-    const bool is_common = is_same(self, subscription);
+    const bool is_feed = replication_feeds_here(subscription);
+    if (is_feed && !replication_feed_join(subscription)) return false;
+    const bool is_common = is_feed || is_same(self, subscription);
     const bool is_older =
         replication_precedes(subscription, head, positions_epoch_min(subscription->topic));
     if (!is_older) class_follow(self, subscription, is_common);
@@ -250,7 +265,8 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
     if (self->deleted_ms) group_delete(self, subscription, &group);
     if (self->deleted_ms || head->subscription.epoch >= INT64_MAX) return false;
     int64_t epoch = (int64_t)head->subscription.epoch;
-    if (epoch > group.epoch || (group.flags & REPLICATION_GROUP_IS_DELETED)) {
+    if ((is_feed && replication_feed_take_restart(subscription)) || epoch > group.epoch ||
+        (group.flags & REPLICATION_GROUP_IS_DELETED)) {
         group.epoch = epoch;
         group_restart(subscription, &group, REPLICATION_GROUP_GOES_BACK);
     }

@@ -7,6 +7,7 @@
 #include "broker/kafka_names.h"
 #include "broker/mirror_names.h"
 #include "broker/partitions.h"
+#include "broker/parts/replication/positions/feeds.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
@@ -66,6 +67,7 @@ void moves_note_consumer(struct broker_consumer *consumer) {
     struct broker_subscription *source = consumer->subscription;
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&consumer->party.metadata));
     struct proto_pulsar_property pair;
+    replication_feed_note_consumer(source);
     while (source->topic->settings.standby && broker_party_next(&r, &pair)) {
         if (!rt_bytes_starts_with(pair.key, RT_BYTES_LITERAL(PROTO_PULSAR_MOVES_TO))) continue;
         struct rt_buf full = {0};

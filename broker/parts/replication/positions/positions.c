@@ -12,6 +12,7 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/mirror.h"
+#include "broker/topic/queue_topic.h"
 #include "broker/topic/standby_record.h"
 #include "runtime/log.h"
 
@@ -61,7 +62,12 @@ static void positions_opened(struct broker_subscription *subscription) {
     if (!self) return;
     // Only new subscriptions count: a topic that is loading does not lead yet.
     if (positions_lead(subscription->topic)) tombstones_note_creation(subscription);
-    if (positions_note_creation(subscription) && may_lack_namesakes(subscription->topic))
+    // The feed that a standby makes is a copy (feeds.h).
+    const bool is_copy = subscription->cursor && broker_subscription_feeds_queue(subscription) &&
+                         subscription->topic->state == BROKER_TOPIC_READY &&
+                         self->role == BROKER_STANDBY_FOLLOWS;
+    if ((positions_note_creation(subscription) && may_lack_namesakes(subscription->topic)) ||
+        is_copy)
         replication_start_note(subscription);
     positions_tick_later(self);
 }
