@@ -10,6 +10,9 @@ enum {
     REPEAT_MS = 3000  // without a confirmation the state is told again
 };
 
+// The id of a request has this bit. An answer without it says that a part of a report was dropped.
+enum { TELL_AGAIN = 1 };
+
 // THE SIDE THAT ASKS
 
 // Returns false if no position travels.
@@ -56,7 +59,7 @@ void handover_request_if_told(struct positions *self) {
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (traveller_find(at) && traveller_find(at)->held.owed) return;
     }
-    self->request = rt_random_u64(rt_loop_random(topic->loop)) | 1;
+    self->request = rt_random_u64(rt_loop_random(topic->loop)) | TELL_AGAIN;
     self->requested_ns = rt_loop_now(topic->loop);
     self->handover = HANDOVER_WAITS;
     report_add(&self->report, &(struct report_item){REPORT_REQUEST, .id = self->request});
@@ -107,6 +110,12 @@ const char *handover_poll(struct positions *self, bool is_of_switch) {
     return self->handover == HANDOVER_CONFIRMED ? NULL : "positions are on their way";
 }
 
+void handover_take_answer(struct positions *self, uint64_t id) {
+    if (self->handover != HANDOVER_WAITS) return;
+    if (id == self->request) self->handover = HANDOVER_CONFIRMED;
+    if (id == (self->request ^ TELL_AGAIN)) self->requested_ns = 0;
+}
+
 const char *replication_positions_tell(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
     return self ? handover_poll(self, false) : NULL;
@@ -140,7 +149,7 @@ static void on_flushed(struct managed_op *op, rt_err err) {
 
 void handover_confirm(struct positions *self, uint64_t id) {
     struct broker_topic *topic = self->part.topic;
-    self->confirming = self->has_dropped ? 0 : id;
+    self->confirming = self->has_dropped ? id ^ TELL_AGAIN : id;
     self->has_dropped = false;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!traveller_find(at)) continue;

@@ -568,9 +568,7 @@ static void item_next(struct intake *self) {
     if (item.kind == REPORT_ROLL_CALL) roll_call_answer(positions, item.id);
     if (item.kind == REPORT_ROLL && !self->lacks_subscription) roll_call_end(positions, item.id);
     if (item.kind == REPORT_REQUEST) handover_confirm(positions, item.id);
-    if (item.kind == REPORT_CONFIRMATION && positions->handover == HANDOVER_WAITS &&
-        item.id == positions->request)
-        positions->handover = HANDOVER_CONFIRMED;
+    if (item.kind == REPORT_CONFIRMATION) handover_take_answer(positions, item.id);
 }
 
 static void intake_run(struct intake *self) {

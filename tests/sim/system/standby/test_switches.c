@@ -45,6 +45,32 @@ Test(sim_system, switches_end_although_their_checks_take_longer_than_a_beat) {
     script_check(checks_outlast_a_beat, WITHOUT_DEVICES, 0);
 }
 
+// While objects are missing a part of a report is dropped, so the next request is not confirmed.
+Test(sim_system, switches_pause_briefly_after_a_report_was_dropped) {
+    char text[] =
+        "seed 8201718:\n"
+        "  features: production's shape, authorization, a standby, a distance, partitions, "
+        "schemas, "
+        "retention, compaction, offload, replication, replicated subscriptions, two brokers, state "
+        "machines, a proxy\n"
+        "1. east: back up the standby, and restore it (orders, number 805), faults for 1000 ms\n"
+        "2. east: switch the namespace (orders-eu, number 410), faults for 1000 ms, wait 100 ms\n"
+        "3. east: write a last value, mostly in the active region (orders, number 136), wait 3500 "
+        "ms\n"
+        "4. west: back up the running region (orders, number 185)\n"
+        "5. west: back up the standby, and restore it (orders, number 301), faults for 100 ms, "
+        "wait 10 ms\n"
+        "6. east: promote the standby during an outage (orders, number 972), faults for 8000 ms, "
+        "wait 1 ms\n"
+        "7. east: interrupt a switch by a fault (orders, number 688), faults for 8000 ms\n"
+        "8. west: back up the standby, and restore it (orders, number 910), faults for 3000 ms\n"
+        "9. west: objects are missing (for 30000 ms, number 772)\n"
+        "10. east: switch the namespace (orders, number 474), faults for 100 ms\n"
+        "11. east: objects are missing (for 1 ms, number 812)\n"
+        "12. west: switch the namespace (orders-eu, number 2), faults for 30000 ms\n";
+    text_check(text);
+}
+
 static struct {
     struct rt_sim_check begin;
     struct rt_sim_event end;
