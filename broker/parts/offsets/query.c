@@ -199,7 +199,8 @@ static void time_step(struct broker_offset_walk *walk, rt_err err) {
         self->looks_further = true;  // the record that gave the segments their bound is deleted
         return time_find(self, 0);
     }
-    if (!self->err && question->by_publish_time && question->value > 0 && !walk->timestamp_min) {
+    if (!self->err && question->by_publish_time && !question->only_bisects && question->value > 0 &&
+        !walk->timestamp_min) {
         walk->from.ordinal = 0;
         return time_find(self, question->value);
     }

@@ -51,6 +51,8 @@ struct broker_offset_question {
     bool dates_next_record;
     // For BROKER_OFFSET_AT_TIME: the publish time of entries counts, as in broker_search_time().
     bool by_publish_time;
+    // With that: no reader starts there, so it may pass entries whose times are out of order.
+    bool only_bisects;
 };
 
 struct broker_offset_answer {

@@ -25,7 +25,8 @@ enum {
     READS_UNCOMMITTED = 2,
     AVOIDS_STORE = 4,
     DATES_NEXT_RECORD = 8,
-    BY_PUBLISH_TIME = 16
+    BY_PUBLISH_TIME = 16,
+    ONLY_BISECTS = 32
 };
 
 static const struct broker_refusal malformed = {BROKER_REASON_NOT_ALLOWED, "The call is malformed"};
@@ -109,7 +110,8 @@ static void lookup_serve(struct broker_remote_request *request) {
                                               .reads_uncommitted = flags & READS_UNCOMMITTED,
                                               .avoids_store = flags & AVOIDS_STORE,
                                               .dates_next_record = flags & DATES_NEXT_RECORD,
-                                              .by_publish_time = flags & BY_PUBLISH_TIME};
+                                              .by_publish_time = flags & BY_PUBLISH_TIME,
+                                              .only_bisects = flags & ONLY_BISECTS};
     question.value = number_read(&r);
     question.position.ledger = number_read(&r);
     question.position.entry = number_read(&r);
@@ -156,7 +158,8 @@ void broker_offset_lookup_at_owner(struct broker_service *service, const struct 
                               (question->reads_uncommitted ? READS_UNCOMMITTED : 0) |
                               (question->avoids_store ? AVOIDS_STORE : 0) |
                               (question->dates_next_record ? DATES_NEXT_RECORD : 0) |
-                              (question->by_publish_time ? BY_PUBLISH_TIME : 0)));
+                              (question->by_publish_time ? BY_PUBLISH_TIME : 0) |
+                              (question->only_bisects ? ONLY_BISECTS : 0)));
     number_write(&w, question->value);
     number_write(&w, question->position.ledger);
     number_write(&w, question->position.entry);

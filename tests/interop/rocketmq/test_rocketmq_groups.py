@@ -226,6 +226,8 @@ class TimesTest(unittest.TestCase):
             for time_ms, offset in ((100, 0), (101, 1), (300, 3), (301, 12), (401, 14)):
                 wire.ask(RESET, {"group": "g", "topic": topic, "timestamp": time_ms}).ok()
                 self.assertEqual(stored(wire, "g", topic), offset, (topic, time_ms))
+            last = wire.ask(29, {"topic": topic, "queueId": 0, "timestamp": 100, "boundaryType": "UPPER"})
+            self.assertGreaterEqual(last.ok().number("offset"), 11)
 
 
 class FailuresTest(unittest.TestCase):

@@ -68,7 +68,7 @@ static void question_set(struct rocketmq_row *row, enum question next) {
                                                 .reads_uncommitted = true};
     if (next == LAST_TIME) return;
     question->subject = BROKER_OFFSET_AT_TIME;
-    question->by_publish_time = true;
+    question->by_publish_time = question->only_bisects = true;
     question->value =
         (int64_t)rocketmq_wall_ms(row->sheet->request->server) - periods[next].seconds * MS_PER_S;
 }

@@ -33,6 +33,7 @@ static void on_topic(struct rocketmq_request *request, const struct rocketmq_top
                         : code == PROTO_ROCKETMQ_START_OFFSET ? BROKER_OFFSET_START
                                                               : BROKER_OFFSET_AT_TIME;
     question->by_publish_time = true;
+    question->only_bisects = is_upper(request);
     rocketmq_sheet_fill(sheet, NULL, on_looked_up);
 }
 
