@@ -134,7 +134,7 @@ static bool is_free(const struct placement *placement, const int *chosen, int ca
     return true;
 }
 
-// A random one, by weight, of the least crowded candidates.
+// A random one, by weight, of the least crowded candidates. Among these, quarantined ones are last.
 static int choose_one(const struct placement *placement, const uint64_t *weights,
                       struct rt_random *random, const int *chosen, unsigned slot,
                       bool takes_quarantined) {
@@ -143,7 +143,8 @@ static int choose_one(const struct placement *placement, const uint64_t *weights
     uint64_t sum = 0;
     for (int i = 0; i < (int)placement->count; i++) {
         if (!is_free(placement, chosen, i, takes_quarantined)) continue;
-        unsigned crowd = crowding(placement, chosen, slot, i);
+        unsigned crowd =
+            2 * crowding(placement, chosen, slot, i) + placement->bookies[i].is_quarantined;
         if (best >= 0 && crowd > least) continue;
         if (best < 0 || crowd < least) sum = 0;
         sum += weights[i];

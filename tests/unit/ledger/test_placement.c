@@ -80,8 +80,9 @@ Test(ledger_placement, a_quarantined_bookie_is_chosen_if_enforced_racks_need_it)
         for (unsigned i = 1; i < BOOKIES; i += 2) f.bookies[i].is_quarantined = true;
         cr_assert_eq(choose(&f, seed), RT_OK);
         cr_assert(f.chosen[0] % 2 == 0 && f.chosen[1] % 2 == 0);
-        f.placement.enforces_racks = true;
+        f.placement.enforces_racks = f.bookies[0].is_quarantined = true;
         cr_assert_eq(choose(&f, seed), RT_OK, "%s", f.why.text);
+        cr_assert(f.chosen[0] != 0 && f.chosen[1] != 0);
         cr_assert(placement_is_spread(&f.placement, f.chosen));
     }
 }
