@@ -188,7 +188,7 @@ void client_dead_letters_announce(struct client_consumer_options *options, struc
                                   const char *topic) {
     const size_t count = options->properties_count;
     struct proto_pulsar_property *all = rt_arena_zero(arena, count + 1, sizeof(*all));
-    all[count].key = RT_BYTES_LITERAL(PROTO_PULSAR_MOVES_TO);
+    all[count].key = RT_BYTES_LITERAL(PROTO_PULSAR_MOVES_TO ".library");
     all[count].value = rt_bytes_of(topic);
     for (size_t i = 0; i < count; i++) all[i] = options->properties[i];
     options->properties = all;
