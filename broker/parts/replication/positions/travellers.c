@@ -212,6 +212,13 @@ static void epoch_raise(struct traveller *self) {
     traveller_note_news(self);
 }
 
+// A standby applies no time to live itself.
+static bool has_expired_for_standby(const struct traveller *self) {
+    const struct broker_topic *topic = self->subscription->topic;
+    return self->subscription->times.expired != self->expired_ms && topic->settings.ttl_s &&
+           positions_lead(topic);
+}
+
 // As in Pulsar, what an operator skips stays here, until a consumer goes on from there.
 void traveller_look(struct traveller *self) {
     const struct broker_subscription *subscription = self->subscription;
@@ -223,7 +230,7 @@ void traveller_look(struct traveller *self) {
         self->has_news |= self->is_active;  // it may have passed a snapshot
     } else if (subscription->consumer_count || self->is_noted ||
                (self->has_news && self->had_consumer) ||
-               subscription->times.acked != self->acked_ms) {
+               subscription->times.acked != self->acked_ms || has_expired_for_standby(self)) {
         traveller_note_news(self);
     } else if (self->done != broker_subscription_acks(subscription)->done) {
         self->is_active = self->has_news = false;
@@ -231,6 +238,7 @@ void traveller_look(struct traveller *self) {
     self->may_be_deleted &= !subscription->consumer_count;
     self->has_changed |= subscription->times.acked != self->acked_ms;
     self->acked_ms = subscription->times.acked;
+    self->expired_ms = subscription->times.expired;
     self->is_noted = false;
     self->had_consumer = subscription->consumer_count != 0;
 }

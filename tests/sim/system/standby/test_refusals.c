@@ -52,6 +52,71 @@ Test(sim_system, refusals_name_no_compacted_backlog_of_a_group_once_a_switch_has
     (void)text_judge(text);
 }
 
+// A TIME TO LIVE, on a subscription without a consumer
+
+Test(sim_system, refusals_name_no_backlog_that_had_expired_long_before_a_promotion) {
+    static char text[] =
+        "seed 8200455:\n"
+        "  features: a standby, replication, replicated subscriptions, time to live\n"
+        "   1. east: set a time to live (orders, number 518), wait 3500 ms\n"
+        "   2. east: switch the namespace (orders, number 129), faults for 8000 ms\n"
+        "   3. east: promote the region (orders-eu, number 722), faults for 8000 ms\n"
+        "   4. east: publish, mostly in the active region (orders, number 274)\n"
+        "   5. east: restart a broker (for 30000 ms, number 606)\n"
+        "   6. east: publish, mostly in the active region (orders, number 535)\n"
+        "   7. east: lose the active region, and restore it (orders-eu, number 248), faults for "
+        "8000 ms, wait 300 ms\n"
+        "   8. west: lose the active region, and restore it (orders, number 361), faults for 3000 "
+        "ms\n";
+    text_check(text);
+}
+
+static unsigned expired_count, taken_count;
+
+static void fresh_take(struct audience_place place, struct rt_bytes data) {
+    CHECK(oracle_identify(place, data) >= messages + expired_count);
+    taken_count++;
+}
+
+static json_int_t entries_added(void) {
+    CHECK(rest(EAST, "GET", NULL, TOPIC_PATH "/internalStats", "orders") == 200);
+    return json_integer_value(rest_json("entriesAddedCounter", NULL));
+}
+
+static void idle_backlog_expires(bool is_apart) {
+    subscribe(EAST, "idle", "");
+    CHECK(takes_message(EAST));
+    expired_count = message_count;
+    if (is_apart) regions_separate(true);
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=3", "orders");
+    time_pass(SECONDS(RECOVERY_S));
+    if (is_apart) regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    // Reports expire too, which must not cause further ones.
+    const json_int_t count = entries_added();
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(count && entries_added() == count);
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/messageTTL", "orders");
+    CHECK(takes_message(EAST) && standby_promote(WEST));
+    reader_start((struct audience_place){WEST, 0, READER}, "persistent://" SPACE "/orders", "idle",
+                 fresh_take);
+    time_pass(SECONDS(3));
+    CHECK(taken_count == message_count - expired_count);
+}
+
+static void expires_in_contact(void) {
+    idle_backlog_expires(false);
+}
+
+static void expires_in_outage(void) {
+    idle_backlog_expires(true);
+}
+
+Test(sim_system, refusals_find_an_expired_backlog_acknowledged_on_the_standby) {
+    script_check_without_retention(expires_in_contact, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+    script_check_without_retention(expires_in_outage, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+}
+
 // A NEW STANDBY IS PROMOTED
 
 Test(sim_system, refusals_leave_no_unsent_value_in_a_compacted_view) {
