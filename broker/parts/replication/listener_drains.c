@@ -1,12 +1,14 @@
 // What a cluster that goes on standby has to await in a topic for AMQP's listener.
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/positions/feeds.h"
+#include "broker/parts/replication/settling.h"
 #include "broker/topic/topic.h"
 
 // The other cluster leaves this cluster's messages to the queue here.
-static const char *feeds_drain(const struct broker_topic *topic) {
+const char *replication_feeds_drain(const struct broker_topic *topic, uint64_t last) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (replication_feeds_here(at) && broker_subscription_backlog(at))
+        if (replication_feeds_here(at) && broker_subscription_backlog(at) &&
+            broker_subscription_acks(at)->done < last)
             return "an AMQP queue has not taken all messages of its x-pulsar-topic";
     }
     return NULL;
@@ -14,7 +16,9 @@ static const char *feeds_drain(const struct broker_topic *topic) {
 
 static const char *listeners_drain(struct broker_part *part) {
     const struct broker_topic *topic = part->topic;
-    return topic->settings.standby == BROKER_STANDBY_DRAINS ? feeds_drain(topic) : NULL;
+    return topic->settings.standby == BROKER_STANDBY_DRAINS
+               ? replication_feeds_drain(topic, UINT64_MAX)
+               : NULL;
 }
 
 static void listeners_configure(struct broker_topic *topic) {

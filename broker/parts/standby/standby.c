@@ -434,8 +434,9 @@ const char *broker_standby_objection(struct broker_topic *topic, enum broker_sta
         return "its broker has not yet stopped the producers";
     const char *why = self ? sent_objection(self) : NULL;
     // A standby's feed moves nothing, and its position is handed over only after its last move.
-    struct broker_part *feeds = broker_part_of(topic, &broker_part_listener_drains);
-    if (!why && feeds && self && !self->was_settled) why = feeds->kind->drains(feeds);
+    // While the mode is being turned on, the other cluster's messages keep coming.
+    if (!why && self && !self->was_settled && self->role == BROKER_STANDBY_DRAINS)
+        why = replication_feeds_drain(topic, record->active[0] ? UINT64_MAX : self->own_last);
     if (why || check == BROKER_STANDBY_SENT || (self && self->was_settled)) return why;
     for (struct broker_part *part = topic->parts; part; part = part->next) {
         const char *of_part = part->kind->drains ? part->kind->drains(part) : NULL;

@@ -3,6 +3,8 @@
 import contextlib
 import signal
 import urllib.error
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 
 import pulsar
 
@@ -152,6 +154,45 @@ class Feeds(RegionsCase):
         refused.exception.close()
         self.await_all(self.west)
         self.turn_on()
+
+    def test_turning_the_mode_on_waits_for_no_later_message_of_the_active_region(self):
+        replicate(self.both, self.space)
+        self.declare(self.east)
+        self.await_count(self.west, 0)
+        self.send_and_settle(self.east)
+        rate, check = f"persistent/{self.space}/t/replicatorDispatchRate", f"namespaces/{self.space}/standby/check"
+        self.west.ask("POST", rate, STANDSTILL)
+        self.send(self.west, 12)
+        enabling = self.enterContext(ThreadPoolExecutor()).submit(self.command, self.east, "enable?to=east")
+        wait_until("it waits for the topic", lambda: "/t: its messages have not all arrived"
+                   in self.west.ask("GET", f"{check}?check=sent").get("objection", ""))
+        with contextlib.closing(pulsar.Client(self.east.url, logger=QUIET)) as client:
+            client.create_producer(f"{self.space}/t").send(b"in the backlog", deliver_after=timedelta(hours=1))
+        self.await_replication(self.east)
+        self.west.ask("DELETE", rate)
+        enabling.result()
+        self.assertEqual(self.west.ask("GET", f"namespaces/{self.space}/standby")["active"], "east")
+
+    def test_a_promotion_before_the_first_position_repeats_no_history(self):
+        replicate(self.both, self.space)
+        self.declare(self.east)
+        self.await_count(self.west, 0)
+        self.send_and_settle(self.east)
+        self.east.ask("POST", f"persistent/{self.space}/amqp.{self.queue}/replicatorDispatchRate", STANDSTILL)
+        for _ in range(3):
+            self.send(self.east)
+            self.await_feed(self.east)
+        self.await_replication(self.east)
+
+        def is_on():
+            with contextlib.suppress(urllib.error.HTTPError):
+                self.command(self.east, "enable?to=east&timeout=4")
+                return True
+        wait_until("the mode is on", is_on)
+        self.command(self.west, "promote?force=true")
+        self.send(self.west)
+        self.await_feed(self.west)
+        self.assertEqual(self.bodies(self.west).count(b"0"), 1)
 
     def test_the_mode_begins_after_a_restart_and_loses_nothing(self):
         replicate(self.both, self.space)

@@ -265,8 +265,8 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
     if (self->deleted_ms) group_delete(self, subscription, &group);
     if (self->deleted_ms || head->subscription.epoch >= INT64_MAX) return false;
     int64_t epoch = (int64_t)head->subscription.epoch;
-    if ((is_feed && replication_feed_take_restart(subscription)) || epoch > group.epoch ||
-        (group.flags & REPLICATION_GROUP_IS_DELETED)) {
+    if ((is_feed && self->has_items && replication_feed_take_restart(subscription)) ||
+        epoch > group.epoch || (group.flags & REPLICATION_GROUP_IS_DELETED)) {
         group.epoch = epoch;
         group_restart(subscription, &group, REPLICATION_GROUP_GOES_BACK);
     }
