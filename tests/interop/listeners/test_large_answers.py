@@ -78,6 +78,10 @@ def peak_mib(http):
 
 
 class LargeAnswersTest(unittest.TestCase):
+    def setUp(self):
+        if is_sanitized():
+            self.skipTest("sanitizers need much more memory and time for these copies")
+
     def deliver(self, server, url, kind, payload, **options):
         wire = self.enterContext(Wire(server.rocketmq_port))
         wire.send("t", b"old").ok()
@@ -113,8 +117,6 @@ class LargeAnswersTest(unittest.TestCase):
         self.check(Puller, b"x" * 4 * MIB, compression_type=pulsar.CompressionType.ZSTD)
 
     def test_pulls_through_another_broker_take_turns(self):
-        if is_sanitized():
-            self.skipTest("sanitizers need much more memory")
         try:
             group = MemoryGroup("answers", 192)
         except OSError as error:
