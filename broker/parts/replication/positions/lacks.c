@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "broker/parts/offsets/offsets.h"
+#include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/refill.h"
@@ -288,10 +289,17 @@ bool replication_lacks_offsets(const struct broker_topic *topic) {
     return cursor && counted > ordinal_of(cursor, REFILLED);
 }
 
+// Markers take offsets too, so the bounds do not prove a record. Without a claim the clusters have
+// shared no message, and a deletion of the topic there would begin no refill that ends the lack.
 bool replication_lacks_records(struct broker_topic *topic) {
     const struct positions *positions = positions_of(topic);
     struct broker_offset_bounds bounds;
     if (!positions || !positions->purged) return false;
+    const struct broker_subscription *cursor = replication_partner_cursor(topic);
+    struct proto_ml_position confirmed = {-1, -1};
+    if (!cursor) return false;
+    replication_confirmed_load(cursor->cursor, &confirmed);
+    if (!replication_has_claim(cursor, confirmed)) return false;
     return !broker_offsets_bounds(topic, &bounds) || bounds.start < 0 ||
            (bounds.start < bounds.end && (uint64_t)bounds.start < positions->purged);
 }

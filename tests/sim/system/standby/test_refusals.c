@@ -52,6 +52,24 @@ Test(sim_system, refusals_name_no_compacted_backlog_of_a_group_once_a_switch_has
     (void)text_judge(text);
 }
 
+// East deletes below its leap while it is deposed. West has offsets in that topic, but no record.
+Test(sim_system, refusals_name_no_deleted_records_if_the_clusters_have_shared_no_message) {
+    static char text[] =
+        "seed 8220017:\n"
+        "  features: a standby, replication, replicated subscriptions, Kafka, Kafka's "
+        "transactions, deletion of records\n"
+        "   1. east: consume (orders, number 420)\n"
+        "   2. east: switch the namespace (orders-eu, number 64), faults for 1 ms\n"
+        "   3. east: promote the standby during an outage (orders, number 599), faults for 100 ms, "
+        "wait 30 ms\n"
+        "   4. west: transact by Kafka, mostly in the active region (orders-eu, number 971)\n"
+        "   5. east: consume by Kafka (orders, number 403)\n"
+        "   6. west: promote the standby during an outage (orders, number 640), faults for 3000 "
+        "ms\n"
+        "   7. east: consume by Kafka (orders-eu, number 259)\n";
+    cr_expect_not(text_judge(text).standby_reached[STANDBY_DELETION]);
+}
+
 // A TIME TO LIVE, on a subscription without a consumer
 
 Test(sim_system, refusals_name_no_backlog_that_had_expired_long_before_a_promotion) {
