@@ -331,6 +331,7 @@ void standby_offsets_begin(unsigned region, unsigned topic) {
 }
 
 void standby_prepare(void) {
+    standby_note_attempt(EAST);
     rest_insist((unsigned)(run.plan->seed / 2 % 2), "POST", NULL, STANDBY_PATH "/enable?to=east");
     standby_note_switch(EAST);
     roles_begin();

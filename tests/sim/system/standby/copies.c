@@ -10,6 +10,7 @@ static struct holder {
     uint64_t lost_ns;                       // when it last lost its disks
     uint64_t switched_ns, saved_switch_ns;  // it has been refilled with topics deleted before
     uint64_t backup_ns;
+    uint64_t attempt_ns;      // of the last request to make it active
     bool has_forgotten_loss;  // it was restored to a time before the other region lost its disks
 } holders[2];
 
@@ -60,10 +61,17 @@ static bool may_lack_own(unsigned region) {
     return holders[region].has_ns[region] < holders[region].lost_ns;
 }
 
-void copies_note_switch(void) {
+void copies_note_attempt(unsigned to) {
+    commits_note();
+    holders[to].attempt_ns = now_ns();
+}
+
+// The new active region confirms messages before the switch answers, and nothing waits for those.
+void copies_note_switch(unsigned to) {
     holders[EAST].switched_ns = holders[WEST].switched_ns = now_ns();
     commits_note();
     for (unsigned i = 0; i < 2 * 2; i++) holders[i / 2].has_ns[i % 2] = now_ns();
+    holders[!to].has_ns[to] = holders[to].attempt_ns;
 }
 
 void copies_note_backup(unsigned region) {

@@ -108,6 +108,7 @@ static void writers_check(unsigned region) {
 // A message that waits for its receipt may be stored once its region is active again.
 void standby_note_attempt(unsigned to) {
     writers_check(to);
+    copies_note_attempt(to);
     regions[to].passive_ns = 0;
     regions[to].is_late = false;
     for (unsigned i = 0; i < noted_count; i++)
@@ -152,7 +153,7 @@ void standby_note_switch(unsigned to) {
         regions[r].is_deposed = false;
     }
     standby_note_passive(!to);
-    copies_note_switch();
+    copies_note_switch(to);
     for (struct message *m = messages; m < messages + message_count; m++) {
         bool may_be_gone = notes[m - messages].may_be_unsent || notes[m - messages].may_be_lost;
         if (may_be_gone || m->may_have_been_dropped || m->is_half) continue;

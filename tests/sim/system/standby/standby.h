@@ -39,7 +39,8 @@ bool copies_began_anew(void);               // a region or one of its topics has
 bool copies_were_lost_since(unsigned region, uint64_t time_ns);
 // Whether it was restored to a time before the other region lost its disks.
 bool copies_loss_is_forgotten(unsigned region);
-void copies_note_switch(void);
+void copies_note_attempt(unsigned to);
+void copies_note_switch(unsigned to);
 void copies_note_backup(unsigned region);  // when it begins
 void copies_note_loss(unsigned region, bool has_backup);
 void copies_note_deletion(unsigned region, unsigned topic);

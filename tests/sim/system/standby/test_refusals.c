@@ -135,6 +135,25 @@ Test(sim_system, refusals_find_an_expired_backlog_acknowledged_on_the_standby) {
     script_check_without_retention(expires_in_outage, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
 }
 
+// A PROMOTION FOLLOWS A SWITCH AT ONCE
+
+// East confirms the messages of step 3 before the switch of step 6 answers, and is then cut off.
+Test(sim_system, refusals_end_before_a_switch_answers_so_its_first_messages_can_be_unsent) {
+    static char text[] =
+        "seed 8221005:\n"
+        "  features: a standby, a distance, retention, replication, replicated subscriptions, "
+        "state machines\n"
+        "   1. east: publish, mostly in the active region (orders, number 504), wait 100 ms\n"
+        "   2. east: switch the namespace (orders, number 82), faults for 3000 ms\n"
+        "   3. east: publish, mostly in the active region (orders, number 860)\n"
+        "   4. east: call state machines (orders, number 85), wait 1200 ms\n"
+        "   5. east: publish, mostly in the active region (orders, number 372), wait 300 ms\n"
+        "   6. west: interrupt a switch by a fault (orders, number 693), faults for 1000 ms\n"
+        "   7. east: promote the standby during an outage (orders, number 635), faults for 8000 "
+        "ms\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_UNSENT]);
+}
+
 // A NEW STANDBY IS PROMOTED
 
 Test(sim_system, refusals_leave_no_unsent_value_in_a_compacted_view) {
