@@ -54,8 +54,8 @@ rt_err replica_doubt_read_now(struct meta_replica *replica, struct rt_why *why) 
     return err;
 }
 
-rt_err replica_doubt_write_now(struct meta_replica *replica, struct rt_why *why) {
-    const struct replica_doubt *doubt = &replica->doubt;
+rt_err replica_doubt_write_now(struct meta_replica *replica, const struct replica_doubt *doubt,
+                               struct rt_why *why) {
     uint8_t bytes[FILE_SIZE];
     struct rt_writer w = rt_writer_over(bytes, sizeof(bytes));
     rt_write_u8(&w, VERSION);
@@ -78,7 +78,7 @@ rt_err replica_doubt_raise_now(struct meta_replica *replica, struct replica_doub
     doubt->last = replica_later_of(doubt->last, more.last);
     if (more.term > doubt->term) doubt->term = more.term;
     if (doubt->last.term > doubt->term) doubt->term = doubt->last.term;
-    return replica_doubt_write_now(replica, why);
+    return replica_doubt_write_now(replica, &replica->doubt, why);
 }
 
 rt_err replica_doubt_end_now(struct meta_replica *replica, struct rt_why *why) {
@@ -94,7 +94,7 @@ rt_err replica_data_discard_now(struct meta_replica *replica, struct rt_why *why
     if (err) return err;
     replica->doubt.discards = false;
     replica->has_reported_damage = true;
-    return replica_doubt_write_now(replica, why);
+    return replica_doubt_write_now(replica, &replica->doubt, why);
 }
 
 bool replica_is_apart(const struct meta_replica *replica) {
@@ -195,7 +195,8 @@ rt_err replica_doubt_review_now(struct meta_replica *replica, struct rt_why *why
     struct meta_position at = meta_store_totals(replica->store).applied;
     bool has_all =
         raft_position_covers((struct raft_position){at.index, at.term}, replica->doubt.last);
-    bool is_term_stored = replica->done.hard_state > replica->hard_state_in_doubt;
+    bool is_term_stored =
+        !replica->doubt.term || replica->done.hard_state > replica->hard_state_in_doubt;
     if (!has_all || !is_term_stored || !replica->status.leader) return RT_OK;
     rt_log_info("meta", "this server has caught up and votes again applied=%" PRIu64, at.index);
     if (replica->has_reported_damage)

@@ -362,15 +362,32 @@ static uint64_t cluster_to_prefer(const struct meta_replica *replica) {
     return (applied >= last || last <= 1) && !replica_has_data(replica) ? cluster : 0;
 }
 
-// After a crash between the two files, it is an emptied member of its former cluster.
+static bool has_never_voted(const struct meta_replica *replica) {
+    struct raft_status status = {.term = replica->found_log.hard_state.term};
+    if (replica->raft) raft_status(replica->raft, &status);
+    if (replica->doubt.is_raised && !replica->doubt.is_bounded) return false;
+    return replica_has_no_history(replica) && status.term <= RAFT_FIRST_TERM;
+}
+
+// A cluster without a history may need this node for its first election. Like an empty node that
+// joins it (replica_settle), this one has forgotten nothing, and so waits for no other member.
+static struct replica_doubt doubt_in(const struct meta_replica *replica, uint64_t cluster) {
+    bool is_new = !count_in(replica, cluster) && has_never_voted(replica);
+    return (struct replica_doubt){.is_raised = true,
+                                  .is_bounded = is_new,
+                                  .discards = true,
+                                  .term = is_new ? 0 : RAFT_FIRST_TERM};
+}
+
+// After a crash between the two files, it is an emptied member of its former cluster. The doubt is
+// for the next start: in this process it would tell peers that the former cluster has a history.
 void replica_cluster_review(struct meta_replica *replica) {
     struct rt_why why = {{0}};
     const struct meta_identity to = {replica->log ? cluster_to_prefer(replica) : 0,
                                      replica->options.node_id};
     if (!to.cluster) return;
-    replica->doubt =
-        (struct replica_doubt){.is_raised = true, .discards = true, .term = RAFT_FIRST_TERM};
-    rt_err err = replica_doubt_write_now(replica, &why);
+    const struct replica_doubt doubt = doubt_in(replica, to.cluster);
+    rt_err err = replica_doubt_write_now(replica, &doubt, &why);
     if (!err) err = meta_identity_write_now(replica->machine, replica->data_dir, &to, &why);
     if (!err)
         err = rt_why_set(&why, RT_EAGAIN,

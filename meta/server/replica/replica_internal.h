@@ -212,7 +212,8 @@ void replica_core_restrict(struct meta_replica *replica);
 RT_CHECK
 rt_err replica_doubt_read_now(struct meta_replica *replica, struct rt_why *why);
 RT_CHECK
-rt_err replica_doubt_write_now(struct meta_replica *replica, struct rt_why *why);
+rt_err replica_doubt_write_now(struct meta_replica *replica, const struct replica_doubt *doubt,
+                               struct rt_why *why);
 // Adds to the doubt, and stores it.
 RT_CHECK
 rt_err replica_doubt_raise_now(struct meta_replica *replica, struct replica_doubt more,

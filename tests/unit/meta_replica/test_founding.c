@@ -355,6 +355,19 @@ Test(meta_replica_founding, random_faults_never_lead_to_two_serving_clusters) {
     }
 }
 
+// Restarts the servers that have stopped themselves, as their keepers do. Returns their number.
+static unsigned failed_restart(struct stage *stage) {
+    unsigned count = 0;
+    for (uint64_t id = 1; id <= stage->count; id++) {
+        const struct stage_node *node = stage_node(stage, id);
+        if (!node->machine || !node->has_failed) continue;
+        stage_crash(stage, id, RT_SIM_KILL);
+        stage_start(stage, id);
+        count++;
+    }
+    return count;
+}
+
 // Crashes and cuts can make several servers found a cluster, each with an id of its own.
 Test(meta_replica_founding, first_start_under_random_faults_ends_in_one_cluster) {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -368,10 +381,7 @@ Test(meta_replica_founding, first_start_under_random_faults_ends_in_one_cluster)
         }
         stage_heal(&stage);
         for (unsigned round = 0; round < 6; round++) {
-            for (uint64_t id = 1; id <= 3; id++) {
-                const struct stage_node *node = stage_node(&stage, id);
-                if (node->machine && node->has_failed) stage_crash(&stage, id, RT_SIM_KILL);
-            }
+            failed_restart(&stage);
             stage_start_all(&stage);
             stage_pass(&stage, 2500);
         }
@@ -397,4 +407,29 @@ Test(meta_replica_founding, many_new_servers_do_not_found_a_second_cluster) {
     stage_pass(&stage, 5000);
     for (uint64_t id = 4; id <= 7; id++) cr_expect_not(is_serving(&stage, id), "%d", (int)id);
     stage_close(&stage);
+}
+
+// The first server starts so late that the others give up waiting for it just when it founds a
+// cluster. The rest of the servers never starts.
+Test(meta_replica_founding, majority_that_founds_several_clusters_at_once_serves_in_one) {
+    const struct rt_sim_link slow = {.latency_min_ns = 60 * RT_NS_PER_MS,
+                                     .latency_max_ns = 80 * RT_NS_PER_MS};
+    for (uint64_t seed = 1; seed <= SEEDS / 2; seed++) {
+        struct stage stage;
+        unsigned count = seed % 2 ? 3 : 5, majority = count / 2 + 1, restarts = 0;
+        stage_open(&stage, count, count, seed);
+        rt_sim_link_set_all(stage.sim, &slow);
+        for (unsigned i = 0; i < count; i++) stage.nodes[i].options.founding_ms = 3000;
+        for (uint64_t id = 2; id <= majority; id++) stage_start(&stage, id);
+        stage_pass(&stage, 2000);
+        stage_start(&stage, 1);
+        for (unsigned round = 0; round < 10; round++) {
+            stage_pass(&stage, 1500 + 50 * seed);
+            restarts += failed_restart(&stage);
+        }
+        cr_expect_gt(restarts, 0, "seed %d: only one cluster was founded", (int)seed);
+        for (uint64_t id = 1; id <= majority; id++)
+            cr_expect(is_serving(&stage, id), "seed %d", (int)seed);
+        stage_close(&stage);
+    }
 }
