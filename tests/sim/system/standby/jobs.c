@@ -9,7 +9,8 @@ enum { ACK_TRAVEL_MS = 50, SILENCE_S = 7 };
 static struct job jobs[JOBS_MAX];
 static unsigned job_count;
 static bool may_lack_definitions[2];
-static bool is_all_finished;  // and the standby has had the time to hear of it
+static struct origin declaration;  // of the queue; without `confirmed_ns` while it is under way
+static bool is_all_finished;       // and the standby has had the time to hear of it
 
 static struct process {
     struct rt_sim_program program;
@@ -94,6 +95,10 @@ void job_client_ended(enum job_client client, const char *why) {
 }
 
 // WORKING
+
+bool job_worker_declares(void) {
+    return !declaration.confirmed_ns;
+}
 
 bool job_may_take(void) {
     return processes[JOB_WORKER].credit && !processes[JOB_WORKER].has_ended;
@@ -263,11 +268,38 @@ static void backlogs_find(struct lack *lack) {
     }
 }
 
+static void declaration_note(unsigned region) {
+    declaration = (struct origin){region, now_ns() - 1, now_ns() - 1, NULL};
+}
+
 void jobs_prepare(void) {
     if (!protocol()) return;
     if (protocol()->prepare) protocol()->prepare();
     process_grant(JOB_WORKER, EAST, 0);
     lack_await(copies_find);
+    declaration_note(EAST);
+}
+
+static void queue_lack_find(struct lack *lack) {
+    process_grant(JOB_WORKER, standby_active(), 0);
+    for (enum job_stage stage = JOB_WAITS; stage < JOB_STAGES; stage++) {
+        if (backlog_of(standby_active(), stage) < 0)
+            lack_note(lack, "a queue can be declared again", "%s is missing",
+                      protocol()->topics[stage]);
+    }
+}
+
+// Definitions are lost with the disks, like messages. West has had them since jobs_prepare.
+void jobs_declare_if_lost(void) {
+    if (!protocol() || !copies_were_lost_since(WEST, 0) || copies_exist(declaration)) return;
+    const unsigned region = standby_active();
+    trace("the queue of the jobs is declared again in %s", region_names[region]);
+    faults_await_repair(region);
+    jobs_stop_worker();
+    declaration.confirmed_ns = 0;
+    if (protocol()->declare_again) protocol()->declare_again(region);
+    lack_await(queue_lack_find);
+    declaration_note(region);
 }
 
 static void unsent_take(struct audience_place place, struct rt_bytes data) {

@@ -27,8 +27,9 @@ struct job {
 
 struct job_protocol {
     const char *topics[JOB_STAGES], *subscriptions[JOB_STAGES];
-    void (*prepare)(void);                  // in east, until west has the settings; may be NULL
-    void (*prepare_anew)(unsigned region);  // what does not travel to a new standby; may be NULL
+    void (*prepare)(void);                   // in east, until west has the settings; may be NULL
+    void (*prepare_anew)(unsigned region);   // what does not travel to a new standby; may be NULL
+    void (*declare_again)(unsigned region);  // NULL: the worker does it
     // These run in the client's process. `advance` sends new jobs, or takes waiting ones.
     void (*open)(enum job_client client, unsigned region);
     void (*advance)(enum job_client client);
@@ -43,6 +44,8 @@ void job_client_miss_queue(enum job_client client, const char *why);
 // Whether it was promoted as a new standby that may not have been filled, and no switch has
 // followed.
 bool job_may_lack_definitions(unsigned region);
+void jobs_declare_if_lost(void);  // after a loss of disks, once a region is active
+bool job_worker_declares(void);   // the queue is new, or both regions may have lost it
 
 bool job_may_take(void);
 struct job *job_identify(struct rt_bytes data);

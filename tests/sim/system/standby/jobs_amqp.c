@@ -112,7 +112,7 @@ static void on_ended(struct connection *connection, const char *why) {
     job_client_ended(client, why);
 }
 
-// Only the first worker declares, so the other region depends on the definitions that travel.
+// Most workers declare nothing, so the other region depends on the definitions that travel.
 static void client_open_amqp(enum job_client client, unsigned region) {
     static unsigned count;
     const char *host = rt_sim_node_name(region_broker(region, count));
@@ -126,7 +126,7 @@ static void client_open_amqp(enum job_client client, unsigned region) {
     }
     worker = (struct worker){.connection = fresh};
     connection_open(&worker.connection, host);
-    if (count == 1) queues_declare(&worker.connection);
+    if (job_worker_declares()) queues_declare(&worker.connection);
     connection_request(&worker.connection, METHOD(BASIC_QOS, .prefetch_count = PREFETCH));
     for (unsigned i = 0; i < JOB_STAGES; i++)
         connection_request(&worker.connection,

@@ -41,19 +41,37 @@ static void standby_topic_create(unsigned region) {
 }
 
 // The model kills its worker, which must not count as a failure of a job.
-static void subscription_prepare(void) {
-    const char *topic = jobs_by_pulsar.topics[JOB_WAITS];
-    char body[300];
-    snprintf(body, sizeof(body),
-             "{\"ledgerId\":-1,\"entryId\":-1,\"properties\":{\"queue.retry.delays\":\"%dms,%dms\","
+static const char *settings_text(void) {
+    static char text[200];
+    snprintf(text, sizeof(text),
+             "{\"queue.retry.delays\":\"%dms,%dms\","
              "\"queue.retry.max\":\"%d\",\"queue.retry.suspectTimeout\":\"0\","
-             "\"queue.expired\":\"deadLetter\"}}",
+             "\"queue.expired\":\"deadLetter\"}",
              FIRST_RETRY_MS, LATER_RETRY_MS, RETRIES_MAX);
+    return text;
+}
+
+static void subscription_create(unsigned region) {
+    char body[300];
+    snprintf(body, sizeof(body), "{\"ledgerId\":-1,\"entryId\":-1,\"properties\":%s}",
+             settings_text());
+    rest_insist(region, "PUT", body, TOPIC_PATH "/subscription/%s",
+                jobs_by_pulsar.topics[JOB_WAITS], jobs_by_pulsar.subscriptions[JOB_WAITS]);
+}
+
+static void subscription_prepare(void) {
     topic_create(EAST);
     standby_topic_create(WEST);
-    rest_insist(EAST, "PUT", body, TOPIC_PATH "/subscription/%s", topic,
-                jobs_by_pulsar.subscriptions[JOB_WAITS]);
+    subscription_create(EAST);
     lack_await(settings_find_lack);
+}
+
+// A worker may have created the subscription without its settings.
+static void subscription_declare_again(unsigned region) {
+    topic_create(region);
+    subscription_create(region);
+    rest_insist(region, "PUT", settings_text(), TOPIC_PATH "/subscription/%s/properties",
+                jobs_by_pulsar.topics[JOB_WAITS], jobs_by_pulsar.subscriptions[JOB_WAITS]);
 }
 
 // THE PUBLISHER
@@ -177,5 +195,6 @@ const struct job_protocol jobs_by_pulsar = {.topics = {"jobs", "jobs-work-DLQ"},
                                             .subscriptions = {"work", "dead-letters"},
                                             .prepare = subscription_prepare,
                                             .prepare_anew = standby_topic_create,
+                                            .declare_again = subscription_declare_again,
                                             .open = client_open_pulsar,
                                             .advance = client_advance};

@@ -3,7 +3,7 @@
 
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/last_values.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/standby/jobs.h"
 
 enum { CATCH_UP_MS = 300 };
 
@@ -38,6 +38,7 @@ void standby_restore(const struct step *step) {
     loss_note(true);
     restore_start(lost);
     restore_adopt(lost);
+    jobs_declare_if_lost();
 }
 
 // THE ACTIVE REGION
@@ -81,6 +82,7 @@ void active_restore(const struct step *step) {
         survivor_promote();
     }
     if (!starts_first || order != 2) restore_adopt(lost);
+    jobs_declare_if_lost();
     if (step->number / 24 % 2) standby_act_find("switch the namespace")->run(step);
 }
 
@@ -110,5 +112,6 @@ void standby_reinstall(const struct step *step) {
     faults_await_repair(!lost);
     lack_await(mode_lack_find);
     jobs_prepare_anew(lost);
+    jobs_declare_if_lost();
     devices_avoid(REGIONS);
 }

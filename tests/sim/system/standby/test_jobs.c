@@ -1,7 +1,7 @@
 // Fixed plans for definitions, and for the jobs of jobs.c.
 #include <criterion/criterion.h>
 
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/standby/script.h"
 
 enum { WITH_AMQP = 1, WITH_RETRIES = 4, WITHOUT_JOBS = 7 };  // seeds
 
@@ -27,6 +27,28 @@ Test(sim_system, jobs_get_their_queue_in_a_new_standby_that_is_promoted_at_once)
                                  step_of("promote the region", WEST, 0, 0),
                                  step_of("publish, mostly in the active region", WEST, 621, 0)};
     plan_check(WITH_AMQP, 0, steps, COUNT_OF(steps));
+}
+
+// West is promoted before it has the definitions, and east is erased before it has sent them.
+Test(sim_system, jobs_are_declared_again_after_both_regions_have_lost_their_queue) {
+    static const unsigned seeds[] = {8210413, 8210416};  // with AMQP, and with retries
+    for (unsigned i = 0; i < COUNT_OF(seeds); i++) {
+        char text[1000];
+        snprintf(text, sizeof(text),
+                 "seed %u:\n"
+                 "  features: production's shape, a standby, retention, replication, replicated "
+                 "subscriptions\n"
+                 "1. east: switch the namespace (orders, number 206), faults for 3000 ms\n"
+                 "2. west: switch the namespace (orders, number 574), faults for 1000 ms\n"
+                 "3. west: install the standby anew (orders, number 293), faults for 100 ms\n"
+                 "4. west: damage a file of a bookie (for 30000 ms, number 272)\n"
+                 "5. east: lose the active region, and restore it (orders-eu, number 111), faults "
+                 "for 8000 ms\n"
+                 "6. east: publish, mostly in the active region (orders, number 617)\n"
+                 "7. east: install the standby anew (orders, number 301), faults for 1000 ms\n",
+                 seeds[i]);
+        text_check(text);
+    }
 }
 
 static void setting_put(const struct step *step) {
