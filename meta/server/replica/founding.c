@@ -328,7 +328,8 @@ bool replica_is_foreign(const struct meta_replica *replica, uint64_t id) {
 static bool is_in_other_cluster(const struct meta_replica *replica, unsigned at) {
     const struct raft_config *config = meta_replica_config(replica);
     uint64_t id = replica->members[at].id;
-    return (!config || replica->is_growing || raft_config_is_member(config, id)) &&
+    return (!config || !config->count || replica->is_growing ||
+            raft_config_is_member(config, id)) &&
            replica_is_foreign(replica, id);
 }
 
@@ -347,6 +348,18 @@ static bool is_preferred(const struct meta_replica *replica,
            (!other->has_no_history || other->cluster < replica->identity.cluster);
 }
 
+// Whether this node is known to have acknowledged no entry.
+static bool is_blank(const struct meta_replica *replica) {
+    return replica_has_no_history(replica) &&
+           (!replica->doubt.is_raised || replica->doubt.is_bounded);
+}
+
+// With a wildcard address in its own line, each server hashes other lines than its peers.
+static bool is_of_new_cluster(const struct meta_replica *replica) {
+    return replica_is_founder_of(replica, replica->identity.cluster) ||
+           (!replica->is_joining && !replica->hearing.has_history && is_blank(replica));
+}
+
 // Returns the cluster that this node should belong to instead of its own, or 0.
 static uint64_t cluster_to_prefer(const struct meta_replica *replica) {
     uint64_t cluster = 0;
@@ -356,27 +369,22 @@ static uint64_t cluster_to_prefer(const struct meta_replica *replica) {
         if (is_in_other_cluster(replica, i) && heard->is_invited && is_preferred(replica, heard))
             cluster = heard->cluster;
     }
-    if (!cluster || !replica_is_founder_of(replica, replica->identity.cluster)) return 0;
+    if (!cluster || !is_of_new_cluster(replica)) return 0;
     uint64_t applied = meta_store_totals(replica->store).applied.index,
              last = replica_last_stored(replica).index;
     return (applied >= last || last <= 1) && !replica_has_data(replica) ? cluster : 0;
 }
 
-static bool has_never_voted(const struct meta_replica *replica) {
+// A cluster without a history may need this node for its first election. Like an empty node that
+// joins it (replica_settle), this one has forgotten no entry, and so waits for no other member.
+static struct replica_doubt doubt_in(const struct meta_replica *replica, uint64_t cluster) {
+    struct replica_doubt doubt = {.is_raised = true, .discards = true, .term = RAFT_FIRST_TERM};
+    if (count_in(replica, cluster) || !is_blank(replica)) return doubt;
     struct raft_status status = {.term = replica->found_log.hard_state.term};
     if (replica->raft) raft_status(replica->raft, &status);
-    if (replica->doubt.is_raised && !replica->doubt.is_bounded) return false;
-    return replica_has_no_history(replica) && status.term <= RAFT_FIRST_TERM;
-}
-
-// A cluster without a history may need this node for its first election. Like an empty node that
-// joins it (replica_settle), this one has forgotten nothing, and so waits for no other member.
-static struct replica_doubt doubt_in(const struct meta_replica *replica, uint64_t cluster) {
-    bool is_new = !count_in(replica, cluster) && has_never_voted(replica);
-    return (struct replica_doubt){.is_raised = true,
-                                  .is_bounded = is_new,
-                                  .discards = true,
-                                  .term = is_new ? 0 : RAFT_FIRST_TERM};
+    doubt.is_bounded = true;
+    doubt.term = status.term > RAFT_FIRST_TERM ? status.term : 0;  // it may have voted
+    return doubt;
 }
 
 // After a crash between the two files, it is an emptied member of its former cluster. The doubt is

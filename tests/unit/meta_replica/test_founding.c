@@ -176,17 +176,22 @@ Test(meta_replica_founding, member_with_a_new_disk_gets_the_data_from_its_peers)
 }
 
 // Server lines as in the examples of ZooKeeper's container image.
+static void wildcards_set(struct stage *stage, struct meta_member lists[][STAGE_NODES_MAX],
+                          const char *host) {
+    for (unsigned i = 0; i < stage->count; i++) {
+        memcpy(lists[i], stage->members, sizeof(lists[i]));
+        snprintf(lists[i][i].address, sizeof(lists[i][i].address), "%s:2888:3888:participant",
+                 host);
+        stage->nodes[i].options.members = lists[i];
+    }
+}
+
 Test(meta_replica_founding, server_may_have_a_wildcard_address_in_its_own_server_line) {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct stage stage;
-        struct meta_member lists[3][3];
+        struct meta_member lists[3][STAGE_NODES_MAX];
         stage_open(&stage, 3, 3, seed);
-        for (unsigned i = 0; i < 3; i++) {
-            memcpy(lists[i], stage.members, sizeof(lists[i]));
-            snprintf(lists[i][i].address, sizeof(lists[i][i].address), "%s:2888:3888:participant",
-                     seed % 2 ? "0.0.0.0" : "[::]");
-            stage.nodes[i].options.members = lists[i];
-        }
+        wildcards_set(&stage, lists, seed % 2 ? "0.0.0.0" : "[::]");
         stage_start_all(&stage);
         uint64_t leader = stage_leader(&stage);
         stage_agree(&stage);
@@ -409,27 +414,61 @@ Test(meta_replica_founding, many_new_servers_do_not_found_a_second_cluster) {
     stage_close(&stage);
 }
 
+static const struct rt_sim_link SLOW_LINK = {.latency_min_ns = 60 * RT_NS_PER_MS,
+                                             .latency_max_ns = 80 * RT_NS_PER_MS};
+
+static void check_serve_after_restart(struct stage *stage, unsigned running, uint64_t seed) {
+    unsigned restarts = 0;
+    for (unsigned round = 0; round < 10; round++) {
+        stage_pass(stage, 1500 + 50 * seed);
+        restarts += failed_restart(stage);
+    }
+    cr_expect_gt(restarts, 0, "seed %d: only one cluster was founded", (int)seed);
+    for (uint64_t id = 1; id <= running; id++)
+        cr_expect(is_serving(stage, id), "seed %d", (int)seed);
+}
+
 // The first server starts so late that the others give up waiting for it just when it founds a
-// cluster. The rest of the servers never starts.
+// cluster. A minority never starts.
 Test(meta_replica_founding, majority_that_founds_several_clusters_at_once_serves_in_one) {
-    const struct rt_sim_link slow = {.latency_min_ns = 60 * RT_NS_PER_MS,
-                                     .latency_max_ns = 80 * RT_NS_PER_MS};
-    for (uint64_t seed = 1; seed <= SEEDS / 2; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct stage stage;
-        unsigned count = seed % 2 ? 3 : 5, majority = count / 2 + 1, restarts = 0;
+        struct meta_member lists[STAGE_NODES_MAX][STAGE_NODES_MAX];
+        unsigned count = seed % 3 ? 5 : 3, majority = count / 2 + 1;
         stage_open(&stage, count, count, seed);
-        rt_sim_link_set_all(stage.sim, &slow);
+        rt_sim_link_set_all(stage.sim, &SLOW_LINK);
+        if (seed % 2) wildcards_set(&stage, lists, seed % 4 == 1 ? "0.0.0.0" : "[::]");
         for (unsigned i = 0; i < count; i++) stage.nodes[i].options.founding_ms = 3000;
+        if (seed % 3 == 1) stage.nodes[2].options.founding_ms = LONG_MS;  // it joins either one
         for (uint64_t id = 2; id <= majority; id++) stage_start(&stage, id);
-        stage_pass(&stage, 2000);
+        stage_pass(&stage, 1970 + seed);
         stage_start(&stage, 1);
-        for (unsigned round = 0; round < 10; round++) {
-            stage_pass(&stage, 1500 + 50 * seed);
-            restarts += failed_restart(&stage);
-        }
-        cr_expect_gt(restarts, 0, "seed %d: only one cluster was founded", (int)seed);
-        for (uint64_t id = 1; id <= majority; id++)
-            cr_expect(is_serving(&stage, id), "seed %d", (int)seed);
+        check_serve_after_restart(&stage, majority, seed);
+        stage_close(&stage);
+    }
+}
+
+// Runs `id` with server 3 until `id` has reached `term`. Then both stop, and 3 loses its disk.
+static void found_until(struct stage *stage, uint64_t id, uint64_t term) {
+    stage_start(stage, id);
+    stage_start(stage, 3);
+    while (stage_status(stage_node(stage, id)).raft.term < term) stage_pass(stage, 10);
+    stage_crash(stage, 3, RT_SIM_KILL);
+    stage_node(stage, 3)->wipes = true;
+    stage_pass(stage, 1000);
+    stage_crash(stage, id, RT_SIM_KILL);
+}
+
+Test(meta_replica_founding, server_leaves_its_cluster_after_a_failed_first_election) {
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct stage stage;
+        stage_open(&stage, 3, 3, seed);
+        rt_sim_link_set_all(stage.sim, &SLOW_LINK);
+        found_until(&stage, 1, RAFT_FIRST_TERM);
+        found_until(&stage, 2, RAFT_FIRST_TERM + 1);
+        stage_start(&stage, 1);
+        stage_start(&stage, 2);
+        check_serve_after_restart(&stage, 2, seed);
         stage_close(&stage);
     }
 }
