@@ -67,7 +67,7 @@ APART = {
                      "clock.h", "offsets/end_marker.h", "replication/shadow_access.h",
                      "replication/refill.h", "dedup/losses.h", "standby/standby.h",
                      "replication/positions/lacks.h", "replication/positions/group_state.h", "delayed/delaying.h",
-                     "replication/positions/moves.h"),
+                     "replication/positions/moves.h", "replication/positions/feeds.h"),
     "broker/coordinators": (),
     "broker/listeners": (),
 }

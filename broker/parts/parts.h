@@ -34,7 +34,6 @@
     X(replication)      \
     X(positions)        \
     X(queue_copies)     \
-    X(listener_drains)  \
     X(shadows)          \
     X(shadow_access)    \
     X(migration)        \

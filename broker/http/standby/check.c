@@ -36,6 +36,7 @@ static const struct check {
     {"near", .of_topic = BROKER_STANDBY_NEAR, .wants_no_lack = true, .wants_definitions = true},
     {"sent", .of_topic = BROKER_STANDBY_SENT, .wants_no_lack = true, .wants_definitions = true},
     {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true},
+    {"fed", .of_topic = BROKER_STANDBY_FED},
     {"settled", .of_topic = BROKER_STANDBY_SETTLED, .wants_no_lack = true,
      .wants_definitions = true},
     {"ends", .lists_ends = true},
@@ -245,7 +246,7 @@ static const struct check *check_find(struct admin_call *call) {
     for (size_t i = 0; word && i < sizeof(checks) / sizeof(checks[0]); i++) {
         if (strcmp(word, checks[i].word) == 0) return &checks[i];
     }
-    admin_refuse(call, 400, "Give check=open|sure|near|sent|alone|settled|ends|told|whole");
+    admin_refuse(call, 400, "Give check=open|sure|near|sent|alone|fed|settled|ends|told|whole");
     return NULL;
 }
 

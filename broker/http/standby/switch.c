@@ -218,6 +218,8 @@ static void on_drained(struct standby_job *job) {
     if (self->base.objection && self->has_asked_peer) barrier_renew(self);
     if (self->base.objection) return transaction_next(job);
     self->has_asked_peer = true;
+    // Once it is active, its AMQP queues would move again what the queues here have moved.
+    if (self->enables && self->clean_rounds) return standby_await_peer(job, "fed", on_applied);
     if (self->enables) return on_applied(job);
     standby_await_peer(job, "settled", on_peer_settled);
 }

@@ -1,5 +1,5 @@
 # Geo-replication: sends what is published here to other clusters.
-gem_library(gem_broker_replication SOURCES cluster_data.c compacted_backlog.c copy_doubt.c entry_sight.c feed_starts.c listener_drains.c markers.c memory_share.c migration.c policy.c queue_copies.c refill.c reloading.c remote.c remote_topic.c replicated_subscriptions.c replication.c replicator.c
+gem_library(gem_broker_replication SOURCES cluster_data.c compacted_backlog.c copy_doubt.c entry_sight.c feed_starts.c markers.c memory_share.c migration.c policy.c queue_copies.c refill.c reloading.c remote.c remote_topic.c replicated_subscriptions.c replication.c replicator.c
         replicator_offsets.c replicator_read.c replicator_send.c restore_hold.c settling.c
         positions/arrival.c positions/feeds.c positions/group_state.c positions/handover.c positions/intake.c positions/kinship.c positions/lacks.c
         positions/late.c positions/moves.c positions/origins.c positions/positions.c positions/removals.c positions/report.c positions/reporter.c positions/roll_call.c positions/starts.c positions/tally.c positions/tombstones.c positions/travellers.c

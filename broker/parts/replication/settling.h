@@ -31,7 +31,5 @@ void replication_settling_cancel(struct replication_settling *self);  // `done` 
 bool replication_has_partners(const struct broker_topic *topic);
 // Returns the ordinal up to which all replicators have passed the log; UINT64_MAX: there is none.
 uint64_t replication_last_sent(const struct broker_topic *topic);
-// Returns an objection if a queue that reads the topic has not taken all up to this ordinal.
-const char *replication_feeds_drain(const struct broker_topic *topic, uint64_t last);
 
 #endif

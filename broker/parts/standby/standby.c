@@ -10,6 +10,7 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/positions/feeds.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
@@ -428,16 +429,19 @@ const char *broker_standby_objection(struct broker_topic *topic, enum broker_sta
         return topic->settings.standby == BROKER_STANDBY_FOLLOWS ? "it is still on standby" : NULL;
     if (check == BROKER_STANDBY_NEAR)
         return backlog_objection(topic, NEAR_ENTRIES, "its replication backlog is large");
+    if (check == BROKER_STANDBY_FED) return replication_feeds_pass_copies(topic);
     if (!record) return "its broker has not yet read the standby record";
     if (!topic->settings.standby && !broker_standby_exempts(&topic->name) &&
         !broker_topic_is_internal(&topic->name))
         return "its broker has not yet stopped the producers";
     const char *why = self ? sent_objection(self) : NULL;
+    if (why || (self && self->was_settled)) return why;
     // A standby's feed moves nothing, and its position is handed over only after its last move.
     // While the mode is being turned on, the other cluster's messages keep coming.
-    if (!why && self && !self->was_settled && self->role == BROKER_STANDBY_DRAINS)
-        why = replication_feeds_drain(topic, record->active[0] ? UINT64_MAX : self->own_last);
-    if (why || check == BROKER_STANDBY_SENT || (self && self->was_settled)) return why;
+    const uint64_t own_last = self ? self->own_last : 0;
+    if (topic->settings.standby == BROKER_STANDBY_DRAINS)
+        why = replication_feeds_drain(topic, record->active[0] ? UINT64_MAX : own_last);
+    if (why || check == BROKER_STANDBY_SENT) return why;
     for (struct broker_part *part = topic->parts; part; part = part->next) {
         const char *of_part = part->kind->drains ? part->kind->drains(part) : NULL;
         if (!why) why = of_part;

@@ -155,6 +155,21 @@ class Feeds(RegionsCase):
         self.await_all(self.west)
         self.turn_on()
 
+    def test_turning_the_mode_on_repeats_nothing_behind_a_slow_feed_of_the_active_region(self):
+        replicate(self.both, self.space)
+        self.declare(self.east)
+        self.await_count(self.west, 0)
+        self.send_and_settle(self.east)
+        with self.stalled_feed(self.east):
+            self.send(self.west, 12)
+            self.await_feed(self.west)
+            with self.assertRaises(urllib.error.HTTPError) as refused:
+                self.command(self.east, "enable?to=east&timeout=1")
+            refused.exception.close()
+        self.turn_on()
+        self.send_and_settle(self.east)
+        self.assert_each_once(self.east)
+
     def test_turning_the_mode_on_waits_for_no_later_message_of_the_active_region(self):
         replicate(self.both, self.space)
         self.declare(self.east)

@@ -1,8 +1,10 @@
 #include "broker/parts/replication/positions/feeds.h"
 
+#include "broker/catalog/policies/standby.h"
+#include "broker/parts/clock.h"
 #include "broker/parts/replication/positions/group_state.h"
+#include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
-#include "broker/standby_names.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/queue_topic.h"
 
@@ -30,10 +32,11 @@ bool replication_feeds_here(const struct broker_subscription *subscription) {
 // Whether the queue is local, or is exempt from standby mode by its name.
 static bool is_fed_apart(const struct broker_subscription *feed) {
     const struct broker_topic *topic = feed->topic;
-    const char *suffix = strrchr(feed->name, '-');
+    struct broker_name queue = topic->name;
+    queue.local = RT_BYTES(feed->name, (size_t)(strrchr(feed->name, '.') - feed->name));
+    queue.partition = -1;
     return broker_namespace_sharing(&topic->topics->spaces, &topic->name).keeps_queues_local ||
-           (suffix && rt_bytes_equal(RT_BYTES(suffix, (size_t)(strrchr(suffix, '.') - suffix)),
-                                     RT_BYTES_LITERAL(BROKER_UNSENT_SUFFIX)));
+           broker_standby_exempts(&queue);
 }
 
 bool replication_feed_join(struct broker_subscription *feed) {
@@ -50,4 +53,44 @@ bool replication_feed_take_restart(struct broker_subscription *feed) {
     if (!managed_cursor_number(feed->cursor, FEED_WAS_ALONE, &was_alone)) return false;
     managed_cursor_set_number(feed->cursor, FEED_WAS_ALONE, &no);
     return was_alone;
+}
+
+// WHAT A CHANGE OF ROLES AWAITS
+
+static const char behind[] = "an AMQP queue has not taken all messages of its x-pulsar-topic";
+
+const char *replication_feeds_drain(const struct broker_topic *topic, uint64_t last) {
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (replication_feeds_here(at) && broker_subscription_backlog(at) &&
+            broker_subscription_acks(at)->done < last)
+            return behind;
+    }
+    return NULL;
+}
+
+// This cluster's own messages do not count: they keep coming, and may be delayed.
+static bool has_passed_copies(const struct broker_subscription *feed, struct origins *origins) {
+    const struct rt_bytes own = rt_bytes_of(feed->topic->topics->spaces.cluster);
+    const struct broker_acks *acks = broker_subscription_acks(feed);
+    const uint64_t last = broker_clock_last_copy(feed->topic);
+    struct origin_run run = {.last = acks->done};
+    for (uint64_t at; (at = broker_acks_next_open(acks, run.last + 1)) <= last;) {
+        if (!origins_find(origins, at, &run)) {
+            origins_read(origins, at);
+            return false;
+        }
+        if (run.kind != ORIGIN_VOID && !rt_bytes_equal(run.origin.cluster, own)) return false;
+    }
+    return true;
+}
+
+const char *replication_feeds_pass_copies(const struct broker_topic *topic) {
+    struct positions *positions = positions_of(topic);
+    if (!positions || broker_standby_exempts(&topic->name)) return NULL;
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (replication_feeds_here(at) && !is_fed_apart(at) &&
+            !has_passed_copies(at, &positions->origins))
+            return behind;
+    }
+    return NULL;
 }

@@ -17,4 +17,9 @@ bool replication_feed_join(struct broker_subscription *feed);
 // cluster, which may not have moved them yet.
 bool replication_feed_take_restart(struct broker_subscription *feed);
 
+// Returns an objection if a queue that reads the topic has not taken all up to this ordinal.
+const char *replication_feeds_drain(const struct broker_topic *topic, uint64_t last);
+// The same for the messages of other clusters. It may have to read entries, and is called again.
+const char *replication_feeds_pass_copies(const struct broker_topic *topic);
+
 #endif
