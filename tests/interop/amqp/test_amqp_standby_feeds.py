@@ -250,6 +250,18 @@ class Feeds(RegionsCase):
             self.assertLess(self.count(self.east), self.sent)
         self.await_all(self.east)
 
+    def test_a_switch_does_not_wait_for_a_queue_that_has_become_local(self):
+        self.turn_on()
+        self.declare(self.east)
+        self.send_and_settle(self.east)
+        for region in self.both:
+            region.ask("PUT", f"namespaces/{self.space}/property/geminga.amqpQueues/local")
+        path = f"persistent/{self.space}/amqp.{self.queue}/stats"
+        wait_until("it is local", lambda: not any(region.ask("GET", path)["replication"] for region in self.both))
+        self.send(self.east)
+        self.command(self.east, "switch?to=west")
+        self.await_all(self.west)
+
     def test_merged_queues_leave_no_backlog(self):
         for region in self.both:
             self.declare(region)

@@ -2,6 +2,7 @@
 // subscriptions, and waits until the other one has confirmed that it is stored there.
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/state.h"
+#include "broker/parts/replication/settling.h"
 
 enum {
     POLL_GAP_MS = 30000,  // a poll after a longer pause belongs to another switch
@@ -84,7 +85,10 @@ static void handover_send(struct positions *self) {
 }
 
 const char *handover_poll(struct positions *self, bool is_of_switch) {
-    uint64_t now_ns = rt_loop_now(self->part.topic->loop);
+    const struct broker_topic *topic = self->part.topic;
+    uint64_t now_ns = rt_loop_now(topic->loop);
+    // A topic keeps this row when its replication ends.
+    if (!topic->settings.replicates && !replication_has_partners(topic)) return NULL;
     // The handover of a switch also serves a command that turns the mode on, but not the reverse.
     if (is_of_switch && !self->is_of_switch) self->handover = HANDOVER_NONE;
     bool is_late =
