@@ -88,6 +88,8 @@ static void on_stopped(struct rt_task *task) {
 static void stop(struct broker_replicator *self) {
     if (self->state == REPLICATOR_WAITING || self->state == REPLICATOR_STOPPING) return;
     replicator_unanswered_note(self);
+    if (self->state == REPLICATOR_STARTED && !self->is_closing)
+        replication_positions_interrupt(self->topic);
     bool was_preparing = self->state == REPLICATOR_PREPARING;
     self->state = REPLICATOR_STOPPING;
     self->connected_ms = 0;

@@ -14,7 +14,7 @@ from tests.interop.support.regions import STANDSTILL, replicate
 from tests.interop.support.servers import wait_until
 
 
-class Feeds(RegionsCase):
+class FeedsCase(RegionsCase):
     def setUp(self):
         super().setUp()
         self.space, self.sent, self.topics = self.new_vhost(), 0, ["t"]
@@ -88,6 +88,38 @@ class Feeds(RegionsCase):
             return not missing
         wait_until("the queue has had all messages", has_all)
 
+
+class WithoutTicks(FeedsCase):
+    """Positions travel only in a handover."""
+    config = ("replicatedSubscriptionsSnapshotFrequencyMillis=600000", *FeedsCase.config[1:])
+
+    def test_a_switch_tells_positions_again_that_a_crash_of_the_standby_has_lost(self):
+        topic, queue = f"persistent/{self.space}/t", f"persistent/{self.space}/amqp.{self.queue}"
+
+        def position():
+            return self.west.ask("GET", f"{topic}/internalStats")["cursors"]["s"]["markDeletePosition"]
+        replicate(self.both, self.space)
+        self.declare(self.east)
+        self.await_count(self.west, 0)
+        self.east.ask("PUT", f"{topic}/subscription/s")
+        self.turn_on()
+        self.east.ask("POST", f"{queue}/replicatorDispatchRate", STANDSTILL)  # holds the handover's request back
+        for _ in range(3):
+            self.send(self.east)
+            self.await_feed(self.east)
+        before = position()
+        self.east.ask("POST", f"{topic}/subscription/s/skip_all")
+        switch = self.enterContext(ThreadPoolExecutor()).submit(self.command, self.east, "switch?to=west")
+        wait_until("the position arrives", lambda: position() != before)
+        self.east.ask("GET", f"namespaces/{self.space}/standby/check?check=settled")  # ends the telling
+        self.west.end(signal.SIGKILL)
+        self.west.start()
+        self.east.ask("DELETE", f"{queue}/replicatorDispatchRate")
+        switch.result()
+        self.assertNotEqual(position(), before)
+
+
+class Feeds(FeedsCase):
     def promote_before_the_copies_arrive(self):
         self.await_count(self.west, 0)
         self.send_and_settle(self.east)

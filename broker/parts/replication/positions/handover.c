@@ -12,7 +12,7 @@ enum {
 };
 
 // The id of a request has this bit. An answer without it says that a part of a report was dropped.
-enum { TELL_AGAIN = 1 };
+enum { IS_WHOLE = 1 };
 
 // THE SIDE THAT ASKS
 
@@ -20,6 +20,7 @@ enum { TELL_AGAIN = 1 };
 static bool handover_begin(struct positions *self) {
     struct broker_topic *topic = self->part.topic;
     bool has_any = false;
+    self->was_interrupted = false;
     positions_replicate_all(topic);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!replication_position_travels(at)) continue;
@@ -60,7 +61,7 @@ void handover_request_if_told(struct positions *self) {
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (traveller_find(at) && traveller_find(at)->held.owed) return;
     }
-    self->request = rt_random_u64(rt_loop_random(topic->loop)) | TELL_AGAIN;
+    self->request = rt_random_u64(rt_loop_random(topic->loop)) | IS_WHOLE;
     self->requested_ns = rt_loop_now(topic->loop);
     self->handover = HANDOVER_WAITS;
     report_add(&self->report, &(struct report_item){REPORT_REQUEST, .id = self->request});
@@ -115,9 +116,16 @@ const char *handover_poll(struct positions *self, bool is_of_switch) {
 }
 
 void handover_take_answer(struct positions *self, uint64_t id) {
-    if (self->handover != HANDOVER_WAITS) return;
-    if (id == self->request) self->handover = HANDOVER_CONFIRMED;
-    if (id == (self->request ^ TELL_AGAIN)) self->requested_ns = 0;
+    if (self->handover != HANDOVER_WAITS || (id | IS_WHOLE) != self->request) return;
+    if ((id & IS_WHOLE) && !self->was_interrupted)
+        self->handover = HANDOVER_CONFIRMED;
+    else
+        self->requested_ns = 0;  // the next poll tells all again
+}
+
+void replication_positions_interrupt(struct broker_topic *topic) {
+    struct positions *self = positions_of(topic);
+    if (self) self->was_interrupted = true;
 }
 
 const char *replication_positions_tell(struct broker_topic *topic) {
@@ -153,7 +161,7 @@ static void on_flushed(struct managed_op *op, rt_err err) {
 
 void handover_confirm(struct positions *self, uint64_t id) {
     struct broker_topic *topic = self->part.topic;
-    self->confirming = self->has_dropped ? id ^ TELL_AGAIN : id;
+    self->confirming = self->has_dropped ? id ^ IS_WHOLE : id;
     self->has_dropped = false;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!traveller_find(at)) continue;

@@ -58,6 +58,9 @@ void replication_positions_add(struct broker_topic *topic,
                                struct replicated_subscriptions *snapshots, uint64_t tick_ms);
 // Another cluster may have lost what it was told: it is new in the list, or was away.
 void replication_positions_repeat(struct broker_topic *topic);
+// A replicator's connection ends. If the other cluster loads the topic anew, it does not know which
+// reports it has not applied, so its next confirmation of a handover says nothing about them.
+void replication_positions_interrupt(struct broker_topic *topic);
 // The replicator to the standby is about to send. After a forced promotion this cluster then asks
 // for the subscriptions that it lacks.
 void replication_positions_call_roll(struct broker_topic *topic);

@@ -127,6 +127,7 @@ struct positions {
     enum handover_step handover;
     enum broker_standby_role role;  // of the topic during that handover
     bool is_of_switch;              // else standby mode was just turned on
+    bool was_interrupted;           // since it began to tell the state
     uint64_t request, began_ns, polled_ns, requested_ns;
 };
 
