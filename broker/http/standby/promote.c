@@ -6,7 +6,7 @@
 #include "broker/http/standby/job.h"
 #include "broker/service/definitions/definitions.h"
 
-enum { ENDS_TRIES = 10, ALONE_TRIES = 20, PAUSE_MS = 50 };
+enum { ENDS_TRIES = 10, ALONE_TRIES = 20, PAUSE_MS = 50, OPEN_MS = 10000 };
 // A broker may wait for the other cluster in its present visit, and does so again in the next one.
 enum { SURE_MS = 2 * STANDBY_PATIENCE_MS + 2000, SURE_PAUSE_MS = 200 };
 enum { APPLY_TRIES = 100, APPLY_PAUSE_MS = 20 };
@@ -19,6 +19,7 @@ struct promote_call {
     unsigned tries, apply_tries;
     uint64_t barrier;
     uint64_t sure_by_ns;  // the end of the wait for the brokers; 0: the cluster was not active
+    uint64_t open_by_ns;  // the end of the wait for the former standby's topics
 };
 
 static struct promote_call *promote_of(struct standby_job *job) {
@@ -189,9 +190,26 @@ static void post_abort(struct admin_call *call) {
 
 static void disable(struct standby_job *job);
 
+static void open_ask(struct standby_job *job);
+
+// The mode is off, whatever the topics answer.
+static void on_open(struct standby_job *job) {
+    const struct promote_call *self = promote_of(job);
+    if (self->base.objection && rt_loop_now(job->site->topics->loop) < self->open_by_ns)
+        return standby_pause(job, SURE_PAUSE_MS, open_ask);
+    json_t *state = standby_state(job);
+    if (self->base.objection) field_text(state, "objection", rt_bytes_of(self->base.objection));
+    standby_reply(job, state);
+}
+
+static void open_ask(struct standby_job *job) {
+    standby_await_open(job, on_open);
+}
+
 static void on_told(struct standby_job *job) {
-    if (job->trouble[0]) return state_reply(job);
-    standby_await_open(job, state_reply);
+    if (job->trouble[0] || !job->record.epoch) return state_reply(job);
+    promote_of(job)->open_by_ns = rt_loop_now(job->site->topics->loop) + OPEN_MS * RT_NS_PER_MS;
+    open_ask(job);
 }
 
 static void on_disabled(struct standby_job *job) {
@@ -216,7 +234,7 @@ static void on_alone(struct standby_job *job) {
 // check the same half messages.
 static void disable(struct standby_job *job) {
     struct promote_call *self = promote_of(job);
-    if (!job->record.active[0]) return state_reply(job);
+    if (!job->record.active[0]) return on_told(job);
     if (!standby_is_active_here(job))
         return standby_refuse(job, 409, "Standby mode is turned off in the active cluster, %s",
                               job->record.active);

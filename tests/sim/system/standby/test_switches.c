@@ -122,6 +122,20 @@ Test(sim_system, switches_wait_for_a_broker_that_misses_the_record_or_say_so) {
     script_check(outage_outlasts_the_timeout, 2, WITH(TWO_BROKERS));
 }
 
+static void outage_at_the_end_of_the_mode(void) {
+    CHECK(takes_message(EAST));
+    log_await("the standby record has changed namespace=" SPACE " active=");
+    outage.begin.check = outage_begin;
+    rt_sim_add_check(run.sim, &outage.begin);
+    do CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable") == 200);
+    while (rest_json("objection", NULL));
+    CHECK(takes_message(WEST));
+}
+
+Test(sim_system, switches_off_wait_for_a_broker_that_misses_the_record_or_say_so) {
+    script_check(outage_at_the_end_of_the_mode, 2, WITH(TWO_BROKERS));
+}
+
 // A consumer that asks for replication leaves such a subscription if it ends before it has joined.
 static void plain_namesake_in_the_standby(void) {
     subscribe(WEST, "namesake", "");
