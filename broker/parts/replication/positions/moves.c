@@ -97,6 +97,11 @@ void moves_note_redeliveries(struct broker_subscription *source) {
     if (!source->topic->settings.standby || broker_label_is_of_leases(rt_bytes_of(source->name)) ||
         broker_subscription_is_queue(source) || broker_subscription_feeds_queue(source))
         return;
+    // Once is enough for the messages that are redelivered together.
+    struct traveller *traveller = traveller_find(source);
+    const int64_t now_ms = now_ms_of(source->topic);
+    if (traveller && traveller->held.redelivered_ms == now_ms) return;
+    if (traveller) traveller->held.redelivered_ms = now_ms;
     letters_note(source, name->local);
     if (name->partition >= 0) letters_note(source, broker_partitions_local(name));
 }
