@@ -44,10 +44,6 @@ void broker_region_watch_start(struct broker_region_watch *watch, struct broker_
 void broker_region_watch_refresh(struct broker_region_watch *watch);
 void broker_region_watch_end(struct broker_region_watch *watch);  // harmless if it watches nothing
 
-// Whether the cluster that a forced promotion has deposed may still serve clients. The end of that
-// time is not reported by `changed`.
-bool broker_region_is_contested(const struct broker_region_watch *watch);
-
 // Whether a watch that starts now may be told at first that this cluster is the active one.
 bool broker_region_seems_active(const struct broker_service *service, struct rt_bytes space);
 

@@ -116,14 +116,6 @@ struct broker_standby broker_standby_next(const struct broker_standby *own, cons
     return next;
 }
 
-// But for leaps, the beat rises only when the other cluster has answered with this epoch. A broker
-// there that does not hear of it has lost its metadata session a minute later.
-bool broker_standby_is_contested(const struct broker_standby *standby) {
-    enum { BEATS_PER_MINUTE = 12 };
-    return standby->active[0] && standby->forced_epoch == standby->epoch &&
-           standby->beat % BROKER_STANDBY_BEAT_LEAP <= BEATS_PER_MINUTE;
-}
-
 // A clock that was put back hides how long the last epoch has lasted. One that is far ahead must
 // not use the epochs up.
 uint64_t broker_standby_promotion_epoch(const struct broker_standby *own, const char *local,

@@ -27,8 +27,6 @@
 enum { BROKER_STANDBY_NAME_MAX = 255, BROKER_STANDBY_TICK_MS = 64 };
 #define BROKER_STANDBY_EPOCH_MAX (UINT64_C(1) << 37)
 #define BROKER_STANDBY_BEAT_MAX (UINT64_C(1) << 52)
-// An active cluster that goes on without its standby gets ahead of all beats that it may have lost.
-#define BROKER_STANDBY_BEAT_LEAP (UINT64_C(1) << 30)
 #define BROKER_STANDBY_TIME_MAX (INT64_C(1) << 52)
 // The property of each topic that a cluster has had from a promotion until the next switch.
 #define BROKER_PROMOTED_PROPERTY "geminga.promoted"
@@ -81,8 +79,6 @@ struct broker_standby broker_standby_next(const struct broker_standby *own, cons
 static inline bool broker_standby_is_promoted(const struct broker_standby *standby) {
     return standby->leap_epoch >= standby->epoch;
 }
-// Whether the cluster that a forced promotion has deposed may still serve clients.
-bool broker_standby_is_contested(const struct broker_standby *standby);
 // Returns the epoch for a promotion of the cluster `local` at this time. It is even in one cluster
 // and odd in the other. `only_leaps`: it becomes only the leap epoch, and counts a sixteenth of the
 // time, since a promotion of the standby wins and should have the higher offsets.

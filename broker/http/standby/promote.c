@@ -10,6 +10,8 @@ enum { ENDS_TRIES = 10, ALONE_TRIES = 20, PAUSE_MS = 50, OPEN_MS = 10000 };
 // A broker may wait for the other cluster in its present visit, and does so again in the next one.
 enum { SURE_MS = 2 * STANDBY_PATIENCE_MS + 2000, SURE_PAUSE_MS = 200 };
 enum { APPLY_TRIES = 100, APPLY_PAUSE_MS = 20 };
+// An active cluster that goes on without its standby gets ahead of all beats that it may have lost.
+#define BEAT_LEAP (UINT64_C(1) << 30)
 
 struct promote_call {
     struct standby_call base;
@@ -132,7 +134,7 @@ static void promote(struct standby_job *job) {
         standby_is_active_here(job) ? rt_loop_now(job->site->topics->loop) + SURE_MS * RT_NS_PER_MS
                                     : 0;
     if (keeps) {
-        if (job->trouble[0]) wanted.beat += BROKER_STANDBY_BEAT_LEAP;
+        if (job->trouble[0]) wanted.beat += BEAT_LEAP;
         if (wanted.is_restored || (job->trouble[0] && !wanted.is_peer_away))
             wanted.leap_epoch = epoch;
     } else {

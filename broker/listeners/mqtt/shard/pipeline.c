@@ -73,21 +73,9 @@ static uint32_t digest_of(const struct mqtt_message *message) {
     return rt_crc32c(rt_crc32c(0, message->topic), message->payload) | 1;
 }
 
-// Returns a digest that matches only on the session's present connection, also after a claim.
-static uint32_t digest_bind(uint32_t digest, const struct mqtt_session *session) {
-    uint8_t id[2 * sizeof(uint64_t)];
-    struct rt_writer w = rt_writer_over(id, sizeof(id));
-    rt_write_be64(&w, session->connection.front);
-    rt_write_be64(&w, session->connection.number);
-    return rt_crc32c(digest, RT_BYTES(id, sizeof(id))) | 1;
-}
-
-// While the deposed cluster may get the PUBREL, an equal message on a later connection may be new.
 static uint64_t received_id_of(const struct request *request, const struct mqtt_message *message) {
-    const struct broker_region_watch *regions = &request->conn->served->regions;
-    uint32_t digest = regions->region.role ? digest_of(message) : 0;
-    if (broker_region_is_contested(regions)) digest = digest_bind(digest, request->conn->session);
-    return (uint64_t)digest << 16 | request->packet_id;
+    const uint64_t digest = request->conn->served->regions.region.role ? digest_of(message) : 0;
+    return digest << 16 | request->packet_id;
 }
 
 // After a forced promotion both clusters may serve a device, and neither need know that. So the
@@ -96,9 +84,7 @@ static void stale_id_remove(struct mqtt_attachment *conn, const struct mqtt_mess
                             uint16_t packet_id, bool is_first) {
     if (message->qos != 2 || !conn->has_earlier_ids) return;
     const uint32_t held = mqtt_session_received_digest(conn->session, packet_id);
-    if (!held) return;
-    const uint32_t digest = digest_of(message);
-    if (is_first || (held != digest && held != digest_bind(digest, conn->session)))
+    if (held && (is_first || held != digest_of(message)))
         mqtt_record_remove_id(&conn->engine->sessions, conn->session, packet_id);
 }
 

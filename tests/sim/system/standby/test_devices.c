@@ -247,48 +247,6 @@ Test(sim_system, devices_repeat_a_message_of_qos_2_without_a_duplicate) {
     script_check(rover_repeats, WITH_DEVICES, 0);
 }
 
-// Each reading is a new message with the same text, whose first attempt has got lost.
-static void rover_reads_the_same(void) {
-    rover_start();
-    regions_separate(true);
-    promote_alone(WEST);
-    CHECK(rover_reports(WEST, reading_of("1", true)) == 1);
-    rover_visit(EAST, release);
-    CHECK(roles_request(WEST, "promote") == 200);  // makes the beat leap
-    time_pass(SECONDS(3 * RECOVERY_S));
-    CHECK(rover_reports(WEST, reading_of("1", true)) == 1);
-    rover_visit(EAST, release);
-    regions_separate(false);
-    snapshot_take(WEST);  // kills its brokers
-    switch_to(EAST);
-    CHECK(rover_reports(EAST, reading_of("1", true)) == 1);
-    CHECK(rover_reports(EAST, reading_of("1", true)) == 0);  // this one is a copy
-}
-
-Test(sim_system, devices_lose_no_message_that_equals_one_released_in_the_former_region) {
-    script_check(rover_reads_the_same, WITH_DEVICES, 0);
-}
-
-static void rover_repeats_after_a_promotion(void) {
-    rover_start();
-    regions_separate(true);
-    promote_alone(WEST);
-    greeting_repeats = 1;
-    CHECK(rover_reports(WEST, reading_of("1", true)) == 1);
-    CHECK(rover_reports(WEST, reading_of("2", true)) == 1);  // the session has an earlier id
-    greeting_repeats = 0;
-    regions_separate(false);
-    time_pass(SECONDS(3 * RECOVERY_S));
-    regions_separate(true);  // an outage of the standby is no reason for doubt
-    time_pass(SECONDS(RECOVERY_S));
-    CHECK(rover_reports(WEST, reading_of("3", false)) == 1);
-    CHECK(rover_reports(WEST, reading_of("3", true)) == 0);
-}
-
-Test(sim_system, devices_repeat_without_a_duplicate_if_the_former_region_cannot_have_served_them) {
-    script_check(rover_repeats_after_a_promotion, WITH_DEVICES, 0);
-}
-
 // A DEVICE THAT MAY HAVE MISSED A CONNACK
 
 // The broker cannot tell a device that stays silent from one that has not got the answer.
