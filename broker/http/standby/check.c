@@ -34,6 +34,7 @@ static const struct check {
     {"open", .of_topic = BROKER_STANDBY_OPEN},
     {"sure", .of_topic = BROKER_STANDBY_OPEN, .wants_no_doubt = true},
     {"near", .of_topic = BROKER_STANDBY_NEAR, .wants_no_lack = true, .wants_definitions = true},
+    {"connected", .of_topic = BROKER_STANDBY_CONNECTED},
     {"sent", .of_topic = BROKER_STANDBY_SENT, .wants_no_lack = true, .wants_definitions = true},
     {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true},
     {"fed", .of_topic = BROKER_STANDBY_FED},
@@ -246,7 +247,8 @@ static const struct check *check_find(struct admin_call *call) {
     for (size_t i = 0; word && i < sizeof(checks) / sizeof(checks[0]); i++) {
         if (strcmp(word, checks[i].word) == 0) return &checks[i];
     }
-    admin_refuse(call, 400, "Give check=open|sure|near|sent|alone|fed|settled|ends|told|whole");
+    admin_refuse(call, 400,
+                 "Give check=open|sure|near|connected|sent|alone|fed|settled|ends|told|whole");
     return NULL;
 }
 

@@ -1,7 +1,7 @@
 // A planned switch. It runs in the cluster that gives the namespace up:
 //
 //   1. It waits, while producers go on, until replication has nearly caught up and definitions
-//      have arrived.
+//      have arrived, and for a moment until the replicators of new topics are connected.
 //   2. It stores that it drains. Producers are closed, and open transactions are aborted.
 //   3. It waits until messages, positions, definitions and sessions have arrived and were applied.
 //   4. It stores that the other cluster is active, in the next epoch, and tells it so.
@@ -22,7 +22,8 @@ enum {
     TIMEOUT_MAX_S = 3600,
     POLL_MS = 25,
     POLL_MAX_MS = 1000,
-    COMMIT_GRACE_MS = 500,  // for transactions whose messages are all stored
+    CONNECT_GRACE_MS = 5000,  // and at most a quarter of the timeout
+    COMMIT_GRACE_MS = 500,    // for transactions whose messages are all stored
     // A topic that was found drained may get a committed half message before its companion is, or
     // a device's message before its shard is.
     CLEAN_ROUNDS = 2,
@@ -34,6 +35,7 @@ struct switch_call {
     const char *to;
     bool enables;
     uint64_t timeout_s, began_ns;
+    uint64_t ready_ns;    // since when it waits only for replicators to connect; 0: not yet
     uint64_t epoch;       // in which this cluster drains
     uint64_t drained_ns;  // since when this call knows that it does; 0: it does not yet
     int32_t version;      // of the record during the clean rounds
@@ -231,12 +233,37 @@ static void on_stopped(struct standby_job *job) {
 }
 
 // Topics read no record without an epoch.
-static void on_ready(struct standby_job *job) {
+static void producers_stop(struct standby_job *job) {
     struct broker_standby wanted = job->record;
-    if (standby_call_of(job)->objection) return round_fail(job);
     wanted.is_draining = true;
     if (!wanted.epoch) wanted.epoch = 1;
     standby_store_after_checks(job, &wanted, on_stopped);
+}
+
+static void connected_ask(struct standby_job *job);
+
+// The wait has a limit, since a namespace may get new topics all the time.
+static void on_connected(struct standby_job *job) {
+    const struct switch_call *self = switch_of(job);
+    const uint64_t waited_ms = ms_since(job, self->ready_ns);
+    if (self->base.objection && waited_ms < CONNECT_GRACE_MS &&
+        waited_ms < self->timeout_s * 1000 / 4)
+        return standby_pause(job, poll_ms(job, self->ready_ns), connected_ask);
+    producers_stop(job);
+}
+
+static void connected_ask(struct standby_job *job) {
+    standby_check(job, "connected", on_connected);
+}
+
+// The replicator of a new topic needs about 9 round trips to connect, which would add to the pause.
+// That is checked last, since topics are also created while the other cluster is being asked.
+static void on_ready(struct standby_job *job) {
+    struct switch_call *self = switch_of(job);
+    if (self->base.objection) return round_fail(job);
+    if (self->enables) return producers_stop(job);
+    if (!self->ready_ns) self->ready_ns = now_ns(job);
+    connected_ask(job);
 }
 
 static void on_peer_sent(struct standby_job *job) {

@@ -399,6 +399,16 @@ static const char *backlog_objection(const struct broker_topic *topic, uint64_t 
     return NULL;
 }
 
+static const char *connection_objection(const struct broker_topic *topic) {
+    struct broker_replication_view view;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        if (broker_replication_view(at, &view) && !view.is_connected &&
+            broker_subscription_backlog(at))
+            return "its replicator is not connected";
+    }
+    return NULL;
+}
+
 static const char *sent_objection(struct standby *self) {
     static const char unsent[] = "its messages have not all arrived in the other cluster";
     const struct broker_topic *topic = self->part.topic;
@@ -429,6 +439,7 @@ const char *broker_standby_objection(struct broker_topic *topic, enum broker_sta
         return topic->settings.standby == BROKER_STANDBY_FOLLOWS ? "it is still on standby" : NULL;
     if (check == BROKER_STANDBY_NEAR)
         return backlog_objection(topic, NEAR_ENTRIES, "its replication backlog is large");
+    if (check == BROKER_STANDBY_CONNECTED) return connection_objection(topic);
     if (check == BROKER_STANDBY_FED) return replication_feeds_pass_copies(topic);
     if (!record) return "its broker has not yet read the standby record";
     if (!topic->settings.standby && !broker_standby_exempts(&topic->name) &&

@@ -7,9 +7,10 @@
 #include "broker/topic/topic.h"
 
 enum broker_standby_check {
-    BROKER_STANDBY_OPEN,  // producers are not refused for good
-    BROKER_STANDBY_NEAR,  // replication works, and its backlog is small
-    BROKER_STANDBY_FED,   // AMQP's queues have read the messages of the other cluster
+    BROKER_STANDBY_OPEN,       // producers are not refused for good
+    BROKER_STANDBY_NEAR,       // replication works, and its backlog is small
+    BROKER_STANDBY_CONNECTED,  // each replicator with a backlog has its producer
+    BROKER_STANDBY_FED,        // AMQP's queues have read the messages of the other cluster
     // Producers are stopped, and the other cluster has their messages, or TOPIC-unsent does.
     BROKER_STANDBY_SENT,
     BROKER_STANDBY_SETTLED  // the same, and positions and all other state have travelled

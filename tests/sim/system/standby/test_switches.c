@@ -229,6 +229,20 @@ Test(sim_system, switches_pause_briefly_between_distant_regions) {
     cr_expect_eq(verdict.standby_reached[STANDBY_SWITCH], 3);
 }
 
+// A half message is parked during the first checks of the third switch, which creates a topic.
+Test(sim_system, switches_pause_briefly_right_after_a_topic_was_created) {
+    char text[] =
+        "seed 8230344:\n"
+        "  features: a standby, a distance, retention, replication, replicated subscriptions, "
+        "queues, half messages\n"
+        "1. east: prepare, mostly in the active region (orders, number 68)\n"
+        "2. east: answer checks, mostly in the active region (orders, number 93), wait 300 ms\n"
+        "3. east: reset the subscription that travels (orders, number 907), faults for 1000 ms\n"
+        "4. west: switch the namespace (orders, number 111), faults for 3000 ms\n"
+        "5. west: reset the subscription that travels (orders, number 985), faults for 30000 ms\n";
+    cr_expect_eq(text_judge(text).standby_reached[STANDBY_SWITCH], 4);
+}
+
 // THE ROUNDS
 
 static void one_namespace_stays_restored(void) {
