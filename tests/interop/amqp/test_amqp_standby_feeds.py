@@ -220,6 +220,17 @@ class Feeds(FeedsCase):
         enabling.result()
         self.assertEqual(self.west.ask("GET", f"namespaces/{self.space}/standby")["active"], "east")
 
+    def test_turning_the_mode_on_searches_a_backlog_that_exceeds_the_cache_of_origins(self):
+        replicate(self.both, self.space)
+        self.declare(self.east)
+        self.await_count(self.west, 0)
+        clients = [self.enterContext(contextlib.closing(pulsar.Client(at.url, logger=QUIET))) for at in self.both]
+        east, west = (client.create_producer(f"{self.space}/t", block_if_queue_full=True) for client in clients)
+        for _ in range(5000):
+            east.send_async(b"in the backlog", None, deliver_after=timedelta(hours=1), disable_replication=True)
+            west.send(b"between them")
+        self.command(self.east, "enable?to=east")
+
     def test_a_promotion_before_the_first_position_repeats_no_history(self):
         replicate(self.both, self.space)
         self.declare(self.east)

@@ -68,29 +68,34 @@ const char *replication_feeds_drain(const struct broker_topic *topic, uint64_t l
     return NULL;
 }
 
-// This cluster's own messages do not count: they keep coming, and may be delayed.
-static bool has_passed_copies(const struct broker_subscription *feed, struct origins *origins) {
-    const struct rt_bytes own = rt_bytes_of(feed->topic->topics->spaces.cluster);
-    const struct broker_acks *acks = broker_subscription_acks(feed);
-    const uint64_t last = broker_clock_last_copy(feed->topic);
-    struct origin_run run = {.last = acks->done};
-    for (uint64_t at; (at = broker_acks_next_open(acks, run.last + 1)) <= last;) {
-        if (!origins_find(origins, at, &run)) {
-            origins_read(origins, at);
-            return false;
-        }
-        if (run.kind != ORIGIN_VOID && !rt_bytes_equal(run.origin.cluster, own)) return false;
+// Returns the first ordinal behind `passed` that a feed has not acknowledged; UINT64_MAX: no feed.
+static uint64_t next_unfed(const struct broker_topic *topic, uint64_t passed) {
+    uint64_t first = UINT64_MAX;
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!replication_feeds_here(at) || is_fed_apart(at)) continue;
+        const uint64_t open = broker_acks_next_open(broker_subscription_acks(at), passed + 1);
+        if (open < first) first = open;
     }
-    return true;
+    return first;
 }
 
+// This cluster's own messages do not count: they keep coming, and may be delayed. The search goes
+// on at its last read, since the cache of origins may be too small for the backlog.
 const char *replication_feeds_pass_copies(const struct broker_topic *topic) {
-    struct positions *positions = positions_of(topic);
-    if (!positions || broker_standby_exempts(&topic->name)) return NULL;
-    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (replication_feeds_here(at) && !is_fed_apart(at) &&
-            !has_passed_copies(at, &positions->origins))
+    struct positions *self = positions_of(topic);
+    if (!self || broker_standby_exempts(&topic->name)) return NULL;
+    const struct rt_bytes own = rt_bytes_of(topic->topics->spaces.cluster);
+    const uint64_t first = next_unfed(topic, 0), last = broker_clock_last_copy(topic);
+    if (first < self->unfed.first) self->unfed.searched = 0;  // a feed is new or was rewound
+    self->unfed.first = first;
+    struct origin_run run = {.last = self->unfed.searched};
+    for (uint64_t at; (at = next_unfed(topic, run.last)) <= last;) {
+        if (!origins_find(&self->origins, at, &run)) {
+            self->unfed.searched = at - 1;
+            origins_read(&self->origins, at);
             return behind;
+        }
+        if (run.kind != ORIGIN_VOID && !rt_bytes_equal(run.origin.cluster, own)) return behind;
     }
     return NULL;
 }

@@ -129,6 +129,10 @@ struct positions {
     bool is_of_switch;              // else standby mode was just turned on
     bool was_interrupted;           // since it began to tell the state
     uint64_t request, began_ns, polled_ns, requested_ns;
+
+    struct {
+        uint64_t first, searched;  // ordinals between which no copy waits for a feed (feeds.c)
+    } unfed;
 };
 
 struct positions_common {
