@@ -182,6 +182,7 @@ void rt_conn_finish(struct rt_conn *conn) {
 
 void rt_conn_detached(struct rt_conn *conn, rt_err err) {
     assert(!conn->detached);
+    conn->transport_state = NULL;  // the transport has freed it
     if (conn->state < CONN_CLOSING) conn_stop(conn, err);
     conn->detached = true;
     rt_conn_task_ran(conn);

@@ -181,9 +181,17 @@ static void name_frame(struct stream_end *end, const struct rt_frame *frame) {
     hello_frame(end, frame);
 }
 
+// An HTTP request can outlive its connection, and ask for the certificate then.
+static void name_closed(struct stream_end *end) {
+    char name[64];
+    HARNESS_CHECK(end->harness, !end->conn.transport_state);
+    HARNESS_CHECK(end->harness, rt_conn_certified_name(&end->conn, name, sizeof(name)) == 0);
+    hello_closed(end);
+}
+
 static const struct stream_case common_name = {
     .name = "common_name",
-    .server = {.frame = name_frame, .closed = hello_closed},
+    .server = {.frame = name_frame, .closed = name_closed},
     .client = {.opened = say_hello, .or_why = RT_ERESET}};
 
 Test(runtime_stream_tls, the_last_of_two_common_names_in_a_certificate_is_used) {
