@@ -9,7 +9,8 @@
 #include "broker/parts/standby/standby.h"
 #include "broker/topic/log_rules.h"
 
-#define REMEDY "delete the topic in the standby with --force, and it is filled again"
+#define REMEDY \
+    "delete the topic (all partitions) in the standby with --force, and it is filled again"
 
 static const char *cursor_lack(const struct broker_subscription *cursor) {
     const struct broker_topic *topic = cursor->topic;
