@@ -1,4 +1,4 @@
-# A standalone with all protocols: docker compose up -d --wait
+# A standalone for Pulsar, Kafka, MQTT and AMQP: docker compose up -d --wait
 # It has no authentication, so only this computer can connect. packaging/compose has a cluster with monitoring.
 services:
   geminga:

@@ -16,9 +16,9 @@
 //
 // A node with data from a cluster of one that is now configured with others keeps that data. Once a
 // majority of them is connected, its first action is to add them as members. From then on every
-// decision needs a majority, and the others belong to this cluster for good, so a network partition
-// cannot make them found a second cluster. The node serves clients once that majority has accepted
-// the change.
+// decision needs a majority, and the others that have its entries stay in this cluster, so a
+// network partition cannot make them found a second one. The node serves clients once that majority
+// has accepted the change.
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
