@@ -557,6 +557,8 @@ static void balance_closed(struct rt_task *task) {
 static void policies_closed(struct rt_task *task) {
     struct broker_node *node = rt_container_of(task, struct broker_node, closing);
     rt_task_init(task, balance_closed, "broker.balance_closed");
+    // The admin API outlasts the load manager. Only this loop reads these pointers.
+    for (unsigned i = 0; i < node->part_count; i++) node->sites[i].load_manager = NULL;
     broker_balance_close(node->balance, node->loop, task);
 }
 

@@ -563,6 +563,28 @@ class Signals(Case):
                     note(f"{number.name}: stopped in {(time.monotonic() - started) * 1000:.0f} ms")
                 self.assertIn(f"standalone: stopped signal={int(number)} ", server.log())
 
+    def test_metrics_and_load_reports_may_be_read_while_the_server_stops(self):
+        server = self.start("--loops", "2")
+
+        def drain(sock):
+            with contextlib.suppress(ConnectionError):
+                while sock.recv(1 << 20):
+                    pass
+
+        readers = []
+        for path in (b"/metrics", b"/admin/v2/brokers/load-report") * 3:
+            sock = self.enterContext(server.connect())
+            # The scrapes take several turns each, so requests keep arriving during the stop.
+            sock.sendall(b"".join(b"GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n" % one
+                                  for one in (path, b"/metrics") * 300))
+            readers.append(threading.Thread(target=drain, args=(sock,)))
+        for reader in readers:
+            reader.start()
+        self.assertEqual(server.get("/health")[0].status, 200)
+        self.assertEqual(server.stop(), 0, server.log())
+        for reader in readers:
+            reader.join()
+
     def test_sigterm_during_the_start_stops_the_server(self):
         # Until main() blocks the signal, it kills the process, which has not created any file by then.
         outcomes = []
