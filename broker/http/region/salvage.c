@@ -107,8 +107,9 @@ static void on_scanned(struct offload_scan *scan, rt_err err) {
 
 static void get_objects(struct admin_call *call) {
     struct offload_scan *scan = &rt_container_of(call, struct objects_call, call)->scan;
-    scan->settings = admin_salvage_settings(call);
-    if (!scan->settings) return;
+    const struct offload_settings *settings = admin_salvage_settings(call);
+    if (!settings) return;
+    scan->settings = settings;
     scan->context = &call->site->topics->storage->context;
     scan->after = admin_query(call, "after");
     scan->done = on_scanned;

@@ -125,6 +125,12 @@ class Rights(unittest.TestCase):
         self.assertTrue(found)
         return found
 
+    def test_every_read_that_needs_a_superuser_answers_one(self):
+        answers = {route: self.try_route(route, "red", "root")[0]
+                   for route, _ in self.routes("superuser") if route.startswith("GET ")}
+        self.assertNotIn(401, answers.values())
+        self.assertEqual(answers["GET /admin/v2/restore/objects"], 412)
+
     def test_no_route_serves_a_role_of_another_tenant(self):
         for route, _ in self.routes("lookup", "produce", "consume", "packages", "manage", "superuser"):
             self.assertEqual(self.try_route(route, "blue", None)[0], 401, route)
