@@ -49,7 +49,9 @@ struct check_call {
     const struct check *check;
     struct admin_bundle_calls shares;
     uint32_t listed, visited;
+    const char *space;  // of a call about all bundles, like the next two
     size_t bundle_at;
+    struct broker_ask owner;
 };
 
 static struct check_call *check_of(struct admin_call *call) {
@@ -165,6 +167,14 @@ static void bundle_here(struct admin_call *call) {
         broker_steps_read_current(&call->steps, on_current);
 }
 
+// `unowned` saves a second lookup. If the bundle has got an owner since, bundle_end objects.
+static void bundle_begin(struct check_call *self) {
+    struct admin_call *call = &self->topic.call;
+    if (!admin_query_is_true(call, "unowned", false))
+        return admin_bundle_calls(call, &self->shares, bundle_here);
+    if (admin_bundle_take(call, &self->shares.range)) bundle_here(call);
+}
+
 // ALL BUNDLES
 
 void standby_forward(struct admin_call *call, struct admin_forward *forward, const char *method,
@@ -196,20 +206,42 @@ static void on_bundle(struct admin_forward *forward) {
     bundle_next(self);
 }
 
-static void bundle_next(struct check_call *self) {
+static void bundle_ask(struct check_call *self, enum broker_owner owner) {
     struct admin_call *call = &self->topic.call;
-    struct broker_range range;
     char bundle[BROKER_RANGE_TEXT_SIZE];
     if (admin_is_closing(call->admin))
         return topic_refuse(&self->topic, 503, "The broker is stopping");
-    if (!broker_bundle_at(call->body, self->bundle_at++, &range))
-        return topic_reply_result(&self->topic);
-    broker_range_print(&range, bundle);
+    broker_range_print(&self->shares.range, bundle);
+    const char *path = rt_arena_print(call->arena, "/admin/v2/namespaces/%s/%s/standby/check?%s%s",
+                                      self->space, bundle, rt_http_query_text(call->http),
+                                      owner == BROKER_OWNER_NOBODY ? "&unowned=true" : "");
     self->shares.forward = (struct admin_forward){.done = on_bundle};
-    standby_forward(call, &self->shares.forward, "GET",
-                    rt_arena_print(call->arena, "/admin/v2/namespaces/%s/%s/%s/standby/check?%s",
-                                   admin_param(call, "tenant"), admin_param(call, "namespace"),
-                                   bundle, rt_http_query_text(call->http)));
+    if (owner != BROKER_OWNER_OTHER)
+        return standby_forward(call, &self->shares.forward, "GET", path);
+    admin_forward(call, &self->shares.forward, admin_forward_url(call, &self->owner.urls), "GET",
+                  path);
+}
+
+// After an error this broker gets the request, and redirects it if necessary.
+static void on_owner(struct broker_ask *ask, rt_err err) {
+    struct rt_arena arena = ask->arena;  // a refusal frees `ask`
+    bundle_ask(rt_container_of(ask, struct check_call, owner),
+               err ? BROKER_OWNER_SELF : ask->owner);
+    rt_arena_fini(&arena);
+}
+
+// Looks the owner up, since a redirect costs a TLS handshake while producers are stopped.
+static void bundle_next(struct check_call *self) {
+    const struct broker_admin_site *site = self->topic.call.site;
+    if (!broker_bundle_at(self->topic.call.body, self->bundle_at++, &self->shares.range))
+        return topic_reply_result(&self->topic);
+    self->owner = (struct broker_ask){.space = rt_bytes_of(self->space),
+                                      .hash = self->shares.range.low,
+                                      .only_looks = true,
+                                      .done = on_owner};
+    if (broker_owners_have(site->owners, site->topics->loop, &self->owner))
+        return bundle_ask(self, BROKER_OWNER_SELF);
+    broker_owners_ask(site->owners, site->topics->loop, &self->owner);
 }
 
 static uint64_t barrier_of(struct admin_call *call) {
@@ -222,8 +254,7 @@ static uint64_t barrier_of(struct admin_call *call) {
 static void definitions_check(struct check_call *self) {
     struct admin_call *call = &self->topic.call;
     const char *peer = admin_query(call, "peer");
-    const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
-                                       admin_param(call, "namespace"));
+    const char *space = self->space;
     const uint64_t barrier = barrier_of(call);
     if (!self->check->wants_definitions || !peer || !barrier) return;
     if (!broker_definitions_pass_barrier(call->site->service, space, barrier) ||
@@ -234,9 +265,10 @@ static void definitions_check(struct check_call *self) {
 static void on_bundles(struct admin_call *call, rt_err err) {
     struct check_call *self = check_of(call);
     if (err) return admin_finish_space(call, err);
-    if (rt_http_param(call->http, "bundle"))
-        return admin_bundle_calls(call, &self->shares, bundle_here);
+    if (rt_http_param(call->http, "bundle")) return bundle_begin(self);
     self->topic.result = findings_new();
+    self->space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
+                                 admin_param(call, "namespace"));
     definitions_check(self);
     bundle_next(self);
 }

@@ -45,6 +45,25 @@ Test(sim_system, switches_end_although_their_checks_take_longer_than_a_beat) {
     script_check(checks_outlast_a_beat, WITHOUT_DEVICES, 0);
 }
 
+// Calls go to the two brokers in turn. The one without the bundle needs no redirect from itself.
+static void checks_without_own_port(void) {
+    const struct rt_sim_link broken = {.reset_per_million = 1000000};
+    unsigned passed = 0;
+    rest_insist(EAST, "PUT", "{\"bundles\":{\"numBundles\":1}}", "/admin/v2/namespaces/shop/one");
+    rest_insist(EAST, "PUT", NULL, "/admin/v2/persistent/shop/one/t");
+    rest_insist(EAST, "GET", NULL, "/lookup/v2/topic/persistent/shop/one/t");
+    for (unsigned i = 0; i < 2; i++)
+        rt_sim_link_set(run.sim, region_broker(EAST, i), region_broker(EAST, i), &broken);
+    for (unsigned i = 0; i < 2; i++)
+        passed +=
+            !shows(EAST, "/admin/v2/namespaces/shop/one/standby/check?check=open", "objection");
+    CHECK(passed >= 1);
+}
+
+Test(sim_system, switches_ask_the_owner_of_a_bundle_directly) {
+    script_check(checks_without_own_port, WITHOUT_DEVICES, WITH(TWO_BROKERS));
+}
+
 // While objects are missing a part of a report is dropped, so the next request is not confirmed.
 Test(sim_system, switches_pause_briefly_after_a_report_was_dropped) {
     char text[] =
