@@ -177,7 +177,8 @@ static const struct admin_parameter_text texts[] = {
     {"--global", 0, 0, 0,
      "Use the policy that all clusters share instead of that of this cluster."},
     {"--include", "replicated-definitions", "KINDS", "users,rules,grants",
-     "Kinds that travel only on request, with commas: users, rules, grants, mqtt-permissions."},
+     "Kinds that travel only on request, with commas: users, rules, grants, mqtt-permissions. "
+     "With users, a user that both clusters have ends with one of its two passwords, also admin."},
     {"--exclude", "replicated-definitions", "KINDS", 0,
      "Kinds that stay in this cluster, with commas. get-replicated-definitions lists all kinds."},
     {"--include-system-topic", 0, 0, 0, "Also list system topics, such as __change_events."},
