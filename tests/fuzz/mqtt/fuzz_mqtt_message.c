@@ -12,7 +12,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct rt_buf out = {0};
     struct rt_writer w = rt_writer_into(&out);
     mqtt_message_write(&w, &message);
-    assert(out.size == mqtt_message_size(&message) && out.size <= size);
+    // An extension that moves into the role adds a zero byte, and the lengths of client and role.
+    const size_t growth =
+        message.retain && message.origin.size ? 2 + proto_mqtt_varint_size(size) : 0;
+    assert(out.size == mqtt_message_size(&message) && out.size <= size + growth);
     r = rt_reader_over(rt_buf_bytes(&out));
     mqtt_message_read(&r, &again);
     assert(rt_reader_done(&r) && again.qos == message.qos && again.retain == message.retain);

@@ -39,6 +39,20 @@ Test(mqtt_message, the_origin_is_kept_in_the_extension) {
               is_written_as("41 00 01'a' 04 01 02'up' 02'hi'"));
 }
 
+Test(mqtt_message, a_retained_copy_has_only_fields_that_release_0_3_writes_again) {
+    const char *golden = "25 00 01'a' 01'c' 09 00 06 01 02'up' 03 07 'r' 02'hi'";
+    cr_expect(is_read(spelled("65 00 01'a' 01'c' 01'r' 06 01 02'up' 03 07 02'hi'")) &&
+              is_written_as(golden));
+    cr_assert(is_read(spelled(golden)) && is_written_as(golden));
+    cr_expect(is_spelled(message.origin, "'up'") && is_spelled(message.role, "'r'"));
+    cr_expect_eq(message.will_since_ms, 7);
+}
+
+Test(mqtt_message, a_role_cannot_replace_the_origin) {
+    cr_assert(is_read(spelled("25 00 01'a' 00 0a 00 03 01 01'u' 00 03 01 01'x' 00")));
+    cr_expect(is_spelled(message.origin, "'u'"));
+}
+
 Test(mqtt_message, only_properties_that_are_forwarded_stay_in_their_order) {
     const struct proto_mqtt_content content = {.qos = 1};
     struct rt_buf scratch = {0};

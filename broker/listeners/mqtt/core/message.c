@@ -11,6 +11,10 @@
 //                 the tag 3 and will_since_ms. The rest is of a later release, and is skipped
 //   payload       bytes
 //
+// With RETAIN and an origin, the extension is inside the field of the role: a zero byte, the
+// extension, then the role. Release 0.3 encodes a retained message again without an extension,
+// and cannot serve it if that changes its size.
+//
 // The highest flag is refused. It is left for a layout that this release must not read.
 #include "broker/listeners/mqtt/core/message.h"
 
@@ -75,12 +79,17 @@ uint32_t mqtt_message_remaining_s(const struct mqtt_message *message, uint64_t n
 
 // ENCODING
 
+static bool is_role_extended(const struct mqtt_message *message) {
+    return message->retain && message->origin.size;
+}
+
 static unsigned flags_of(const struct mqtt_message *message) {
     assert(message->qos <= PROTO_MQTT_QOS_MAX);
     unsigned flags = message->qos;
     if (message->retain) flags |= RETAIN;
     if (message->expires) flags |= EXPIRES;
     if (message->properties.size) flags |= HAS_PROPERTIES;
+    if (is_role_extended(message)) return flags | HAS_PUBLISHER;
     if (message->client.size || message->role.size) flags |= HAS_PUBLISHER;
     if (message->origin.size || message->will_since_ms) flags |= HAS_EXTENSION;
     return flags;
@@ -111,12 +120,46 @@ static void extension_read(struct rt_bytes extension, struct mqtt_message *messa
     if (rt_read_u8(&r) == WILL_TAG) message->will_since_ms = rt_read_varint(&r);
 }
 
+static void extension_write(struct rt_writer *w, const struct mqtt_message *message) {
+    rt_write_varint(w, extension_size(message));
+    rt_write_u8(w, ORIGIN_TAG);
+    write_field(w, message->origin);
+    if (message->will_since_ms) rt_write_u8(w, WILL_TAG);
+    if (message->will_since_ms) rt_write_varint(w, message->will_since_ms);
+}
+
+static size_t role_size(const struct mqtt_message *message) {
+    if (!is_role_extended(message)) return message->role.size;
+    const size_t size = extension_size(message);
+    return 1 + proto_mqtt_varint_size(size) + size + message->role.size;
+}
+
+static void role_write(struct rt_writer *w, const struct mqtt_message *message) {
+    rt_write_varint(w, role_size(message));
+    if (is_role_extended(message)) {
+        rt_write_u8(w, 0);
+        extension_write(w, message);
+    }
+    rt_write_bytes(w, message->role);
+}
+
+static void role_split(struct mqtt_message *message) {
+    struct rt_reader r = rt_reader_over(message->role);
+    if (rt_read_u8(&r)) return;
+    struct mqtt_message split = *message;
+    extension_read(read_field(&r), &split);
+    split.role = rt_read_bytes(&r, rt_reader_left(&r));
+    if (split.origin.size) *message = split;
+}
+
 size_t mqtt_message_size(const struct mqtt_message *message) {
     unsigned flags = flags_of(message);
     size_t size = 1 + proto_mqtt_varint_size(message->published_ms) + field_size(message->topic);
     if (flags & EXPIRES) size += proto_mqtt_varint_size(message->expiry_s);
     if (flags & HAS_PROPERTIES) size += field_size(message->properties);
-    if (flags & HAS_PUBLISHER) size += field_size(message->client) + field_size(message->role);
+    if (flags & HAS_PUBLISHER)
+        size += field_size(message->client) + proto_mqtt_varint_size(role_size(message)) +
+                role_size(message);
     if (flags & HAS_EXTENSION)
         size += proto_mqtt_varint_size(extension_size(message)) + extension_size(message);
     return size + field_size(message->payload);
@@ -131,15 +174,9 @@ void mqtt_message_write_head(struct rt_writer *w, const struct mqtt_message *mes
     if (flags & HAS_PROPERTIES) write_field(w, message->properties);
     if (flags & HAS_PUBLISHER) {
         write_field(w, message->client);
-        write_field(w, message->role);
+        role_write(w, message);
     }
-    if (flags & HAS_EXTENSION) {
-        rt_write_varint(w, extension_size(message));
-        rt_write_u8(w, ORIGIN_TAG);
-        write_field(w, message->origin);
-        if (message->will_since_ms) rt_write_u8(w, WILL_TAG);
-        if (message->will_since_ms) rt_write_varint(w, message->will_since_ms);
-    }
+    if (flags & HAS_EXTENSION) extension_write(w, message);
     rt_write_varint(w, message->payload.size);
 }
 
@@ -162,6 +199,7 @@ void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message) {
         message->role = read_field(r);
     }
     if (flags & HAS_EXTENSION) extension_read(read_field(r), message);
+    if (message->retain && !message->origin.size) role_split(message);
     message->payload = read_field(r);
     if (flags & OTHER_LAYOUT || message->qos > PROTO_MQTT_QOS_MAX || expiry_s > UINT32_MAX ||
         message->topic.size > PROTO_MQTT_STRING_MAX)
