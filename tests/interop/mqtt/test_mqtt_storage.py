@@ -12,7 +12,7 @@ from tests.interop.support.listener_servers import ONE_COPY, ListenerBrokers
 from tests.interop.support.mqtt_admin import Operator
 from tests.interop.support.mqtt_servers import MqttBroker, MqttStandalone
 from tests.interop.support.mqtt_wire import PUBACK
-from tests.interop.support.servers import wait_until
+from tests.interop.support.servers import unpack_release, wait_until
 
 SMALL = ["geminga.mqttShards=4", "geminga.mqttCheckpointBytes=4K", "geminga.mqttCacheBytes=16K"]
 SHARD = "pulsar/system/__mqtt_sessions-partition-0"
@@ -36,6 +36,17 @@ def scan(server, topic_filter, count):
         messages = [client.receive() for _ in range(count)]
     assert all(message.retain for message in messages)
     return {message.topic: message.payload for message in messages}
+
+
+class FormerEncoding(unittest.TestCase):
+    """The retained messages of this archive have their extension behind the role."""
+
+    def test_messages_that_would_be_encoded_in_another_size_are_served(self):
+        server = MqttStandalone(["geminga.mqttShards=2"])
+        unpack_release("281b0ce1c", server.folder.name)
+        os.rename(f"{server.folder.name}/d", f"{server.folder.name}/data")
+        with server:
+            self.assertEqual(scan(server, "old/#", 10), {f"old/{i}": b"%d" % i for i in range(10)})
 
 
 class RetainedLimit(unittest.TestCase):

@@ -96,12 +96,17 @@ struct mqtt_payload *mqtt_payload_add(struct mqtt_shard *shard,
     return payload;
 }
 
+struct rt_bytes mqtt_payload_bytes(struct mqtt_shard *shard, struct mqtt_payload *payload) {
+    assert(payload->cached);
+    // This makes it the most recently used one.
+    if (rt_list_is_linked(&payload->cached->link)) mqtt_cache_unpin(shard->shards->cache, payload);
+    return RT_BYTES(payload->cached->bytes, payload->size);
+}
+
 bool mqtt_payload_peek(struct mqtt_shard *shard, struct mqtt_payload *payload,
                        struct mqtt_message *message) {
     if (!payload->cached) return false;
-    *message = mqtt_message_at(RT_BYTES(payload->cached->bytes, payload->size));
-    // This makes it the most recently used one.
-    if (rt_list_is_linked(&payload->cached->link)) mqtt_cache_unpin(shard->shards->cache, payload);
+    *message = mqtt_message_at(mqtt_payload_bytes(shard, payload));
     return true;
 }
 

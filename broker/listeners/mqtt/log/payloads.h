@@ -48,6 +48,8 @@ void mqtt_payload_drop(struct mqtt_shard *shard, struct mqtt_payload *payload);
 // until the running callback returns.
 bool mqtt_payload_peek(struct mqtt_shard *shard, struct mqtt_payload *payload,
                        struct mqtt_message *message);
+// The stored form of a message that is in memory. Encoding it again may give another size.
+struct rt_bytes mqtt_payload_bytes(struct mqtt_shard *shard, struct mqtt_payload *payload);
 
 // Embedded by the caller, and zeroed at first.
 struct mqtt_payload_load {

@@ -1,8 +1,6 @@
 // Answers the questions of a shard: waits for the feed, selects messages, loads them, and replies.
 // The answer does not wait for the log, since the feed offers a message again if its record is
 // lost.
-#include <assert.h>
-
 #include "broker/listeners/mqtt/retained/internal.h"
 #include "broker/listeners/mqtt/retained/questions.h"
 #include "broker/service/rpc/remote_wire.h"
@@ -64,20 +62,9 @@ static void window_write(struct rt_writer *w, struct window *window, struct rt_b
     rt_write_bytes(w, part);
 }
 
-static void payload_write(struct rt_writer *w, struct window *window,
-                          struct mqtt_retained *retained, struct mqtt_payload *payload) {
-    struct rt_writer head = rt_writer_into(&retained->scratch);
-    struct mqtt_message message;
-    bool is_loaded = mqtt_payload_peek(retained->shard, payload, &message);
-    assert(is_loaded);
-    rt_buf_clear(&retained->scratch);
-    mqtt_message_write_head(&head, &message);
-    window_write(w, window, rt_buf_bytes(&retained->scratch));
-    window_write(w, window, message.payload);
-}
-
 static void answer_send(struct mqtt_payload_load *load) {
     struct answering *self = rt_container_of(load, struct answering, load);
+    struct mqtt_shard *shard = self->space->retained->shard;
     struct rt_buf answer = {0};
     struct rt_writer w = rt_writer_into(&answer);
     size_t next = 0;
@@ -86,7 +73,7 @@ static void answer_send(struct mqtt_payload_load *load) {
                                 item->reply.size};
         mqtt_retained_reply_write(&w, &item->reply);
         for (size_t i = 0; i < item->count; i++)
-            payload_write(&w, &window, self->space->retained, payloads_of(self)[next++]);
+            window_write(&w, &window, mqtt_payload_bytes(shard, payloads_of(self)[next++]));
     }
     broker_remote_answer(self->request, NULL, rt_buf_bytes(&answer));
     rt_buf_fini(&answer);
