@@ -74,10 +74,14 @@ open_by() {
     unpack "$2" "$scratch/$1" && "$python" "$folder/$1.py" check "$program" "$scratch/$1"
 }
 
-# 0.3 opens what the program has written through all its protocols, up to a kill.
+# 0.3 opens what the program has written through all its protocols, up to a kill. It lacks the SCRAM user and
+# nothing else: 0.3 ignores every Deny, so it must not let in the users of a later release.
 downgrade() {
-    mkdir "$scratch/downgrade" && "$python" "$folder/protocols.py" write "$program" "$scratch/downgrade" &&
-        "$python" "$folder/protocols.py" check "$1" "$scratch/downgrade"
+    local missing
+    mkdir "$scratch/downgrade" && "$python" "$folder/protocols.py" write "$program" "$scratch/downgrade" || return 1
+    missing=$("$python" "$folder/protocols.py" check "$1" "$scratch/downgrade" | tail -n 1) || true
+    [[ -z $missing ]] || say "$missing"
+    [[ $missing == "SCRAM users: [] instead of ['billing']" ]] && say "all there but the SCRAM user"
 }
 
 check "data of c26d964" open_plain "$folder/standalone-c26d964.tar.xz"
