@@ -83,6 +83,7 @@ rt_err replica_doubt_raise_now(struct meta_replica *replica, struct replica_doub
 
 rt_err replica_doubt_end_now(struct meta_replica *replica, struct rt_why *why) {
     replica->doubt = (struct replica_doubt){0};
+    replica->has_doubt_for_restart = false;
     return replica_file_remove_now(replica, META_DOUBT_NAME, why);
 }
 
@@ -172,11 +173,23 @@ static bool has_heard_all(const struct meta_replica *replica) {
     return others >= (replica->is_joining ? 2u : 1u);
 }
 
+// A newcomer has forgotten nothing. But until it has entries, only the file tells its next start
+// that the cluster has a history. The terms in hellos are no bound: no entry may have them.
+static rt_err newcomer_admit_now(struct meta_replica *replica, struct rt_why *why) {
+    const struct replica_doubt next = {.is_bounded = true,
+                                       .term = RAFT_FIRST_TERM,
+                                       .last = {replica->hearing.last.index, RAFT_FIRST_TERM}};
+    if (next.last.index <= 1) return replica_doubt_end_now(replica, why);
+    replica->doubt = (struct replica_doubt){0};
+    replica->has_doubt_for_restart = true;
+    return replica_doubt_write_now(replica, &next, why);
+}
+
 rt_err replica_doubt_bound_now(struct meta_replica *replica, bool is_initialized,
                                struct rt_why *why) {
     const struct replica_hearing *hearing = &replica->hearing;
-    bool is_new = hearing->is_newcomer || is_initialized;
-    if (is_new && !replica->doubt.last.index) return replica_doubt_end_now(replica, why);
+    if (hearing->is_newcomer && !replica->doubt.last.index) return newcomer_admit_now(replica, why);
+    if (is_initialized && !replica->doubt.last.index) return replica_doubt_end_now(replica, why);
     if (!hearing->has_lasting_leader && !has_heard_all(replica)) return RT_OK;
     replica->doubt.is_bounded = true;
     // Without a leader the bound must be an entry that exists, or no candidate could get this vote.
@@ -191,8 +204,10 @@ rt_err replica_doubt_bound_now(struct meta_replica *replica, bool is_initialized
 // CATCHING UP
 
 rt_err replica_doubt_review_now(struct meta_replica *replica, struct rt_why *why) {
-    if (!replica->doubt.is_raised) return RT_OK;
+    if (!replica->doubt.is_raised && !replica->has_doubt_for_restart) return RT_OK;
     struct meta_position at = meta_store_totals(replica->store).applied;
+    if (!replica->doubt.is_raised)
+        return at.index > 1 ? replica_doubt_end_now(replica, why) : RT_OK;
     bool has_all =
         raft_position_covers((struct raft_position){at.index, at.term}, replica->doubt.last);
     bool is_term_stored =

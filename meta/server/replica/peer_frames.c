@@ -37,8 +37,11 @@ static struct raft_position last_known(const struct meta_replica *replica) {
                                                                                  : status.term};
 }
 
+// A vote is no history, even if it is forgotten.
 bool replica_has_no_history(const struct meta_replica *replica) {
-    return replica->has_no_history && last_known(replica).index <= 1 && !replica->doubt.term;
+    const struct replica_doubt *doubt = &replica->doubt;
+    bool may_lack_entries = doubt->term && (!doubt->is_bounded || doubt->last.index);
+    return replica->has_no_history && last_known(replica).index <= 1 && !may_lack_entries;
 }
 
 static void hello_fill(struct meta_peers_events *events, struct meta_peer_hello *hello) {

@@ -448,13 +448,16 @@ Test(meta_replica_founding, majority_that_founds_several_clusters_at_once_serves
     }
 }
 
-// Runs `id` with server 3 until `id` has reached `term`. Then both stop, and 3 loses its disk.
+// Runs `id` in a majority until it has reached `term`. Then all stop; the others lose their disks.
 static void found_until(struct stage *stage, uint64_t id, uint64_t term) {
+    uint64_t first = stage->count / 2 + 2;
     stage_start(stage, id);
-    stage_start(stage, 3);
+    for (uint64_t other = first; other <= stage->count; other++) stage_start(stage, other);
     while (stage_status(stage_node(stage, id)).raft.term < term) stage_pass(stage, 10);
-    stage_crash(stage, 3, RT_SIM_KILL);
-    stage_node(stage, 3)->wipes = true;
+    for (uint64_t other = first; other <= stage->count; other++) {
+        stage_crash(stage, other, RT_SIM_KILL);
+        stage_node(stage, other)->wipes = true;
+    }
     stage_pass(stage, 1000);
     stage_crash(stage, id, RT_SIM_KILL);
 }
@@ -469,6 +472,76 @@ Test(meta_replica_founding, server_leaves_its_cluster_after_a_failed_first_elect
         stage_start(&stage, 1);
         stage_start(&stage, 2);
         check_serve_after_restart(&stage, 2, seed);
+        stage_close(&stage);
+    }
+}
+
+static void pass_with_restarts(struct stage *stage) {
+    for (unsigned round = 0; round < 4; round++) {
+        failed_restart(stage);
+        stage_pass(stage, 5000);
+    }
+}
+
+// Server 2 has voted in a cluster of its own. Server 3 comes when 1 and 2 have agreed on one.
+Test(meta_replica_founding, three_of_five_serve_after_a_failed_first_election) {
+    for (uint64_t seed = 1; seed <= 16; seed++) {
+        struct stage stage;
+        struct meta_member lists[STAGE_NODES_MAX][STAGE_NODES_MAX];
+        stage_open(&stage, 5, 5, seed);
+        rt_sim_link_set_all(stage.sim, &SLOW_LINK);
+        if (seed % 2) wildcards_set(&stage, lists, "0.0.0.0");
+        found_until(&stage, 1, RAFT_FIRST_TERM);
+        found_until(&stage, 2, RAFT_FIRST_TERM + 1);
+        stage_start(&stage, 1);
+        stage_start(&stage, 2);
+        stage_pass(&stage, 3000);
+        cr_assert_eq(failed_restart(&stage), 1);
+        stage_start(&stage, 3);
+        pass_with_restarts(&stage);
+        for (uint64_t id = 1; id <= 3; id++)
+            cr_expect(is_serving(&stage, id), "seed %d", (int)seed);
+        stage_close(&stage);
+    }
+}
+
+// Server 2 joins the growing server 1 and learns its term, but no entry. Then both stop.
+static void open_with_empty_follower(struct stage *stage, uint64_t seed) {
+    open_one_of_three(stage, seed, 1000);
+    rt_sim_link_set_all(stage->sim, &SLOW_LINK);
+    stage_start(stage, 1);
+    stage_start(stage, 2);
+    while (!stage_status(&stage->nodes[1]).raft.leader) stage_pass(stage, 10);
+    stage_crash(stage, 1, RT_SIM_KILL);
+    stage_pass(stage, 1000);
+    cr_assert_eq(stage_status(&stage->nodes[1]).raft.last, 0);
+    stage_crash(stage, 2, RT_SIM_KILL);
+}
+
+Test(meta_replica_founding, empty_follower_of_a_growing_server_waits_for_it_after_a_restart) {
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct stage stage;
+        open_with_empty_follower(&stage, seed);
+        stage_start(&stage, 2);
+        stage_start(&stage, 3);
+        pass_with_restarts(&stage);
+        cr_expect_not(is_serving(&stage, 2) || is_serving(&stage, 3), "seed %d", (int)seed);
+        stage_start(&stage, 1);
+        pass_with_restarts(&stage);
+        check_all_have_it(&stage);
+        stage_close(&stage);
+    }
+}
+
+Test(meta_replica_founding, growing_server_and_its_empty_follower_serve_after_a_restart) {
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct stage stage;
+        open_with_empty_follower(&stage, seed);
+        stage_start(&stage, 1);
+        stage_start(&stage, 2);
+        stage_leader(&stage);
+        stage_agree(&stage);
+        cr_assert_not_null(stage_find(&stage.nodes[1], "/a19"));
         stage_close(&stage);
     }
 }
