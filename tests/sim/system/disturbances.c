@@ -92,3 +92,12 @@ bool region_moved_bundle(unsigned region, uint64_t from_ns, uint64_t until_ns) {
     }
     return false;
 }
+
+// A broker drops the acknowledgements of a consumer that it has closed
+// (docs/protocols/pulsar-wire-behaviour.md, 11). Commits, skips and those of leases are confirmed.
+bool ack_has_met_move(const struct fate *fate, struct audience_place place, uint64_t travel_ns) {
+    enum { MOVE_S = 1 };  // from the decision until consumers are subscribed again
+    if (fate->txn || !fate->done_ns || place.audience == LEASING) return false;
+    const uint64_t from_ns = fate->done_ns > SECONDS(MOVE_S) ? fate->done_ns - SECONDS(MOVE_S) : 0;
+    return region_moved_bundle(place.region, from_ns, fate->done_ns + travel_ns);
+}

@@ -369,6 +369,7 @@ static void delivery_check_count(struct message *message, struct audience_place 
     struct presence *presence = &message->in[place.region];
     const struct fate *fate = fate_of(message, place);
     bool is_stored = fate->txn || now_ns() > fate->done_ns + MILLISECONDS(ACK_TRAVEL_MS);
+    is_stored &= !ack_has_met_move(fate, place, MILLISECONDS(ACK_TRAVEL_MS));
     // After a forced promotion the deposed region takes over the other one's acknowledgements.
     if (place.audience == ROAMING && standby_was_deposed_since(place.region, fate->done_ns))
         is_stored = false;

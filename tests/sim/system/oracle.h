@@ -186,6 +186,8 @@ void oracle_disturb(unsigned region, uint64_t unstored_ns, uint64_t until_ns);
 // The same, and pushed messages and broadcasts may be dropped.
 void oracle_fault(unsigned region, uint64_t unstored_ns, uint64_t until_ns);
 uint64_t oracle_calm_ns(unsigned region);  // the end of its last disturbance
+// Whether a move of the load manager may have dropped the acknowledgement (disturbances.c).
+bool ack_has_met_move(const struct fate *fate, struct audience_place place, uint64_t travel_ns);
 void oracle_reset(struct audience_place place, bool is_confirmed);  // to the earliest message
 void oracle_skip(struct audience_place place, uint64_t asked_ns, bool is_confirmed);
 // The topic was deleted and created again. `drops_unsent`: with the backlog for the other region.

@@ -490,6 +490,60 @@ Test(sim_system, damage_to_one_metadata_server_loses_nothing_while_another_is_be
     damage_judge("leave a metadata server behind, then damage another", 8000, 4000);
 }
 
+// No step can time the load manager, so the next two log its line themselves.
+#define MOVE_LINE "[x1.east] broker: load manager: move bundle=" SPACE
+
+static const struct audience_place moved = {EAST, 0, ORDERED};
+static bool has_moved;
+
+static void grant_until_moved(struct rt_sim_event *event, struct rt_sim *sim) {
+    if (has_moved) return;
+    consumer_grant(moved, 1);
+    rt_sim_schedule(sim, event, MILLISECONDS(1) / 4);
+}
+
+static void acks_during_move(const struct step *step) {
+    static struct rt_sim_event grants = {.run = grant_until_moved, .name = "grant"};
+    (void)step;
+    consumer_grant(moved, 0);
+    time_pass(SECONDS(3));
+    disturbance_read_log(MOVE_LINE);
+    rt_sim_schedule(run.sim, &grants, 0);
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", topic_names[0]);
+    has_moved = true;
+    // Only a message that comes again after more than 200 ms counts as a loss.
+    rt_sim_pause(region_broker(EAST, 0));
+    time_pass(MILLISECONDS(500));
+    rt_sim_resume(region_broker(EAST, 0));
+    consumer_grant(moved, ALL_MESSAGES);
+    time_pass(SECONDS(3));
+    if (run.verdict->deliveries <= message_count)
+        rule_broken("the test", "no acknowledgement was lost");
+}
+
+// The oracle does not learn of the reset, and takes it for a loss of acknowledgements.
+static void acks_before_move(const struct step *step) {
+    (void)step;
+    consumer_grant(moved, ALL_MESSAGES);
+    time_pass(MILLISECONDS(300));
+    disturbance_read_log(MOVE_LINE);
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/subscription/%s/resetcursor/1", topic_names[0],
+                audience_rows[ORDERED].name);
+}
+
+Test(sim_system, a_move_of_a_bundle_excuses_only_acknowledgements_on_their_way) {
+    static const struct act during = {.name = "acknowledge during a move", .run = acks_during_move};
+    static const struct act before = {.name = "acknowledge before a move", .run = acks_before_move};
+    struct plan plan = {.seed = 1,
+                        .step_count = 2,
+                        .steps = {{act_find("publish"), .number = 1, .pause_ms = 100}, {&during}}};
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_str_empty(verdict.rule, "%s: %s", verdict.rule, verdict.text);
+    plan.steps[1].act = &before;
+    const struct verdict loss = plan_judge(&plan, 0, true);
+    cr_expect_str_eq(loss.rule, "acknowledgements last");
+}
+
 Test(sim_system, a_planted_bug_is_found_and_shrunk_to_a_few_steps) {
     struct verdict verdict = {.deliveries = 0};
     struct plan plan;
