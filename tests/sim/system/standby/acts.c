@@ -347,14 +347,11 @@ static void disagreement_find(struct lack *lack) {
         lack_note(lack, "the regions agree on the active one", "one has %.200s", rest_text());
 }
 
-// A time to live takes a dead letter from the replicator only while a fault or a quota holds it up.
 static bool letter_may_be_withheld(struct audience_place place) {
     const struct audience_place source = {place.region, place.topic, SHARED};
-    const bool is_held = oracle_limits(EAST).refuses || oracle_limits(WEST).refuses;
     for (const struct message *m = messages; m < messages + message_count; m++) {
-        if (m->topic == place.topic && m->may_have_been_dropped &&
-            (m->in[place.region].is_dead_letter || queue_may_be_given_up(m, source)) &&
-            (is_held || !standby_was_calm(m->queued_ns)))
+        if (m->topic == place.topic && standby_may_be_withheld(m) &&
+            (m->in[place.region].is_dead_letter || queue_may_be_given_up(m, source)))
             return true;
     }
     return false;
@@ -375,9 +372,10 @@ static bool doubted_letters_refill(unsigned region) {
 }
 
 // Operators do what the refusal says, if a reset or a restore has brought back messages that were
-// trimmed. After a restore these were trimmed before the other region was refilled. So they do if
-// a deposed region has deleted records, or has trimmed messages that the promotion brings back. The
-// worker consumes such jobs. Returns true if they have had to wait for the end of a fault first.
+// trimmed or withheld. After a restore these were trimmed before the other region was refilled. So
+// they do if a deposed region has deleted records, or has trimmed messages that the promotion
+// brings back. The worker consumes such jobs. Returns true if they have had to wait for the end of
+// a fault first.
 static bool doubted_topic_refill(unsigned region) {
     char name[64];
     const bool is_purged = uses(KAFKA_PURGES) && standby_had_promotion() &&
@@ -392,7 +390,8 @@ static bool doubted_topic_refill(unsigned region) {
         if (!strstr(rest_text(), name)) continue;
         const bool is_restored = !uses(RETENTION) && copies_loss_is_forgotten(region);
         const bool is_undone = !uses(RETENTION) && is_deposed;
-        if (!is_purged && !is_restored && !is_undone && !resets_may_reach_trimmed(step.topic))
+        if (!is_purged && !is_restored && !is_undone &&
+            !resets_may_reach_lacked(!region, step.topic))
             return false;
         const bool waits = region_doubt_end(region) > now_ns();
         time_pass_until(region_doubt_end(region));

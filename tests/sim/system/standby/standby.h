@@ -50,8 +50,11 @@ void copies_ask_status(unsigned region);  // of the active region
 void roamer_reset(const struct step *step);
 void roamer_skip(const struct step *step);
 // Whether a reset since the last switch has brought back messages that the standby may have
-// trimmed.
-bool resets_may_reach_trimmed(unsigned topic);
+// trimmed, or never got.
+bool resets_may_reach_lacked(unsigned standby, unsigned topic);
+// Whether a time to live or an eviction may have taken the message from a replicator that a fault
+// or a quota held up.
+bool standby_may_be_withheld(const struct message *message);
 void resets_note_switch(void);
 void resets_note_promotion(unsigned to);
 void standby_topic_delete(const struct step *step);

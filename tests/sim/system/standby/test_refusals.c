@@ -135,6 +135,66 @@ Test(sim_system, refusals_find_an_expired_backlog_acknowledged_on_the_standby) {
     script_check_without_retention(expires_in_outage, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
 }
 
+// A RESET BRINGS BACK MESSAGES THAT WERE TAKEN FROM THE REPLICATOR
+
+Test(sim_system, refusals_end_with_a_refill_after_a_reset_to_expired_messages) {
+    static char text[] =
+        "seed 8310417:\n"
+        "  features: a standby, retention, replication, replicated subscriptions, time to live\n"
+        "   1. west: cut the regions apart (for 8000 ms, number 463)\n"
+        "   2. east: back up the standby, and restore it (orders, number 884), faults for 30000 "
+        "ms, wait 3500 ms\n"
+        "   3. east: set a time to live (orders, number 478)\n"
+        "   4. east: publish, mostly in the active region (orders, number 835)\n"
+        "   5. east: reset the subscription that travels (orders, number 318), faults for 3000 "
+        "ms\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_DELETION]);
+}
+
+Test(sim_system, refusals_end_with_a_refill_after_a_reset_to_evicted_messages) {
+    static char text[] =
+        "seed 8310417:\n"
+        "  features: a standby, retention, replication, replicated subscriptions, quotas\n"
+        "1. east: set a backlog quota (orders, number 3)\n"
+        "2. west: cut the regions apart (for 30000 ms, number 463), wait 12000 ms\n"
+        "3. east: publish, mostly in the active region (orders, number 884), wait 1200 ms\n"
+        "4. east: publish, mostly in the active region (orders, number 884), wait 1200 ms\n"
+        "5. east: publish, mostly in the active region (orders, number 884), wait 25000 ms\n"
+        "6. east: reset the subscription that travels (orders, number 318)\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_DELETION]);
+}
+
+static void next_take(struct audience_place place, struct rt_bytes data) {
+    CHECK(oracle_identify(place, data) == messages + taken_count++);
+}
+
+static void reset_to_withheld(void) {
+    subscribe(EAST, "idle", "");
+    regions_separate(true);
+    time_pass(SECONDS(RECOVERY_S));
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=3", "orders");
+    CHECK(takes_message(EAST));
+    time_pass(SECONDS(RECOVERY_S));
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/messageTTL", "orders");
+    regions_separate(false);
+    CHECK(takes_message(EAST));
+    time_pass(SECONDS(RECOVERY_S));
+    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/resetcursor/1", "orders", "idle");
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/switch?to=west&timeout=8") == 503);
+    CHECK(shows(EAST, STATUS_PATH, "a backlog that the standby lacks"));
+    rest_insist(WEST, "DELETE", NULL, TOPIC_PATH "?force=true", "orders");
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(WEST);
+    reader_start((struct audience_place){WEST, 0, READER}, "persistent://" SPACE "/orders", "idle",
+                 next_take);
+    time_pass(SECONDS(3));
+    CHECK(taken_count == message_count);
+}
+
+Test(sim_system, refusals_name_a_refill_that_brings_expired_messages_after_a_reset) {
+    script_check(reset_to_withheld, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+}
+
 // A PROMOTION FOLLOWS A SWITCH AT ONCE
 
 // East confirms the messages of step 3 before the switch of step 6 answers, and is then cut off.

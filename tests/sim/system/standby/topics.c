@@ -33,6 +33,7 @@ static bool roamer_call(unsigned topic, const char *operation) {
 void roamer_reset(const struct step *step) {
     if (!is_active_for_certain()) return;
     const bool is_confirmed = roamer_call(step->topic, "resetcursor/1");
+    oracle_limits_apply();
     for (const struct message *m = messages; m < messages + message_count; m++) {
         const struct fate *east = &m->in[EAST].fates[ROAMING], *west = &m->in[WEST].fates[ROAMING];
         if (m->topic != step->topic) continue;
@@ -52,9 +53,18 @@ void roamer_skip(const struct step *step) {
     oracle_skip(roamer_place(step->topic), asked_ns, is_confirmed);
 }
 
-bool resets_may_reach_trimmed(unsigned topic) {
-    for (unsigned i = 0; i < message_count && !uses(RETENTION); i++) {
-        if (is_brought_back[i] && messages[i].topic == topic) return true;
+bool standby_may_be_withheld(const struct message *message) {
+    const bool is_held = oracle_limits(EAST).refuses || oracle_limits(WEST).refuses;
+    return message->may_have_been_dropped &&
+           (is_held || !standby_was_calm(message->queued_ns) ||
+            !region_was_faultless(BETWEEN_REGIONS, message->queued_ns, now_ns()));
+}
+
+bool resets_may_reach_lacked(unsigned standby, unsigned topic) {
+    for (const struct message *m = messages; m < messages + message_count; m++) {
+        if (!is_brought_back[m - messages] || m->topic != topic) continue;
+        if (!uses(RETENTION) || (standby_may_be_withheld(m) && !m->in[standby].position.is_known))
+            return true;
     }
     return false;
 }
