@@ -133,7 +133,10 @@ static int standby_set(struct region_run *run) {
     if (flags->is_forced && !flags->is_off) return usage_refuse(run, "--force needs --off");
     if (flags->active[0]) return hand_over(run, "enable", flags->active);
     if (!flags->is_off) return request_run(run, "GET", "");
-    return request_run(run, "POST", flags->is_forced ? "/disable?force=true" : "/disable");
+    return request_run(run, "POST",
+                       rt_arena_print(&run->arena, "/disable?force=%s&timeout=%llu",
+                                      flags->is_forced ? "true" : "false",
+                                      (unsigned long long)flags->timeout_s));
 }
 
 static int switch_over(struct region_run *run) {
@@ -160,12 +163,14 @@ static int run_promote(const struct cli_call *call) {
 }
 
 #define JSON_OPTION REGION_SWITCH("json", is_json, "Print JSON instead of sentences.")
-#define TIMEOUT_OPTION                                                                        \
-    {                                                                                         \
-        .name = "timeout", .type = RT_OPTION_DURATION,                                        \
-        .offset = offsetof(struct region_flags, timeout_s), .fallback = "30", .min = 1,       \
-        .max = 3600, .unit_ns = UINT64_C(1000000000),                                         \
-        .help = "Seconds to wait for replication. After that everything is as it was before." \
+#define TIMEOUT_OPTION                                                                     \
+    {                                                                                      \
+        .name = "timeout", .type = RT_OPTION_DURATION,                                     \
+        .offset = offsetof(struct region_flags, timeout_s), .fallback = "30", .min = 1,    \
+        .max = 3600, .unit_ns = UINT64_C(1000000000),                                      \
+        .help =                                                                            \
+            "Seconds to wait for the other cluster. A handover that is not ready by then " \
+            "is undone."                                                                   \
     }
 
 static const struct rt_option standby_options[] = {

@@ -108,6 +108,8 @@ struct standby_call {
 static inline struct standby_call *standby_call_of(struct standby_job *job) {
     return rt_container_of(job, struct standby_call, job);
 }
+// The seconds of the query's `timeout`, or the default. 0: the call has been refused.
+uint64_t standby_timeout_of(struct admin_call *call);
 // Loads the record of the namespace in the path. From then on the call is answered only by the next
 // two functions.
 void standby_call_begin(struct admin_call *call, standby_step *next);

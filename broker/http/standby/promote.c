@@ -6,7 +6,7 @@
 #include "broker/http/standby/job.h"
 #include "broker/service/definitions/definitions.h"
 
-enum { ENDS_TRIES = 10, ALONE_TRIES = 20, PAUSE_MS = 50, OPEN_MS = 10000 };
+enum { ENDS_TRIES = 10, ALONE_TRIES = 20, PAUSE_MS = 50 };
 // A broker may wait for the other cluster in its present visit, and does so again in the next one.
 enum { SURE_MS = 2 * STANDBY_PATIENCE_MS + 2000, SURE_PAUSE_MS = 200 };
 enum { APPLY_TRIES = 100, APPLY_PAUSE_MS = 20 };
@@ -208,7 +208,6 @@ static void open_ask(struct standby_job *job) {
 
 static void on_told(struct standby_job *job) {
     if (job->trouble[0] || !job->record.epoch) return state_reply(job);
-    promote_of(job)->open_by_ns = rt_loop_now(job->site->topics->loop) + OPEN_MS * RT_NS_PER_MS;
     open_ask(job);
 }
 
@@ -250,8 +249,11 @@ static void disable_loaded(struct standby_job *job) {
 }
 
 static void post_disable(struct admin_call *call) {
-    rt_container_of(call, struct promote_call, base.call)->is_forced =
-        admin_query_is_true(call, "force", false);
+    struct promote_call *self = rt_container_of(call, struct promote_call, base.call);
+    const uint64_t timeout_s = standby_timeout_of(call);
+    if (!timeout_s) return;
+    self->is_forced = admin_query_is_true(call, "force", false);
+    self->open_by_ns = rt_loop_now(call->site->topics->loop) + timeout_s * RT_NS_PER_S;
     standby_call_begin(call, disable_loaded);
 }
 

@@ -1,6 +1,7 @@
 // What the calls share, and the routes by which two clusters exchange their records.
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "broker/http/call/http_server.h"
 #include "broker/http/standby/job.h"
@@ -34,6 +35,17 @@ static void on_failed(struct standby_job *job, int status, const char *why) {
 
 static void call_cancel(struct admin_call *call) {
     standby_job_cancel(&rt_container_of(call, struct standby_call, call)->job);
+}
+
+uint64_t standby_timeout_of(struct admin_call *call) {
+    enum { TIMEOUT_S = 30, TIMEOUT_MAX_S = 3600 };
+    const char *text = admin_query(call, "timeout");
+    char *end = NULL;
+    if (!text) return TIMEOUT_S;
+    const uint64_t seconds = strtoull(text, &end, 10);
+    if (!*end && seconds && seconds <= TIMEOUT_MAX_S) return seconds;
+    admin_refuse(call, 400, "The timeout is 1 to %d seconds", TIMEOUT_MAX_S);
+    return 0;
 }
 
 void standby_call_begin(struct admin_call *call, standby_step *next) {

@@ -11,15 +11,12 @@
 // that only the messages of this one are waited for. Subscriptions travel only once the mode is on,
 // so the call then waits for them.
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "broker/http/call/fields.h"
 #include "broker/http/standby/job.h"
 #include "broker/storage/offload/custody.h"
 
 enum {
-    TIMEOUT_S = 30,
-    TIMEOUT_MAX_S = 3600,
     POLL_MS = 25,
     POLL_MAX_MS = 1000,
     CONNECT_GRACE_MS = 5000,  // and at most a quarter of the timeout
@@ -372,17 +369,14 @@ static void on_loaded(struct standby_job *job) {
 
 static void switch_begin(struct admin_call *call, bool enables) {
     struct switch_call *self = rt_container_of(call, struct switch_call, base.call);
-    const char *timeout = admin_query(call, "timeout");
-    char *end = NULL;
     self->enables = enables;
     barrier_renew(self);
     self->to = admin_query(call, "to");
-    self->timeout_s = timeout ? strtoull(timeout, &end, 10) : TIMEOUT_S;
     self->began_ns = rt_loop_now(call->site->topics->loop);
     if (!self->to || !self->to[0] || !admin_name_is_valid(self->to))
         return admin_refuse(call, 400, "Give the name of a cluster as `to`");
-    if ((end && *end) || !self->timeout_s || self->timeout_s > TIMEOUT_MAX_S)
-        return admin_refuse(call, 400, "The timeout is 1 to %d seconds", TIMEOUT_MAX_S);
+    self->timeout_s = standby_timeout_of(call);
+    if (!self->timeout_s) return;
     call->audit_detail = rt_arena_print(call->arena, "to %s", self->to);
     standby_call_begin(call, on_loaded);
 }

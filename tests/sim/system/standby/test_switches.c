@@ -146,8 +146,11 @@ static void outage_at_the_end_of_the_mode(void) {
     log_await("the standby record has changed namespace=" SPACE " active=");
     outage.begin.check = outage_begin;
     rt_sim_add_check(run.sim, &outage.begin);
-    do CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable") == 200);
-    while (rest_json("objection", NULL));
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable?timeout=0") == 400);
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable?timeout=1") == 200);
+    CHECK(rest_json("objection", NULL));
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable?timeout=60") == 200);
+    CHECK(!rest_json("objection", NULL));
     CHECK(takes_message(WEST));
 }
 
