@@ -165,7 +165,7 @@ size_t mqtt_message_size(const struct mqtt_message *message) {
     return size + field_size(message->payload);
 }
 
-void mqtt_message_write_head(struct rt_writer *w, const struct mqtt_message *message) {
+void mqtt_message_write(struct rt_writer *w, const struct mqtt_message *message) {
     unsigned flags = flags_of(message);
     rt_write_u8(w, (uint8_t)flags);
     rt_write_varint(w, message->published_ms);
@@ -178,10 +178,6 @@ void mqtt_message_write_head(struct rt_writer *w, const struct mqtt_message *mes
     }
     if (flags & HAS_EXTENSION) extension_write(w, message);
     rt_write_varint(w, message->payload.size);
-}
-
-void mqtt_message_write(struct rt_writer *w, const struct mqtt_message *message) {
-    mqtt_message_write_head(w, message);
     rt_write_bytes(w, message->payload);
 }
 

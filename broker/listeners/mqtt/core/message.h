@@ -47,8 +47,6 @@ uint32_t mqtt_message_remaining_s(const struct mqtt_message *message, uint64_t n
 
 size_t mqtt_message_size(const struct mqtt_message *message);
 void mqtt_message_write(struct rt_writer *w, const struct mqtt_message *message);
-void mqtt_message_write_head(struct rt_writer *w,
-                             const struct mqtt_message *message);  // no payload
 // Borrows from the reader's bytes. Fails the reader if lengths or flags are wrong. Name and
 // properties are not checked again.
 void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message);
