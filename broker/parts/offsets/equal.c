@@ -14,15 +14,12 @@
 #include "proto/decimal.h"
 #include "runtime/log.h"
 
-// The last leap epoch that the offsets of the topic take into account.
-#define EPOCH_KEY "geminga.offsetsEpoch"
-
 // More than the copies that are on their way, once there is no backlog.
 enum { REQUEST_LEAP = 1 << 20 };
 
 struct equal_offsets {
     struct broker_part part;
-    uint64_t epoch;  // EPOCH_KEY, as it is to be stored
+    uint64_t epoch;  // BROKER_LEAP_KEY, as it is to be stored
     bool is_saving, is_saved;
     const struct broker_publish *leaper;  // has leaped, and is being stored; NULL: none
     struct managed_op save;
@@ -72,7 +69,7 @@ static void epoch_save(struct equal_offsets *self) {
     self->is_saving = self->is_saved = true;
     snprintf(self->text, sizeof(self->text), "%" PRIu64, self->epoch);
     broker_topic_hold(topic);
-    managed_ledger_set_property(topic->log, &self->save, RT_BYTES_LITERAL(EPOCH_KEY),
+    managed_ledger_set_property(topic->log, &self->save, RT_BYTES_LITERAL(BROKER_LEAP_KEY),
                                 rt_bytes_of(self->text), on_saved);
 }
 
@@ -81,8 +78,6 @@ static void promotion_leap(struct equal_offsets *self, struct broker_offsets *of
     const int64_t end = broker_leap_end(self->part.topic, self->epoch, offsets->next);
     if (end != offsets->next) self->leaper = publish;
     offsets->next = end;
-    if (end < offsets->floor && broker_leap_floor_is_ahead(self->part.topic, offsets->floor))
-        offsets->floor = 0;
     epoch_take(self, broker_leap_epoch(self->part.topic));
 }
 
@@ -206,7 +201,7 @@ static void equal_stored(struct broker_part *part, struct broker_publish *publis
 static struct equal_offsets *equal_add(struct broker_topic *topic) {
     static const struct broker_producer_events events = {.throttled = on_throttled};
     struct equal_offsets *self = RT_NEW(struct equal_offsets);
-    struct rt_bytes stored = managed_ledger_property(topic->log, EPOCH_KEY);
+    struct rt_bytes stored = managed_ledger_property(topic->log, BROKER_LEAP_KEY);
     broker_part_add(topic, &self->part, &broker_part_equal_offsets);
     int64_t epoch = 0;
     if (proto_decimal_read(stored, &epoch) && epoch >= 0) self->epoch = (uint64_t)epoch;
@@ -236,6 +231,9 @@ static void equal_configure(struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_equal_offsets);
     struct equal_offsets *self = part ? equal_of(part) : equal_add(topic);
     if (topic->settings.standby == BROKER_STANDBY_ACTIVE) self->requested = 0;
+    if (topic->settings.standby == BROKER_STANDBY_FOLLOWS && broker_leap_floor_is_ahead(topic) &&
+        !broker_leap_drops_floor(topic))
+        self->is_saved = false;  // the stored epoch, although 0, drops the floor after a switch
     epoch_save(self);
 }
 

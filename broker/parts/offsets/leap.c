@@ -2,6 +2,7 @@
 
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/storage/backup/restored.h"
 #include "broker/topic/standby_record.h"
 #include "proto/decimal.h"
 
@@ -34,14 +35,32 @@ int64_t broker_leap_end(const struct broker_topic *topic, uint64_t epoch, int64_
     return next + TAIL_LEAP + (int64_t)(due - epoch) * OFFSETS_PER_TICK;
 }
 
+// Clients may know offsets that were given out after the backup that this cluster was restored
+// from. The end stays until the next entry, so that consumers of an idle topic reach it.
+int64_t broker_leap_floor(const struct broker_topic *topic) {
+    int64_t floor = 0;
+    return proto_decimal_read(managed_ledger_property(topic->log, BACKUP_OFFSET_FLOOR), &floor)
+               ? floor
+               : 0;
+}
+
 // The floor of a restore has a margin, which soon after a promotion reaches into the offsets of
-// future epochs. The promotion or switch since the restore has passed the lost offsets without it.
-bool broker_leap_floor_is_ahead(const struct broker_topic *topic, int64_t floor) {
+// future epochs. Before the first promotion that takes a backup that is 48 days old.
+bool broker_leap_floor_is_ahead(const struct broker_topic *topic) {
     const struct broker_standby *record =
         topic->settings.standby ? broker_topic_standby(topic) : NULL;
-    if (!record || !record->leap_epoch) return false;
+    const int64_t floor = broker_leap_floor(topic);
+    if (!record || !floor) return false;
     const int64_t age_ms = (int64_t)broker_stats_now_ms(topic->topics) - record->origin_ms;
     return (floor - EPOCH_BASE) / OFFSETS_PER_TICK > age_ms / BROKER_STANDBY_TICK_MS;
+}
+
+// The promotion or switch since the restore has passed the lost offsets without the floor. Before
+// the first promotion only a standby stores an epoch. A cluster that was restored before the mode
+// began, and has been active since, needs its floor.
+bool broker_leap_drops_floor(const struct broker_topic *topic) {
+    return broker_leap_floor_is_ahead(topic) &&
+           (broker_leap_epoch(topic) || managed_ledger_property(topic->log, BROKER_LEAP_KEY).size);
 }
 
 // A standby counts by itself what it has got without offsets, and knows of no leap in there.

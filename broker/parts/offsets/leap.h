@@ -7,12 +7,20 @@
 
 #include "broker/topic/topic.h"
 
+// The topic's property with the last leap epoch that its offsets take into account.
+#define BROKER_LEAP_KEY "geminga.offsetsEpoch"
+
 uint64_t broker_leap_epoch(const struct broker_topic *topic);  // 0: there was no promotion
 // Returns `next` behind the leap that is due, if there is one. `epoch` is the last leap epoch that
 // the offsets of the topic take into account.
 int64_t broker_leap_end(const struct broker_topic *topic, uint64_t epoch, int64_t next);
-// Whether the floor of a restore lies among the offsets of future epochs.
-bool broker_leap_floor_is_ahead(const struct broker_topic *topic, int64_t floor);
+
+// Returns the lowest offset of a new message after a restore; 0: there was none.
+int64_t broker_leap_floor(const struct broker_topic *topic);
+// Whether that floor lies among the offsets of future epochs, so that no promotion would pass it.
+bool broker_leap_floor_is_ahead(const struct broker_topic *topic);
+// Whether it is ahead, and the topic can do without it.
+bool broker_leap_drops_floor(const struct broker_topic *topic);
 
 // For a topic that gets offsets only after a promotion, although the other cluster may have had
 // them. Whether this entry without a stamp can still leap, because the standby has not got it.

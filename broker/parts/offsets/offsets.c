@@ -11,14 +11,13 @@
 #include "broker/parts/offsets/paged.h"
 #include "broker/parts/offsets/record.h"
 #include "broker/parts/offsets/survey.h"
-#include "broker/storage/backup/restored.h"
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/pages/rows.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
 #include "broker/topic/queue_topic.h"
-#include "proto/decimal.h"
+#include "broker/topic/standby_record.h"
 #include "runtime/log.h"
 
 enum {
@@ -191,20 +190,11 @@ static void save_start(struct broker_offsets *self) {
     broker_offsets_save_start(self, self->save);
 }
 
-// Clients may know offsets that were given out after the backup that this cluster was restored
-// from. The end stays until the next entry, so that consumers of an idle topic reach it.
-static int64_t floor_of(const struct broker_topic *topic) {
-    int64_t floor = 0;
-    return proto_decimal_read(managed_ledger_property(topic->log, BACKUP_OFFSET_FLOOR), &floor)
-               ? floor
-               : 0;
-}
-
 static void stamping_begin(struct broker_offsets *self) {
     struct broker_topic *topic = self->part.topic;
     self->is_known = true;
     self->holds_publishes = self->may_leap = false;
-    self->floor = floor_of(topic);
+    self->floor = broker_leap_floor(topic);
     self->next = self->segments.end.offset;
     step_soon(self);
     if (topic->state != BROKER_TOPIC_READY) return load_release(self);
@@ -408,10 +398,25 @@ static enum broker_turn offsets_publish(struct broker_part *part, struct broker_
     return BROKER_TURN_REFUSED;
 }
 
+// Whether the next offset may belong to a message that the other cluster is still to send. A
+// cluster that was restored, or may be a snapshot, can become the standby with its log as it is.
+static bool may_follow(const struct broker_topic *topic) {
+    const enum broker_standby_role role = topic->settings.standby;
+    if (role != BROKER_STANDBY_DRAINS)
+        return role == BROKER_STANDBY_FOLLOWS || role == BROKER_STANDBY_ASKS;
+    const struct broker_standby *record = broker_topic_standby(topic);
+    return record && record->is_restored;
+}
+
 // `is_copy`: of the active cluster, whose offset it keeps after a restore, too.
 static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32_t count,
                                              bool is_copy) {
-    if (count && !is_copy && self->next < self->floor) self->next = self->floor;
+    if (count && !is_copy && self->next < self->floor) {
+        if (broker_leap_drops_floor(self->part.topic))
+            self->floor = 0;
+        else
+            self->next = self->floor;
+    }
     struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count};
     for (unsigned i = 0; i < 2; i++) {
         const struct broker_timestamp_window *window = &self->windows[i];
@@ -456,9 +461,9 @@ static void offsets_stamp(struct broker_part *part, struct broker_publish *publi
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;
-    struct broker_offset_stamp stamp = stamp_take(
-        self, note->takes_none ? 0 : publish->facts->messages,
-        part->topic->settings.standby == BROKER_STANDBY_FOLLOWS && publish->facts->is_replicated);
+    struct broker_offset_stamp stamp =
+        stamp_take(self, note->takes_none ? 0 : publish->facts->messages,
+                   publish->facts->is_replicated && may_follow(part->topic));
     publish->offset = stamp.offset;
     broker_offset_stamp_write(&stamp, fields);
 }
@@ -503,8 +508,7 @@ int64_t broker_offsets_stamp_marker(struct broker_topic *topic, struct rt_buf *e
     struct broker_offsets *self = broker_offsets_of(topic);
     struct rt_buf stamped = {0};
     if (!self || !self->is_known) return -1;
-    // The next offset of a standby belongs to the active cluster's next message.
-    const uint32_t count = topic->settings.standby != BROKER_STANDBY_FOLLOWS;
+    const uint32_t count = !may_follow(topic);
     struct broker_offset_stamp stamp = stamp_take(self, count, false);
     broker_offset_stamp_insert(&stamp, rt_buf_bytes(entry), &stamped);
     rt_buf_fini(entry);

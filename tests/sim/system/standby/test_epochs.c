@@ -223,3 +223,81 @@ static void topic_is_created_again_without_configs(void) {
 Test(sim_system, epochs_remove_no_configs_that_the_promoted_cluster_never_had) {
     script_check(topic_is_created_again_without_configs, WITHOUT_DEVICES, 0);
 }
+
+// THE FLOOR OF A RESTORE
+
+// East aborts the transaction a second time, before it gets the record back that it has lost.
+static void restored_with_open_transaction(void) {
+    log_await(DIFFERENCE);
+    record_publish(EAST);
+    worker_transact(EAST, 0, 1);
+    standby_note_messages();
+    CHECK(backup_take(EAST));
+    record_publish(EAST);
+    time_pass(SECONDS(RECOVERY_S));
+    backup_start(EAST);
+    adopt(EAST);
+    promote(WEST);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!log_has_awaited());
+}
+
+Test(sim_system, epochs_a_transaction_that_ends_in_a_restored_cluster_takes_no_offset) {
+    script_check(restored_with_open_transaction, WITHOUT_DEVICES, WITH(KAFKA) | WITH(TRANSACTIONS));
+}
+
+Test(sim_system, epochs_a_standby_that_is_restored_to_its_active_time_keeps_equal_offsets) {
+    static char text[] =
+        "seed 8311274:\n"
+        "  features: a standby, deduplication, transactions, retention, replication, replicated "
+        "subscriptions, Kafka\n"
+        "1. east: transact, mostly in the active region (orders-eu, number 110)\n"
+        "2. east: back up the running region (orders, number 540), wait 30 ms\n"
+        "3. west: switch the namespace (orders-eu, number 945), faults for 1000 ms, wait 3 ms\n"
+        "4. east: back up the standby, and restore it (orders, number 685), faults for 100 ms\n"
+        "5. east: publish by Kafka, mostly in the active region (orders-eu, number 226)\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_OFFSET]);
+}
+
+enum { WITH_OLD_BACKUPS = 4 };  // a seed whose restores put the floor beyond the first leap
+
+static void first_promotion_after_a_restore(void) {
+    log_await(DIFFERENCE);
+    if (!is_empty) record_publish(EAST);
+    CHECK(backup_take(WEST));
+    backup_start(WEST);
+    adopt(WEST);
+    switch_to(WEST);
+    regions_separate(true);
+    rest_insist(WEST, "PUT", NULL, TOPIC_PATH "/unload", "orders");
+    record_publish(WEST);
+    promote(EAST);
+    record_publish(EAST);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!log_has_awaited());
+}
+
+Test(sim_system, epochs_of_a_first_promotion_have_higher_offsets_than_a_restored_standby) {
+    script_check(first_promotion_after_a_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
+    is_empty = true;
+    script_check(first_promotion_after_a_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
+}
+
+// Only the floor passes the offset of the lost record.
+static void mode_begins_after_a_restore(void) {
+    standby_note_end();
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable") == 200);
+    CHECK(backup_take(EAST));
+    record_publish(EAST);
+    backup_start(EAST);
+    adopt(EAST);
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/enable?to=east") == 200);
+    record_publish(EAST);
+    CHECK(offsets_end(&(struct channel){.process = &(struct kafka_process){.region = EAST}}) >
+          INT64_C(1) << 42);
+}
+
+Test(sim_system, epochs_leave_the_floor_to_a_cluster_that_was_no_standby_since_its_restore) {
+    script_check(mode_begins_after_a_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
+}
