@@ -2,6 +2,7 @@
 #include "broker/http/call/http_server.h"
 #include "broker/http/search/search_call.h"
 #include "broker/http/standby/job.h"
+#include "broker/http/standby/txn_copies.h"
 #include "broker/http/standby/watch.h"
 #include "broker/service/identity/logins.h"
 #include "broker/service/identity/role_account.h"
@@ -85,6 +86,7 @@ static const struct admin_table *const tables[] = {&admin_custody,
                                                    &admin_rate_history,
                                                    &admin_damage,
                                                    &admin_standby_state,
+                                                   &admin_standby_txn_copies,
                                                    &admin_standby_check,
                                                    &admin_standby_sessions,
                                                    &admin_standby_switch,

@@ -51,6 +51,11 @@ bool replication_has_partners(const struct broker_topic *topic) {
     return replication_last_sent(topic) != UINT64_MAX;
 }
 
+struct replication_peer *replication_cursor_peer_hold(const struct broker_subscription *cursor) {
+    struct broker_replicator *replicator = broker_replicator_of(cursor);
+    return replicator ? replication_peer_hold(&replicator->user) : NULL;
+}
+
 // ENDING
 
 static void settling_free(struct replication_settling *self) {

@@ -38,6 +38,8 @@ struct broker_txn {
     uint64_t former_abort;
     unsigned sends;                    // messages that are being stored
     struct broker_txn_marker *marker;  // is being stored; NULL: none
+    bool is_copied;      // the active cluster has a message of it, so it was committed
+    bool is_abort_held;  // until that is known
     struct broker_txn_age age;
     struct rt_list link;  // in `open`, once a message was stored
 };
@@ -62,6 +64,11 @@ struct broker_txn_buffer {
     bool is_closing;
     struct rt_timer inquiry;
     uint64_t reported;  // `held_from` when it was last logged that the topic stands still
+    // IN A STANDBY (consultation.c)
+    uint64_t last_message;  // ordinal; no open transaction has a later one
+    uint64_t consulted;     // the active cluster has answered for the messages up to this ordinal
+    bool has_consulted_in_vain;                    // which was logged
+    struct broker_txn_consultation *consultation;  // is under way; NULL: none
     // PREPARATION (preparation.c)
     bool is_taken_over;           // readers wait: Apache's brokers may have left transactions open
     bool is_wanted;               // there are, or were, messages of transactions
@@ -177,7 +184,14 @@ uint64_t broker_txn_outcome_unknown_from(const struct broker_txn_buffer *self,
 // Returns the ordinal up to which all messages have a known outcome.
 uint64_t broker_txn_outcomes_known_upto(const struct broker_txn_buffer *self);
 
+// consultation.c
+// Asks the active cluster about open transactions if that is due. Stops that if the topic closes or
+// is on standby no more.
+void broker_txn_consult(struct broker_txn_buffer *self);
+
 // ending.c
+// Commits the copied transactions, and aborts those whose abort need not be held any longer.
+void broker_txn_consulted_end(struct broker_txn_buffer *self);
 void broker_txn_buffer_end(struct broker_txn_buffer *self, struct broker_txn_end *end);
 // Handles requests that have waited for a replay.
 void broker_txn_ends_resume(struct broker_txn_buffer *self);

@@ -61,6 +61,8 @@ static void inquiry_fire(struct rt_timer *timer) {
     if (!oldest) return;
     broker_txn_inquiry_arm(topic, timer);
     if (self->next) return;  // the replay may still find their markers
+    broker_txn_consult(self);
+    broker_txn_consulted_end(self);
     rt_list_each (node, &self->open) {
         struct broker_txn *txn = rt_container_of(node, struct broker_txn, link);
         // A damaged entry may have been the marker of a commit, which an abort would undo.
@@ -131,6 +133,7 @@ static void txns_load(struct broker_topic *topic, bool has_cursor) {
 static void txns_configure(struct broker_topic *topic) {
     struct broker_txn_buffer *self = buffer_find(topic);
     if (self && self->is_taken_over) broker_txn_buffer_advance(self);
+    if (self) broker_txn_consult(self);
 }
 
 static void txns_enlist(struct broker_topic *topic) {
@@ -335,6 +338,7 @@ static void txns_close(struct broker_part *part, bool deletes) {
     rt_timer_cancel(&self->retry);
     rt_timer_cancel(&self->preparation);
     broker_txn_preparation_end(self);
+    broker_txn_consult(self);
     broker_txn_ends_fail(self);
 }
 

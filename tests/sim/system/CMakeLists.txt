@@ -25,7 +25,7 @@ gem_sim_test(system
         standby/test_unsent.c
         standby/test_devices.c standby/test_offsets.c standby/test_restores.c
         standby/copies.c standby/losses.c standby/neighbour.c standby/plan_text.c standby/script.c
-        standby/test_switches.c standby/topics.c
+        standby/test_switches.c standby/test_transactions.c standby/topics.c
         standby/test_forks.c standby/test_refusals.c
         together/amqp_guest.c together/mqtt_guest.c together/search.c together/setup.c together/test_together.c
         together/test_bugs.c together/trends.c

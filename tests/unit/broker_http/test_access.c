@@ -49,6 +49,7 @@ static const char *const superuser_routes[] = {
     "GET " N "/standby",
     "PUT " N "/standby",
     "GET " N "/standby/topics",
+    "GET " T "/copiedTransactions",
     "GET " N "/standby/await",
     "GET " N "/standby/check",
     "GET " N "/:bundle/standby/check",

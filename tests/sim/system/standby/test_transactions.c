@@ -1,0 +1,86 @@
+// Transactions that are open in a backup of the active cluster, and have ended since.
+#include <criterion/criterion.h>
+
+#include "tests/sim/system/clients.h"
+#include "tests/sim/system/standby/script.h"
+
+enum { KEEPS = 1, COMMITS = 183, ABORTS = 188 };  // numbers for worker_transact
+
+static unsigned ending, rounds, counts[2][MESSAGES_MAX];
+
+static void message_count_in(struct audience_place place, struct rt_bytes data) {
+    counts[place.region][oracle_identify(place, data) - messages]++;
+}
+
+static void topics_check(void) {
+    for (unsigned r = 0; r < 2; r++) {
+        subscribe(r, region_names[r], "");
+        reader_start((struct audience_place){r, 0, READER}, "persistent://" SPACE "/orders",
+                     region_names[r], message_count_in);
+    }
+    time_pass(SECONDS(5));
+    for (unsigned i = 0; i < 2 * message_count; i++) {
+        const struct message *message = &messages[i / 2];
+        if (counts[i % 2][i / 2] != (!message->txn || ending == COMMITS))
+            rule_broken("the script", "%s has %s %u times", region_names[i % 2],
+                        message_text(message), counts[i % 2][i / 2]);
+    }
+}
+
+// The transaction times out in the restored cluster while that cannot reach the promoted one.
+static void restored_with_open_transaction(void) {
+    if (rounds) CHECK(takes_message(EAST));
+    worker_transact(EAST, 0, KEEPS);
+    producer_publish(EAST, 0, 1, false);
+    time_pass(MILLISECONDS(500));
+    CHECK(backup_take(EAST));
+    worker_transact(EAST, 0, ending);
+    time_pass(SECONDS(3));
+    CHECK(messages[message_count - 1].txn->state ==
+          (ending == COMMITS ? TXN_COMMITTED : TXN_ABORTED));
+    backup_start(EAST);
+    CHECK(roles_request(WEST, "promote?force=true") == 200);
+    for (unsigned i = 0; i < rounds; i++) CHECK(takes_message(WEST));
+    adopt(EAST);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(rest(WEST, "GET", NULL, TOPIC_PATH "/copiedTransactions?range=1", "orders") == 400);
+    switch_to(EAST);
+    topics_check();
+}
+
+// With many later ledgers the search takes several steps.
+Test(sim_system, restored_transactions_end_as_they_did_after_the_backup) {
+    for (unsigned i = 0; i < 4; i++) {
+        ending = i % 2 ? ABORTS : COMMITS;
+        rounds = i / 2 * 20;
+        script_check(restored_with_open_transaction, WITHOUT_DEVICES, WITH(TRANSACTIONS));
+    }
+}
+
+Test(sim_system, restored_transactions_of_kafka_are_not_aborted_by_a_switch) {
+    char text[] =
+        "seed 8312309\n"
+        "  features: a standby, replication, replicated subscriptions, two loops, Kafka, "
+        "Kafka's transactions\n"
+        "   1. east: lose the active region, and restore it (orders, number 396), faults for "
+        "3000 ms, wait 3500 ms\n"
+        "   2. east: switch the namespace (orders-eu, number 86), faults for 1000 ms, wait 3500"
+        " ms\n"
+        "   3. east: promote the standby during an outage (orders, number 353), faults for 8000"
+        " ms, wait 100 ms\n"
+        "   4. west: cut a broker from the metadata (for 1 ms, number 657)\n"
+        "   5. west: publish by Kafka, mostly in the active region (orders, number 528), wait "
+        "1200 ms\n"
+        "   6. east: consume (orders, number 359)\n"
+        "   7. east: back up the standby, and restore it (orders, number 103), faults for 30000"
+        " ms, wait 3500 ms\n"
+        "   8. east: reset the subscription that travels (orders, number 469), faults for 30000"
+        " ms, wait 3500 ms\n"
+        "   9. east: transact by Kafka, mostly in the active region (orders-eu, number 836), "
+        "wait 1200 ms\n"
+        "  10. west: transact by Kafka, mostly in the active region (orders-eu, number 722), "
+        "wait 10 ms\n"
+        "  11. east: lose the active region, and restore it (orders, number 988), faults for "
+        "30000 ms, wait 300 ms\n";
+    text_check(text);
+}
