@@ -214,6 +214,26 @@ Test(sim_trace, a_kill_leaves_a_gap_for_open_messages_and_an_unload_leaves_none)
     topic_close();
 }
 
+Test(sim_trace, entries_that_are_stored_while_the_topic_closes_have_their_event) {
+    topic_open(test_seed(), FLAGS(SMALL_LEDGERS, KEEPS_ALL), BOTH);
+    publishing_start(1, 0, false);
+    for (unsigned i = 0; i < 3; i++) {
+        consuming_await();
+        test_writer_add(writer, 30);
+        admin_expect("PUT", TOPIC_PATH "/unload", "");
+    }
+    consuming_await();
+    for (unsigned number = 0; number < writer->stored; number++) {
+        const json_t *message;
+        size_t i;
+        CHECK(key_ask(number) && message_of(number));
+        json_array_foreach(json_object_get(answer, "messages"), i, message) {
+            CHECK(has_event(json_object_get(message, "history"), "stored"));
+        }
+    }
+    topic_close();
+}
+
 Test(sim_trace, a_late_index_covers_older_entries_and_is_trimmed_with_the_topic) {
     topic_open(test_seed(), FLAGS(SMALL_LEDGERS, KEEPS_ALL), "{}");
     publishing_start(200, 20, false);

@@ -6,10 +6,13 @@
 #include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/queues/trace/message_keys.h"
+#include "broker/storage/log/managed_stats.h"
 #include "broker/topic/events.h"
 
 enum {
     WRITE_MS = 1000,
+    CLOSE_LOOK_MS = 2,
+    CLOSE_WAIT_MS = 500,       // for the last events of a topic that closes
     WRITE_BYTES = 128 << 10,   // events that are written without waiting for the timer
     EVENTS_BYTES = 768 << 10,  // events beyond this are dropped
     CHAPTER_RECORDS = 256,
@@ -40,7 +43,7 @@ static struct proto_ml_position newest_of(const struct trace_history *self) {
 
 struct trace_history *trace_history_of(const struct broker_topic *topic) {
     struct trace_history *self = history_of(broker_part_of(topic, &broker_part_history));
-    return self && self->log ? self : NULL;
+    return self && self->log && topic->state != BROKER_TOPIC_CLOSING ? self : NULL;
 }
 
 uint64_t trace_history_retention_ms(const struct broker_topic *topic) {
@@ -351,9 +354,7 @@ static void history_look_after(struct broker_part *part) {
     write_next(self);
 }
 
-static void history_close(struct broker_part *part, bool deletes) {
-    struct trace_history *self = history_of(part);
-    if (!self->log || deletes) return history_stop(self);
+static void history_finish(struct trace_history *self) {
     bool has_grown = broker_position_compare(newest_of(self), self->opened_at) > 0;
     if (!self->has_written && !has_news(self) && !has_grown) return history_stop(self);
     if (!self->log->is_loaded) {
@@ -366,6 +367,32 @@ static void history_close(struct broker_part *part, bool deletes) {
         rt_buf_fini(&record);
     }
     history_stop(self);
+}
+
+// Entries that are under way when the topic closes are still stored. A log that is being loaded
+// takes no events yet.
+static bool close_waits(const struct trace_history *self) {
+    struct managed_stats stats;
+    if (self->log->is_failing || self->closing_ms >= CLOSE_WAIT_MS) return false;
+    managed_ledger_stats(self->part.topic->log, &stats);
+    return stats.pending_adds || (!self->log->is_loaded && has_news(self));
+}
+
+static void closing_fire(struct rt_timer *timer) {
+    struct trace_history *self = rt_container_of(timer, struct trace_history, closing);
+    self->closing_ms += CLOSE_LOOK_MS;
+    if (close_waits(self)) return rt_timer_after(timer, CLOSE_LOOK_MS * RT_NS_PER_MS);
+    history_finish(self);
+    broker_topic_drop(self->part.topic);
+}
+
+static void history_close(struct broker_part *part, bool deletes) {
+    struct trace_history *self = history_of(part);
+    if (!self->log || deletes) return history_stop(self);
+    if (!close_waits(self)) return history_finish(self);
+    broker_topic_hold(part->topic);
+    rt_timer_init(&self->closing, part->topic->loop, closing_fire, "broker.history_close");
+    rt_timer_after(&self->closing, CLOSE_LOOK_MS * RT_NS_PER_MS);
 }
 
 static void history_end(struct broker_part *part) {

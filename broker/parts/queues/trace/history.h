@@ -25,6 +25,8 @@ struct trace_history {
     uint64_t events_began_ms;
     struct broker_ordinal_set unsampled;
     struct rt_timer timer;
+    struct rt_timer closing;  // holds the topic
+    unsigned closing_ms;      // it has waited so long
     uint64_t retention_ms;
     // The time and the topic's last entry when the history was opened.
     uint64_t opened_ms;
