@@ -148,8 +148,11 @@ void raft_on_loss_found(struct raft *raft, const struct raft_event *event) {
     adopt_claimed_term(raft);
 }
 
+// A log that has lost its end may show entries again that committed ones had replaced. Only the
+// first entry is never replaced.
 static void adopt_commit(struct raft *raft) {
     uint64_t hint = raft->hard_state.commit;
+    if (hint && !raft_position_covers(raft_log_last(&raft->log), raft->claimed_last)) hint = 1;
     raft->commit = hint < raft->log.last ? hint : raft->log.last;
     if (raft->commit < raft->applied) raft->commit = raft->applied;
 }

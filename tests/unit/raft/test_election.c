@@ -267,3 +267,14 @@ Test(raft_election, invalid_messages_are_refused_and_do_not_change_the_term) {
     cr_assert_eq(f.status.term, 1);
     solo_close(&f);
 }
+
+// Entries of term 3 had replaced entry 2, and are lost.
+Test(raft_election, stored_commit_index_does_not_count_for_a_log_that_lost_its_end) {
+    struct solo f;
+    solo_init(&f, 3);
+    f.found.claimed_last = (struct raft_position){4, 3};
+    f.found.hard_state = (struct raft_hard_state){.term = 3, .commit = 4};
+    SOLO_OPEN(&f, 1, 2);
+    cr_assert_eq(f.status.commit, 1);
+    solo_close(&f);
+}
