@@ -77,6 +77,10 @@ void meta_log_write_hard_state(struct meta_log *log, const struct raft_hard_stat
     meta_log_hard_write(log);
 }
 
+void meta_log_note_commit(struct meta_log *log, uint64_t index) {
+    if (index > log->hard.wanted.commit) log->hard.wanted.commit = index;
+}
+
 void meta_log_claim_fire(struct rt_timer *timer) {
     struct meta_log *log = rt_container_of(timer, struct meta_log, claim_timer);
     if (!claim_is_stored(log)) meta_log_hard_write(log);

@@ -95,6 +95,9 @@ rt_err meta_log_found_now(struct meta_log *log, const struct raft_entry *entry,
                           const struct raft_hard_state *hard_state, struct rt_why *why);
 
 void meta_log_write_hard_state(struct meta_log *log, const struct raft_hard_state *hard_state);
+// The entries up to `index` are committed and durable. Causes no write: the index goes to disk with
+// the hard state that follows appends, so that the next start applies them without a leader.
+void meta_log_note_commit(struct meta_log *log, uint64_t index);
 // Takes references to payloads.
 void meta_log_write(struct meta_log *log, const struct raft_log_write *write);
 void meta_log_load(struct meta_log *log, const struct raft_load *load);

@@ -114,6 +114,7 @@ static void apply(struct meta_replica *replica, const struct raft_effects *fx) {
         return;
     }
     replica->applied_now = fx->apply[fx->apply_count - 1].at.index;
+    meta_log_note_commit(replica->log, replica->applied_now);
 }
 
 // EFFECTS

@@ -93,6 +93,8 @@ static void tick(struct rt_timer *timer) {
     if (replica->failing) return;
     if (replica->is_taking_over) replica_take_over(replica);
     if (replica->is_growing) replica_grow(replica);
+    // Peers in an empty cluster come only when this node's tree shows its data.
+    if (replica->awaits_majority && replica->starts) replica_first_step(replica);
     if (replica->awaits_majority || replica->failing) return;
     if (replica->founded) {
         rt_log_info("meta", "founded a cluster cluster=%016" PRIx64 " node=%" PRIu64,

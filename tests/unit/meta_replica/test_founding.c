@@ -545,3 +545,52 @@ Test(meta_replica_founding, growing_server_and_its_empty_follower_serve_after_a_
         stage_close(&stage);
     }
 }
+
+// Server 1 dies in the term of its first data, which its store has only in memory.
+static void open_with_data_in_log(struct stage *stage, uint64_t seed, bool is_alone) {
+    stage_open(stage, 3, 3, seed);
+    alone(stage, is_alone);
+    uint64_t count = is_alone ? 1 : 3;
+    for (uint64_t id = 1; id <= count; id++) stage_start(stage, id);
+    stage_session(stage, stage_leader(stage), 77, 30000);
+    stage_fill(&stage->nodes[0], "a", 20);
+    stage_pass(stage, 1500);
+    for (uint64_t id = 1; id <= count; id++) stage_crash(stage, id, RT_SIM_POWER_LOSS);
+    alone(stage, false);
+    stage->nodes[1].wipes = stage->nodes[2].wipes = true;
+}
+
+Test(meta_replica_founding, empty_cluster_gives_way_to_a_server_with_data_only_in_its_log) {
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct stage stage;
+        open_with_data_in_log(&stage, seed, seed % 2);
+        stage_start(&stage, 2);
+        stage_start(&stage, 3);
+        stage_leader(&stage);
+        stage_start(&stage, 1);
+        pass_with_restarts(&stage);
+        cr_expect(is_serving(&stage, 1), "seed %d", (int)seed);
+        if (is_serving(&stage, 1)) check_all_have_it(&stage);
+        stage_close(&stage);
+    }
+}
+
+Test(meta_replica_founding, server_that_restarts_while_it_waits_to_be_added_gets_its_vote) {
+    for (unsigned is_joining = 0; is_joining < 2; is_joining++) {
+        struct stage stage;
+        stage_open(&stage, 4, 3, SEED);
+        for (uint64_t id = 1; id <= 3; id++) stage_start(&stage, id);
+        uint64_t leader = stage_leader(&stage);
+        stage.nodes[3].options.is_joining = is_joining;
+        stage_start(&stage, 4);
+        stage_pass(&stage, 3000);
+        stage_crash(&stage, 4, RT_SIM_POWER_LOSS);
+        stage_start(&stage, 4);
+        stage_run(stage_node(&stage, leader), add_piece, NULL);
+        stage_pass(&stage, 5000);
+        cr_assert_null(stage_status(&stage.nodes[3]).problem);
+        stage_crash(&stage, leader, RT_SIM_KILL);
+        stage_leader(&stage);
+        stage_close(&stage);
+    }
+}
