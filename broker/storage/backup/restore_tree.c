@@ -19,6 +19,7 @@ enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
 #define OFFLOAD_FOLDERS "/admin/offload-folders"
 #define TOPICS_ROOT "/managed-ledgers"
 #define OFFSETS_PROPERTY "geminga.offsets"  // "LEDGER:ENTRY,END_OFFSET,…"
+#define EPOCH_PROPERTY "geminga.offsetsEpoch"
 #define TRANSACTION_LOGS TOPICS_ROOT "/pulsar/system/persistent/__transaction_log_"
 #define TRANSACTIONS_PROPERTY "max_local_txn_id"
 
@@ -233,6 +234,12 @@ static int64_t number_of(struct tree *self, const struct proto_ml_info *info, co
     return 0;
 }
 
+// The epoch 0 only says that the topic can do without the floor of an earlier restore.
+static bool drops_floor(const struct proto_ml_property *property) {
+    return rt_bytes_equal(property->key, RT_BYTES_LITERAL(EPOCH_PROPERTY)) &&
+           rt_bytes_equal(property->value, RT_BYTES_LITERAL("0"));
+}
+
 // Sets the property to a number beyond all numbers that the lost cluster has used since `reached`.
 static void number_raise(struct tree *self, struct proto_ml_info *info, const char *key,
                          int64_t reached) {
@@ -242,7 +249,8 @@ static void number_raise(struct tree *self, struct proto_ml_info *info, const ch
     int64_t next = (old > reached ? old : reached) + self->seconds * NUMBERS_PER_S;
     size_t count = 0;
     for (size_t i = 0; i < info->property_count; i++) {
-        if (!rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)))
+        if (!rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)) &&
+            !drops_floor(&info->properties[i]))
             kept[count++] = info->properties[i];
     }
     kept[count++] = (struct proto_ml_property){

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/kafka/consumers.h"
 #include "tests/sim/system/kafka/offsets.h"
 #include "tests/sim/system/kafka/producers.h"
 #include "tests/sim/system/standby/script.h"
@@ -284,13 +285,20 @@ Test(sim_system, epochs_of_a_first_promotion_have_higher_offsets_than_a_restored
     script_check(first_promotion_after_a_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
 }
 
-// Only the floor passes the offset of the lost record.
+// Only the floor passes the offset of the lost record. Any marker would move east to the floor
+// before the mode is on, so the topic has no subscriptions, and is empty in west.
 static void mode_begins_after_a_restore(void) {
+    for (unsigned i = 0; i < 4; i++)
+        rest_insist(i % 2, "DELETE", NULL, SUBSCRIPTION_PATH "?force=true", "orders",
+                    i / 2 ? "billing" : "eu-billing");
+    time_pass(SECONDS(RECOVERY_S));
     standby_note_end();
     CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable") == 200);
     CHECK(backup_take(EAST));
+    regions_separate(true);
     record_publish(EAST);
     backup_start(EAST);
+    regions_separate(false);
     adopt(EAST);
     CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/enable?to=east") == 200);
     record_publish(EAST);
@@ -300,4 +308,71 @@ static void mode_begins_after_a_restore(void) {
 
 Test(sim_system, epochs_leave_the_floor_to_a_cluster_that_was_no_standby_since_its_restore) {
     script_check(mode_begins_after_a_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
+}
+
+// East has been a standby with the floor of its first restore, but not with that of the second.
+static void mode_begins_after_a_second_restore(void) {
+    switch_to(WEST);
+    CHECK(backup_take(EAST));
+    backup_start(EAST);
+    adopt(EAST);
+    switch_to(EAST);
+    mode_begins_after_a_restore();
+}
+
+Test(sim_system, epochs_leave_the_floor_to_a_cluster_that_was_a_standby_before_its_restore) {
+    script_check(mode_begins_after_a_second_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
+}
+
+static void end_reach(unsigned region) {
+    const struct audience_place member = {region, 0, KAFKA_MEMBER};
+    kafka_consumer_grant(member, ALL_MESSAGES);
+    time_pass(SECONDS(5));
+    kafka_consumer_check_end(member);
+}
+
+static void restored_cluster_stays_active(void) {
+    log_await(DIFFERENCE);
+    record_publish(EAST);
+    worker_transact(EAST, 0, 1);
+    standby_note_messages();
+    CHECK(backup_take(EAST));
+    backup_start(EAST);
+    adopt(EAST);
+    promote(EAST);
+    end_reach(EAST);
+    record_publish(EAST);
+    end_reach(EAST);
+    CHECK(messages[message_count - 1].in[EAST].fates[KAFKA_MEMBER].has_come && !log_has_awaited());
+}
+
+Test(sim_system, epochs_a_consumer_passes_a_transaction_that_a_restored_cluster_has_aborted) {
+    script_check(restored_cluster_stays_active, WITHOUT_DEVICES, WITH(KAFKA) | WITH(TRANSACTIONS));
+}
+
+// The broker is killed while the switch waits for the transaction.
+static void restored_to_a_switch(void) {
+    const struct step fault = {.act = act_find("kill a broker"), .region = EAST};
+    log_await(DIFFERENCE);
+    record_publish(EAST);
+    worker_transact(EAST, 0, 1);
+    standby_note_messages();
+    fault_begin_after(&fault, MILLISECONDS(300));
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/switch?to=west") != 200);
+    rest_insist(EAST, "GET", NULL, STANDBY_PATH);
+    CHECK(json_is_true(rest_json("isDraining", NULL)));
+    CHECK(backup_take(EAST));
+    switch_to(WEST);
+    record_publish(WEST);
+    regions_separate(true);
+    backup_start(EAST);
+    adopt(EAST);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(EAST);
+    CHECK(!log_has_awaited());
+}
+
+Test(sim_system, epochs_a_backup_from_the_middle_of_a_switch_keeps_equal_offsets) {
+    script_check(restored_to_a_switch, WITHOUT_DEVICES, WITH(KAFKA) | WITH(TRANSACTIONS));
 }
