@@ -28,6 +28,7 @@ static uint64_t census_withdrawn(const struct broker_backlog *self) {
 void backlog_census_restart(struct broker_backlog *self) {
     struct backlog_census *census = &self->census;
     if (census->counted > census->indexed) census->indexed = census->counted;
+    if (census->counted > census->sifted) census->sifted = census->counted;
     census->counted = backlog_acks(self)->done;
     census->withdrawn = census_withdrawn(self);
     census->surplus = 0;
@@ -107,6 +108,7 @@ uint64_t backlog_census_next_unindexed(const struct broker_backlog *self, uint64
 void backlog_census_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
                             int64_t deliver_at_ms) {
     if (deliver_at_ms > 0) backlog_census_add_delay(self, ordinal, deliver_at_ms);
+    if (ordinal == self->census.sifted + 1) self->census.sifted = ordinal;
     if (ordinal != self->census.counted + 1) return;
     self->census.counted = ordinal;
     if (deliver_at_ms <= 0) size_add(&self->census, size);
@@ -153,6 +155,20 @@ static uint32_t message_count(const struct broker_backlog *self, uint64_t ordina
     return broker_batch_acks_left(broker_acks_batch(backlog_acks(self), ordinal), batch_size);
 }
 
+static void entry_discard(struct broker_backlog *self, uint64_t ordinal) {
+    broker_subscription_discard(self->subscription, ordinal);
+    self->census.withdrawn++;
+}
+
+static void entry_sift(struct broker_backlog *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    if (entry->ordinal != self->census.sifted + 1) return;
+    self->census.sifted++;
+    if (!broker_acks_has(backlog_acks(self), entry->ordinal) &&
+        !broker_entry_facts(rt_slice_bytes(entry->payload), &facts) && facts.is_marker)
+        entry_discard(self, entry->ordinal);
+}
+
 // Returns false if the outcome of the entry's transaction is not known yet.
 static bool entry_count(struct broker_backlog *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
@@ -164,8 +180,7 @@ static bool entry_count(struct broker_backlog *self, const struct managed_entry 
                         : broker_part_transactions.sees(self->subscription, entry, &facts);
     if (sight == BROKER_SIGHT_WAITS) return false;
     if (sight == BROKER_SIGHT_SKIPPED) {
-        broker_subscription_discard(self->subscription, entry->ordinal);
-        self->census.withdrawn++;
+        entry_discard(self, entry->ordinal);
         return true;
     }
     uint32_t count = message_count(self, entry->ordinal, &facts);
@@ -185,11 +200,14 @@ static void on_read(void *context, const struct managed_read *read, rt_err err) 
     struct backlog_census *census = &self->census;
     census->is_reading = false;
     if (!self->topic) return;
-    if (err == RT_ENOTFOUND && read->first == census->counted + 1 && read->gone >= read->first)
-        census->counted = read->gone;
+    if (err == RT_ENOTFOUND && read->gone >= read->first) {
+        if (read->first == census->counted + 1) census->counted = read->gone;
+        if (read->first == census->sifted + 1) census->sifted = read->gone;
+    }
     for (unsigned i = 0; !err && i < read->count; i++) {
-        if (read->entries[i].ordinal != census->counted + 1) continue;
-        if (entry_count(self, &read->entries[i]))
+        if (read->entries[i].ordinal != census->counted + 1)
+            entry_sift(self, &read->entries[i]);
+        else if (entry_count(self, &read->entries[i]))
             census->counted++;
         else
             err = RT_EAGAIN;
@@ -204,6 +222,13 @@ bool backlog_census_rests(const struct broker_backlog *self) {
            managed_ledger_reads_tiered(self->topic->log, census->counted + 1);
 }
 
+// Returns the ordinal behind which it reads. Replication keeps adding markers, which would pass for
+// messages. So a replicated queue reads each entry once, also in tiered storage.
+static uint64_t census_passed(const struct broker_backlog *self) {
+    if (!backlog_census_rests(self)) return self->census.counted;
+    return self->topic->settings.replicates ? self->census.sifted : UINT64_MAX;
+}
+
 void backlog_census_advance(struct broker_backlog *self) {
     struct backlog_census *census = &self->census;
     uint64_t last = broker_topic_last_readable(self->topic);
@@ -212,12 +237,15 @@ void backlog_census_advance(struct broker_backlog *self) {
         census->has_exact_bytes && !census->bytes && !census->is_irregular && !census->has_delays;
     if (!is_blank && backlog_acks(self)->done >= census->counted) backlog_census_restart(self);
     census->counted = broker_acks_next_open(backlog_acks(self), census->counted + 1) - 1;
+    if (census->counted > census->sifted) census->sifted = census->counted;
+    census->sifted = broker_acks_next_open(backlog_acks(self), census->sifted + 1) - 1;
     if (census->counted >= last || census->is_reading || self->purges ||
         rt_timer_is_armed(&census->pause) || !backlog_may_read(self))
         return;
-    if (backlog_census_rests(self)) return;
+    const uint64_t passed = census_passed(self);
+    if (passed >= last) return;
     census->is_reading = true;
-    backlog_read(self, census->counted + 1, last, on_read, self);
+    backlog_read(self, passed + 1, last, on_read, self);
 }
 
 static void on_pause_over(struct rt_timer *timer) {

@@ -31,6 +31,8 @@ enum field {
     BYTES,
     MEAN_SIZE,
     REWINDS,
+    SIFTED_LEDGER,
+    SIFTED_ENTRY,
     FIELDS
 };
 static const char *const names[FIELDS] = {BROKER_QUEUE_FLAGS_NUMBER,
@@ -43,7 +45,9 @@ static const char *const names[FIELDS] = {BROKER_QUEUE_FLAGS_NUMBER,
                                           PREFIX "surplus",
                                           PREFIX "bytes",
                                           PREFIX "meanSize",
-                                          PREFIX "rewinds"};
+                                          PREFIX "rewinds",
+                                          PREFIX "siftedLedger",
+                                          PREFIX "siftedEntry"};
 
 struct backlog_failures {
     struct backlog_key key;  // without the batch size
@@ -161,6 +165,7 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
         values[FLAGS] |= IDENTITIES;
     values[NOTE] = self->checkpoint.note;
     position_encode(self, census->counted, &values[COUNTED_LEDGER]);
+    position_encode(self, census->sifted, &values[SIFTED_LEDGER]);
     bool has_horizon = !(values[FLAGS] & CLOSED) && self->horizon.wanted != BACKLOG_NO_HORIZON;
     if (has_horizon) values[FLAGS] |= HORIZON;
     position_encode(self, has_horizon ? self->horizon.wanted : self->checkpoint.delivered,
@@ -199,6 +204,7 @@ static void checkpoint_save(struct broker_backlog *self, bool is_closed) {
     }
     managed_cursor_set_position_properties(cursor, numbers, count);
     self->checkpoint.counted = self->census.counted;
+    self->checkpoint.sifted = self->census.sifted;
     rt_timer_cancel(&self->checkpoint.delay);
     rt_arena_fini(&arena);
 }
@@ -227,7 +233,9 @@ void broker_backlog_set_note(struct broker_backlog *backlog, int64_t note) {
 }
 
 void backlog_checkpoint_advance(struct broker_backlog *self) {
-    if (self->census.counted > self->checkpoint.counted + UNSAVED_ENTRIES_MAX) save_soon(self);
+    if (self->census.counted > self->checkpoint.counted + UNSAVED_ENTRIES_MAX ||
+        self->census.sifted > self->checkpoint.sifted + UNSAVED_ENTRIES_MAX)
+        save_soon(self);
 }
 
 void backlog_checkpoint_end(struct broker_backlog *self) {
@@ -268,10 +276,12 @@ static void numbers_decode(struct broker_backlog *self, int64_t values[FIELDS]) 
 bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     struct backlog_checkpoint *checkpoint = &self->checkpoint;
     struct backlog_census *census = &self->census;
-    int64_t values[FIELDS] = {[COUNTED_LEDGER] = -1, [COUNTED_ENTRY] = -1};
+    int64_t values[FIELDS] = {
+        [COUNTED_LEDGER] = -1, [COUNTED_ENTRY] = -1, [SIFTED_LEDGER] = -1, [SIFTED_ENTRY] = -1};
     numbers_decode(self, values);
     bool was_closed = values[FLAGS] & CLOSED;
     census->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
+    census->sifted = checkpoint->sifted = position_decode(self, &values[SIFTED_LEDGER]);
     census->surplus = values[SURPLUS];
     census->bytes = (uint64_t)values[BYTES];
     census->mean_size = (uint64_t)values[MEAN_SIZE];
@@ -297,6 +307,7 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     bool is_damaged = values[SURPLUS] > SURPLUS_MAX || values[SURPLUS] < -SURPLUS_MAX;
     if (was_rewound || is_damaged || (values[FLAGS] & URGENT)) backlog_census_restart(self);
     if (was_rewound || (values[FLAGS] & DELAYS)) census->indexed = 0;
+    if (was_rewound) census->sifted = checkpoint->sifted = 0;
     if (has_position) checkpoint_save(self, false);
     return has_position;
 }

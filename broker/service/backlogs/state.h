@@ -18,6 +18,7 @@ struct backlog_census {
     uint64_t counted;
     // The furthest `counted` before a restart. The index has the delayed entries up to both.
     uint64_t indexed;
+    uint64_t sifted;  // the markers up to here are acknowledged; a restart keeps it
     int64_t surplus;  // their messages minus their number
     uint64_t bytes;   // of their ready messages, if has_exact_bytes
     uint64_t mean_size;
@@ -74,8 +75,8 @@ struct backlog_appends {
 
 struct backlog_checkpoint {
     int64_t note;
-    uint64_t delivered;  // earlier owners may have taken the entries up to this ordinal
-    uint64_t counted;    // that of the census, as last stored
+    uint64_t delivered;        // earlier owners may have taken the entries up to this ordinal
+    uint64_t counted, sifted;  // those of the census, as last stored
     struct backlog_failures *failures;
     struct backlog_mark *marks;
     uint32_t rewinds;
@@ -175,7 +176,7 @@ void backlog_read(struct broker_backlog *self, uint64_t first, uint64_t last, ba
 void backlog_census_init(struct broker_backlog *self);
 // Goes on from the checkpoint. `is_current`: the cursor has not changed since then.
 void backlog_census_begin(struct broker_backlog *self, bool is_current);
-// Whether it leaves the next entry uncounted, because that lies in tiered storage.
+// Whether it may leave the next entry uncounted, because that lies in tiered storage.
 bool backlog_census_rests(const struct broker_backlog *self);
 void backlog_census_advance(struct broker_backlog *self);
 void backlog_census_restart(struct broker_backlog *self);

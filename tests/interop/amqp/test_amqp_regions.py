@@ -1,12 +1,14 @@
 """Stored queues and their topology in two regions that replicate to each other."""
 
 import signal
+import tempfile
 import time
 import unittest
 import urllib.error
 
 import pulsar
 
+from tests.interop.storage.test_offload import on_bookies
 from tests.interop.support.amqp_servers import AmqpStandalone
 from tests.interop.support.amqp_wire import Closed, unique
 from tests.interop.support.region_pair import QUIET
@@ -298,3 +300,39 @@ class Regions(RegionsCase):
         self.await_count(self.west, 0)
         self.await_count(self.west, 3, dead)
         self.assertEqual(self.bodies(self.west, dead), [b"1", b"2", b"held"])
+
+
+class Offloaded(RegionsCase):
+    @classmethod
+    def setUpClass(cls):
+        store = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="offloaded-"))
+        cls.config = (*CONFIG, "managedLedgerOffloadDriver=filesystem", f"fileSystemURI=file://{store}",
+                      "managedLedgerOffloadDeletionLagMs=0", "retentionCheckIntervalInSeconds=1")
+        super().setUpClass()
+
+    def test_markers_behind_offloaded_messages_are_not_counted(self):
+        topic = f"persistent/public/default/amqp.{self.queue}"
+
+        def stats():
+            return self.east.ask("GET", f"{topic}/internalStats")
+
+        east = self.channel(self.east)
+        east.declare(self.queue)
+        east.declare_exchange(self.exchange, "x-delayed-message", {"x-delayed-type": "fanout"})
+        east.bind(self.queue, self.exchange)
+        # With a delayed message each load counts from the start.
+        self.publish(east, [b"late"], self.exchange, headers={"x-delay": 3600000})
+        self.publish(east, numbered(100))
+        self.east.ask("PUT", f"{topic}/unload")
+        self.publish(east, [b"100"])
+        self.await_count(self.west, 101)
+        ledgers = [row["ledgerId"] for row in stats()["ledgers"]]
+        self.east.ask("PUT", f"{topic}/offload", {"ledgerId": ledgers[-1], "entryId": 0})
+        wait_until("only the store has the first ledger", lambda: not on_bookies(self.east.meta, ledgers[:1]))
+        self.east.ask("PUT", f"{topic}/unload")
+        entries = stats()["numberOfEntries"]
+        self.publish(east, [b"101"])
+        wait_until("markers follow", lambda: stats()["numberOfEntries"] > entries + 2)
+        self.assertEqual(east.get(self.queue, no_ack=True).body, b"0")
+        self.await_count(self.east, 101)
+        self.assertEqual(self.bodies(self.east), numbered(101, 1))
