@@ -228,17 +228,42 @@ static bool is_repetition(const struct arrival *arrival) {
     return false;
 }
 
+// The last local value in front of one from the other region, or NULL. The newer of the two is
+// retained (docs/geo-replication.md, "Last values").
+static const struct publication *rival_of(const struct stored *stored) {
+    const struct publication *rival = NULL;
+    if (!stored->publication || !stored->publication->is_remote) return NULL;
+    for (const struct stored *other = history.log; other < stored; other++) {
+        const struct publication *p = other->publication;
+        if (p && !p->is_remote && strcmp(other->topic, stored->topic) == 0) rival = p;
+    }
+    return rival;
+}
+
+static bool is_surely_newer(const struct publication *p, const struct publication *other) {
+    return p->sent_ns > other->confirmed_ns + MILLISECONDS(SKEW_MS);
+}
+
+static bool fits_value(const struct arrival *last, const struct publication *value) {
+    if ((last ? last->publication : NULL) == value) return true;
+    return value ? may_have_expired(value, now_ns()) : may_have_missed(last);
+}
+
 static void value_find_lack(const struct interest *interest, const struct stored *stored,
                             struct lack *lack) {
-    const struct publication *value = stored->publication;
+    const struct publication *value = stored->publication, *rival = rival_of(stored);
     const struct arrival *last = NULL;
     EACH_OF (arrivals, arrival) {
         if (arrival->visit->session == interest->session &&
             strcmp(arrival->delivery.message.topic, stored->topic) == 0 && !is_repetition(arrival))
             last = arrival;
     }
-    if ((last ? last->publication : NULL) == value) return;
-    if (value ? may_have_expired(value, now_ns()) : may_have_missed(last)) return;
+    if (rival && !is_surely_newer(value, rival)) {
+        if (fits_value(last, rival)) return;
+        // Live messages come in the order of the log, also an older one.
+        if (is_surely_newer(rival, value) && !(last && is_live(last))) value = rival;
+    }
+    if (fits_value(last, value)) return;
     lack_note(lack, "the last value is the retained one", "%s of %s ends with %s instead of %s",
               interest->text, interest->session->client,
               last ? publication_text(last->publication) : "nothing", publication_text(value));

@@ -98,6 +98,28 @@ Test(sim_system, mqtt_delivers_once_if_a_former_owner_uses_the_topic_of_a_remove
     }
 }
 
+// Without the proxy, the west's value arrives behind the east's, whichever is older. One device
+// subscribes before both, and one at the end. The shorter pause is within the skew of the clocks.
+Test(sim_system, mqtt_retains_the_newer_value_if_replication_is_late) {
+    const struct act *publish = act_find("publish to the data topic");
+    const struct step kill = {act_find("kill the proxy"), EAST, .number = 773, .duration_ms = 8000};
+    const struct step east = {publish, EAST, .number = 269, .pause_ms = 1000};
+    for (unsigned i = 0; i < 3; i++) {
+        const struct step west = {publish, WEST, .number = 479, .pause_ms = i == 1 ? 100 : 3000};
+        const struct plan plan = {
+            .seed = 9000130,
+            .features = WITH(MQTT) | WITH(REPLICATION) | WITH(PROXY),
+            .step_count = i ? 5 : 4,  // at first the west's value is the newest
+            .steps = {{act_find("subscribe by MQTT"), .number = 1, .pause_ms = 500},
+                      east,
+                      kill,
+                      west,
+                      east}};
+        struct verdict verdict = plan_judge(&plan, 0, true);
+        cr_expect_str_empty(verdict.rule, "plan %u: %s: %s", i, verdict.rule, verdict.text);
+    }
+}
+
 // Tries seeds until the bug breaks a rule whose name contains the text, in a run that passes
 // without it.
 static void expect_found(unsigned bug, const char *rule) {
