@@ -1,4 +1,4 @@
-// Tells the standby which of its transactions have copies in a topic here
+// Tells the other cluster which of its transactions have copies in a topic here
 // (broker/parts/transactions/consultation.c). README.md has the request and the answer.
 //
 // Copies are in the order of their source. The search probes the start of each ledger, the newest
@@ -37,9 +37,10 @@ static void copy_take(struct copies_call *self, struct broker_dedup_last copy,
         return;
     const int order = broker_position_compare(copy.position, self->last);
     if (order <= 0 && original.has_txn)
-        json_array_append_new(
-            json_object_get(self->topic.result, "transactions"),
-            json_pack("[I, I]", (json_int_t)original.txn_most, (json_int_t)original.txn_least));
+        json_array_append_new(json_object_get(self->topic.result, "transactions"),
+                              json_pack("[I, I, I]", (json_int_t)original.txn_most,
+                                        (json_int_t)original.txn_least,
+                                        (json_int_t)copy.ledger_ms));
     self->is_done = order >= 0 || (copy.ledger_ms == self->newest.ledger_ms &&
                                    !broker_position_compare(copy.position, self->newest.position));
 }

@@ -38,7 +38,8 @@ struct broker_txn {
     uint64_t former_abort;
     unsigned sends;                    // messages that are being stored
     struct broker_txn_marker *marker;  // is being stored; NULL: none
-    bool is_copied;      // the active cluster has a message of it, so it was committed
+    bool is_live;        // a producer has sent a message of it since the topic was loaded
+    bool is_copied;      // the other cluster has a message of it, so it was committed
     bool is_abort_held;  // until that is known
     struct broker_txn_age age;
     struct rt_list link;  // in `open`, once a message was stored
@@ -64,9 +65,11 @@ struct broker_txn_buffer {
     bool is_closing;
     struct rt_timer inquiry;
     uint64_t reported;  // `held_from` when it was last logged that the topic stands still
-    // IN A STANDBY (consultation.c)
-    uint64_t last_message;  // ordinal; no open transaction has a later one
-    uint64_t consulted;     // the active cluster has answered for the messages up to this ordinal
+    // IN A STANDBY NAMESPACE (consultation.c)
+    uint64_t last_message;          // ordinal; no open transaction has a later one
+    enum broker_standby_role role;  // in which it asks
+    uint64_t role_ns;               // since when
+    uint64_t consulted;  // the other cluster has answered for the messages up to this ordinal
     bool has_consulted_in_vain;                    // which was logged
     struct broker_txn_consultation *consultation;  // is under way; NULL: none
     // PREPARATION (preparation.c)
@@ -106,6 +109,7 @@ struct broker_txn_buffer {
     struct rt_timer retry;
     // What was waited for has come: broker_txn_buffer_advance.
     void (*advance)(struct broker_txn_buffer *self);
+    void (*answered)(struct broker_txn_buffer *self);  // broker_txn_consulted_end
 };
 
 static inline struct broker_txn_id broker_txn_id_of(const struct broker_txn_buffer *self,
@@ -185,9 +189,12 @@ uint64_t broker_txn_outcome_unknown_from(const struct broker_txn_buffer *self,
 uint64_t broker_txn_outcomes_known_upto(const struct broker_txn_buffer *self);
 
 // consultation.c
-// Asks the active cluster about open transactions if that is due. Stops that if the topic closes or
-// is on standby no more.
+// Asks the other cluster about open transactions if that is due. Stops that if the topic closes or
+// its role has changed.
 void broker_txn_consult(struct broker_txn_buffer *self);
+// Whether the transaction must not be aborted yet.
+bool broker_txn_awaits_consultation(const struct broker_txn_buffer *self,
+                                    const struct broker_txn *txn);
 
 // ending.c
 // Commits the copied transactions, and aborts those whose abort need not be held any longer.

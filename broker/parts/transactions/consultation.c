@@ -2,6 +2,9 @@
 // after the backup. No refill brings their messages, since the log has them. So a standby aborts no
 // transaction before it has asked the active cluster (broker/http/standby/txn_copies.c). Only
 // committed messages are replicated, so one copy there proves the commit.
+//
+// The active cluster may be a backup or a snapshot, too, and cannot always know. So it asks about
+// the transactions that it finds open when it loads a topic, but waits for the answer only briefly.
 #include <inttypes.h>
 
 #include "broker/json.h"
@@ -10,7 +13,10 @@
 #include "broker/parts/replication/settling.h"
 #include "broker/parts/transactions/buffer.h"
 #include "broker/storage/log/ledger_dates.h"
+#include "broker/topic/standby_record.h"
 #include "runtime/log.h"
+
+enum { ACTIVE_PATIENCE_MS = 5000 };
 
 struct broker_txn_consultation {
     struct broker_txn_buffer *buffer;
@@ -29,17 +35,26 @@ static void ask(struct broker_txn_consultation *self, int64_t ledger, int64_t en
     self->path.size = size;
 }
 
-static int64_t number_at(const json_t *pair, size_t index) {
-    return json_integer_value(json_array_get(pair, index));
+static int64_t number_at(const json_t *numbers, size_t index) {
+    return json_integer_value(json_array_get(numbers, index));
+}
+
+// A snapshot uses the ids of transactions again, but in ledgers with later dates.
+static bool is_copy_of(const struct broker_txn_buffer *self, const struct broker_txn *txn,
+                       uint64_t date_ms) {
+    const struct managed_ledger *log = self->part.topic->log;
+    if (!txn || !txn->first || txn->is_live) return false;
+    return managed_ledger_date_of(
+               log, broker_position_of(managed_ledger_spans(log), txn->first).ledger) <= date_ms;
 }
 
 static bool copies_note(const struct broker_txn_buffer *self, const json_t *ids) {
     for (size_t i = 0; i < json_array_size(ids); i++) {
-        const json_t *pair = json_array_get(ids, i);
-        const struct broker_txn_id id = {.most = (uint64_t)number_at(pair, 0),
-                                         .least = (uint64_t)number_at(pair, 1)};
+        const json_t *numbers = json_array_get(ids, i);
+        const struct broker_txn_id id = {.most = (uint64_t)number_at(numbers, 0),
+                                         .least = (uint64_t)number_at(numbers, 1)};
         struct broker_txn *txn = broker_txn_find(self, &id);
-        if (txn && txn->first) txn->is_copied = true;
+        if (is_copy_of(self, txn, (uint64_t)number_at(numbers, 2))) txn->is_copied = true;
     }
     return json_is_array(ids);
 }
@@ -47,22 +62,23 @@ static bool copies_note(const struct broker_txn_buffer *self, const json_t *ids)
 static void consultation_end(struct broker_txn_consultation *self, bool is_answered) {
     struct broker_txn_buffer *buffer = self->buffer;
     struct broker_topic *topic = buffer->part.topic;
-    if (!is_answered && !self->is_cancelled && !buffer->has_consulted_in_vain)
+    if (!is_answered && !self->is_cancelled && !buffer->has_consulted_in_vain &&
+        buffer->role == BROKER_STANDBY_FOLLOWS)
         rt_log_warn("broker",
                     "transactions stay open until the active cluster says whether it has their "
                     "messages topic=%s status=%d",
                     topic->full, self->request.status);
-    buffer->has_consulted_in_vain = !is_answered;
+    buffer->has_consulted_in_vain = !is_answered && !self->is_cancelled;
     if (is_answered && !self->is_cancelled) buffer->consulted = self->last;
     buffer->consultation = NULL;
     replication_peer_drop(self->peer);
     rt_buf_fini(&self->path);
     rt_free(self);
-    broker_txn_consulted_end(buffer);
+    buffer->answered(buffer);
     broker_topic_drop(topic);
 }
 
-// 404: the active cluster has no such topic.
+// 404: the other cluster has no such topic.
 static void on_answer(struct replication_web_request *request) {
     struct broker_txn_consultation *self =
         rt_container_of(request, struct broker_txn_consultation, request);
@@ -101,15 +117,55 @@ static void path_print(const struct broker_txn_buffer *self, struct rt_buf *path
         first.ledger, first.entry, last.ledger, last.entry, since_ms);
 }
 
+static bool is_in_question(const struct broker_txn_buffer *self, const struct broker_txn *txn) {
+    const bool is_current = self->role == self->part.topic->settings.standby;
+    return !txn->is_live && txn->first > (is_current ? self->consulted : 0);
+}
+
+// A cluster that doubts its role may turn out to be the standby.
+static bool doubts_role(const struct broker_topic *topic) {
+    return topic->settings.standby == BROKER_STANDBY_ASKS ||
+           (topic->settings.standby == BROKER_STANDBY_DRAINS &&
+            broker_topic_standby(topic)->is_restored);
+}
+
+bool broker_txn_awaits_consultation(const struct broker_txn_buffer *self,
+                                    const struct broker_txn *txn) {
+    const struct broker_topic *topic = self->part.topic;
+    const enum broker_standby_role role = topic->settings.standby;
+    if (!role || !is_in_question(self, txn) || !replication_partner_cursor(topic)) return false;
+    return role == BROKER_STANDBY_FOLLOWS || doubts_role(topic) || role != self->role ||
+           rt_loop_now(topic->loop) - self->role_ns < ACTIVE_PATIENCE_MS * RT_NS_PER_MS;
+}
+
+static bool has_question(const struct broker_txn_buffer *self) {
+    const struct broker_topic *topic = self->part.topic;
+    if (!self->role || !topic->held_from || doubts_role(topic)) return false;
+    rt_list_each (node, &self->open) {
+        if (is_in_question(self, rt_container_of(node, struct broker_txn, link))) return true;
+    }
+    return false;
+}
+
+// A topic has no role here while it closes, or does not know its open transactions.
+static void role_follow(struct broker_txn_buffer *self) {
+    const struct broker_topic *topic = self->part.topic;
+    const bool is_idle = self->is_closing || (self->next && !self->known_from);
+    const enum broker_standby_role role = is_idle ? BROKER_STANDBY_OFF : topic->settings.standby;
+    if (role == self->role) return;
+    self->role = role;
+    self->role_ns = rt_loop_now(topic->loop);
+    self->consulted = 0;
+    self->has_consulted_in_vain = false;
+    if (!self->consultation || self->consultation->is_cancelled) return;
+    self->consultation->is_cancelled = true;
+    replication_web_request_cancel(&self->consultation->request);
+}
+
 void broker_txn_consult(struct broker_txn_buffer *self) {
     struct broker_topic *topic = self->part.topic;
-    if (topic->settings.standby != BROKER_STANDBY_FOLLOWS || self->is_closing) {
-        self->consulted = 0;
-        if (!self->consultation || self->consultation->is_cancelled) return;
-        self->consultation->is_cancelled = true;
-        return replication_web_request_cancel(&self->consultation->request);
-    }
-    if (self->consultation || !topic->held_from || self->last_message <= self->consulted) return;
+    role_follow(self);
+    if (self->consultation || !has_question(self)) return;
     const struct broker_subscription *cursor = replication_partner_cursor(topic);
     struct replication_peer *peer = cursor ? replication_cursor_peer_hold(cursor) : NULL;
     if (!peer) return;

@@ -4,13 +4,11 @@
 
 #include "broker/machine_names.h"
 #include "broker/parts/offsets/offsets.h"
-#include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/transactions/buffer.h"
 #include "broker/parts/transactions/ends.h"
 #include "broker/parts/transactions/marker.h"
 #include "broker/storage/log/managed_proof.h"
 #include "broker/storage/log/thinning.h"
-#include "broker/topic/standby_record.h"
 #include "runtime/log.h"
 
 struct broker_txn_marker {
@@ -124,26 +122,15 @@ static void marker_append(struct broker_txn_buffer *self, struct broker_txn *txn
     if (end) broker_txn_end_answer(topic, end, err);
 }
 
-// See consultation.c. A cluster that doubts its role may turn out to be the standby.
-static bool awaits_consultation(const struct broker_txn_buffer *self,
-                                const struct broker_txn *txn) {
-    const struct broker_topic *topic = self->part.topic;
-    const enum broker_standby_role role = topic->settings.standby;
-    if (role <= BROKER_STANDBY_ACTIVE || txn->first <= self->consulted ||
-        !replication_partner_cursor(topic))
-        return false;
-    return role != BROKER_STANDBY_DRAINS || broker_topic_standby(topic)->is_restored;
-}
-
 void broker_txn_consulted_end(struct broker_txn_buffer *self) {
     rt_list_each (node, &self->open) {
         struct broker_txn *txn = rt_container_of(node, struct broker_txn, link);
         const bool is_due =
-            txn->is_copied || (txn->is_abort_held && !awaits_consultation(self, txn));
+            txn->is_copied || (txn->is_abort_held && !broker_txn_awaits_consultation(self, txn));
         if (!is_due || txn->marker || self->is_closing) continue;
         if (txn->is_copied)
             rt_log_info("broker",
-                        "commits a transaction whose messages the active cluster has topic=%s "
+                        "commits a transaction whose messages the other cluster has topic=%s "
                         "txn=(%" PRIu64 ",%" PRIu64 ")",
                         self->part.topic->full, txn->id.most, txn->id.least);
         marker_append(self, txn, txn->is_copied, NULL);
@@ -157,7 +144,7 @@ static void abort_forgotten(struct broker_txn_buffer *self) {
     struct broker_txn *oldest = rt_container_of(self->open.next, struct broker_txn, link);
     if (oldest->marker || !broker_txn_is_over(self->watermarks, &oldest->id)) return;
     if (oldest->first < self->damaged) return;  // that entry may have been its commit
-    if (awaits_consultation(self, oldest)) return;
+    if (broker_txn_awaits_consultation(self, oldest)) return;
     rt_log_warn("broker",
                 "aborts a transaction that its coordinator has forgotten topic=%s txn=(%llu,%llu)",
                 self->part.topic->full, (unsigned long long)oldest->id.most,
@@ -182,8 +169,9 @@ static void handle(struct broker_txn_buffer *self, struct broker_txn_end *end) {
     if (end->low_watermark >= 0)
         broker_txn_watermark_raise(&self->watermarks, end->id.most, end->low_watermark);
     if (txn->marker) return rt_list_push_back(&txn->marker->ends, &end->link);
-    if (!end->commits && awaits_consultation(self, txn)) {
+    if (!end->commits && broker_txn_awaits_consultation(self, txn)) {
         txn->is_abort_held = true;
+        broker_txn_consult(self);
         return broker_txn_end_answer(self->part.topic, end, RT_EAGAIN);
     }
     if (needs_marker(self, txn, end->commits)) {

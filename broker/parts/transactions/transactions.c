@@ -97,6 +97,7 @@ static struct broker_txn_buffer *buffer_add(struct broker_topic *topic) {
     const struct rt_bytes restored = managed_ledger_property(topic->log, BROKER_TXN_RESTORED_KEY);
     if (!proto_decimal_read(restored, &self->restored_last)) self->restored_last = -1;
     self->advance = broker_txn_buffer_advance;
+    self->answered = broker_txn_consulted_end;
     rt_timer_init(&self->inquiry, topic->loop, inquiry_fire, "broker.txn_inquiry");
     broker_txn_replay_init(self);
     broker_txn_preparation_init(self);
@@ -185,6 +186,8 @@ static enum broker_turn txns_publish(struct broker_part *part, struct broker_pub
     }
     txn = broker_txn_add(self, &facts->txn);
     txn->sends++;
+    txn->is_live = true;
+    txn->is_copied = false;  // a copy says nothing of this message
     *note_of(part, publish) = txn;
     return BROKER_TURN_GOES_ON;
 }

@@ -27,8 +27,7 @@ static void topics_check(void) {
     }
 }
 
-// The transaction times out in the restored cluster while that cannot reach the promoted one.
-static void restored_with_open_transaction(void) {
+static void open_transaction_restore(void) {
     if (rounds) CHECK(takes_message(EAST));
     worker_transact(EAST, 0, KEEPS);
     producer_publish(EAST, 0, 1, false);
@@ -39,6 +38,11 @@ static void restored_with_open_transaction(void) {
     CHECK(messages[message_count - 1].txn->state ==
           (ending == COMMITS ? TXN_COMMITTED : TXN_ABORTED));
     backup_start(EAST);
+}
+
+// The transaction times out in the restored cluster while that cannot reach the promoted one.
+static void restored_with_open_transaction(void) {
+    open_transaction_restore();
     CHECK(roles_request(WEST, "promote?force=true") == 200);
     for (unsigned i = 0; i < rounds; i++) CHECK(takes_message(WEST));
     adopt(EAST);
@@ -54,6 +58,29 @@ Test(sim_system, restored_transactions_end_as_they_did_after_the_backup) {
         ending = i % 2 ? ABORTS : COMMITS;
         rounds = i / 2 * 20;
         script_check(restored_with_open_transaction, WITHOUT_DEVICES, WITH(TRANSACTIONS));
+    }
+}
+
+static void promoted_with_open_transaction(void) {
+    open_transaction_restore();
+    adopt(EAST);
+    CHECK(roles_request(EAST, "promote") == 200);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(takes_message(EAST));
+    switch_to(WEST);
+    for (unsigned r = 0; r < 2 && ending == COMMITS; r++) {  // the messages since the backup
+        rest_insist(r, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", SUBSCRIPTION_PATH,
+                    "orders-unsent", region_names[r]);
+        reader_start((struct audience_place){r, 0, READER}, "persistent://" SPACE "/orders-unsent",
+                     region_names[r], message_count_in);
+    }
+    topics_check();
+}
+
+Test(sim_system, restored_transactions_end_as_they_did_if_the_restored_cluster_is_promoted) {
+    for (unsigned i = 0; i < 2; i++) {
+        ending = i ? ABORTS : COMMITS;
+        script_check(promoted_with_open_transaction, WITHOUT_DEVICES, WITH(TRANSACTIONS));
     }
 }
 

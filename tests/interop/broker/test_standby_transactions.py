@@ -1,0 +1,88 @@
+"""A transaction is open in a snapshot of the active cluster, and has been committed since."""
+
+import shutil
+import signal
+import unittest
+
+import confluent_kafka
+import pulsar
+
+from tests.interop.support.all_listeners import AllListeners
+from tests.interop.support.region_pair import PATIENCE_MS, QUIET
+from tests.interop.support.regions import introduce, replicate
+
+STANDBY = "namespaces/public/default/standby"
+PATIENCE_S = PATIENCE_MS / 1000
+
+
+class SnapshotTest(unittest.TestCase):
+    def setUp(self):
+        self.east, self.west = regions = [
+            self.enterContext(AllListeners(["transactionCoordinatorEnabled=true"], name)) for name in ("east", "west")]
+        introduce(regions)
+        replicate(regions, "public/default")
+        self.east.ask("PUT", "persistent/public/default/t")
+        self.east.ask("PUT", "persistent/public/default/t/subscription/s")
+        self.east.ask("POST", f"{STANDBY}/enable?to=east")
+        data = f"{self.east.folder.name}/data"
+        producer = self.begin("first", b"early")
+        self.east.process.send_signal(signal.SIGSTOP)
+        shutil.copytree(data, f"{data}.snapshot")
+        self.east.process.send_signal(signal.SIGCONT)
+        producer.commit_transaction(PATIENCE_S)
+        self.begin("second", b"late").commit_transaction(PATIENCE_S)
+        self.assertEqual(self.read(self.west, "t", 2), [b"early", b"late"])
+        self.east.end(signal.SIGKILL)
+        shutil.rmtree(data)
+        shutil.move(f"{data}.snapshot", data)
+
+    def producer(self, name):
+        """Aborts the open transaction of this name."""
+        producer = confluent_kafka.Producer({"bootstrap.servers": f"127.0.0.1:{self.east.kafka_port}",
+                                             "transactional.id": name, "log_level": 0})
+        producer.init_transactions(PATIENCE_S)
+        return producer
+
+    def begin(self, name, value):
+        producer = self.producer(name)
+        producer.begin_transaction()
+        producer.produce("t", value)
+        self.assertEqual(producer.flush(PATIENCE_S), 0)
+        return producer
+
+    def client(self, region):
+        client = pulsar.Client(region.url, logger=QUIET)
+        self.addCleanup(client.close)
+        return client
+
+    def read(self, region, topic, count):
+        reader = self.client(region).create_reader(topic, pulsar.MessageId.earliest)
+        values = [reader.read_next(PATIENCE_MS).data() for _ in range(count)]
+        reader.close()
+        return values
+
+    def snapshot_goes_on(self):
+        self.east.start()
+        self.east.ask("POST", "restore/adopt?force=true")
+        self.east.ask("POST", f"{STANDBY}/promote")
+
+    def test_snapshot_that_stays_active_commits_it_again(self):
+        self.snapshot_goes_on()
+        self.begin("first", b"new").commit_transaction(PATIENCE_S)
+        self.assertEqual(self.read(self.east, "t", 1), [b"early"])
+        self.assertEqual(self.read(self.west, "t-unsent", 1), [b"late"])
+
+    def test_transaction_with_the_id_of_a_lost_one_is_not_committed(self):
+        self.west.end(signal.SIGTERM)
+        self.snapshot_goes_on()
+        self.begin("second", b"never committed")
+        producer = self.client(self.east).create_producer("t")
+        producer.send(b"plain")
+        producer.close()
+        self.east.end(signal.SIGKILL)
+        self.west.start()
+        self.west.ask("POST", f"{STANDBY}/promote")
+        self.east.start()
+        self.assertEqual(self.read(self.east, "t", 1), [b"early"])
+        self.producer("second")
+        self.assertEqual(self.read(self.east, "t-unsent", 1), [b"plain"])
