@@ -10,7 +10,7 @@
 #include "broker/topic/delivery.h"
 #include "proto/pulsar/metadata_fields.h"
 
-enum { MEAN_WEIGHT = 8 };
+enum { MEAN_WEIGHT = 8, SIFT_TIERED_BYTES_MAX = 64 << 20 };
 enum { TOTAL_CHUNK_SIZE = 28 };  // field of MessageMetadata
 
 // The messages at other consumers of the subscription.
@@ -222,11 +222,23 @@ bool backlog_census_rests(const struct broker_backlog *self) {
            managed_ledger_reads_tiered(self->topic->log, census->counted + 1);
 }
 
+// A count is not worth a large download. Dispatch discards the markers that this leaves.
+static void sifting_skip_large(struct broker_backlog *self) {
+    const struct managed_ledger *log = self->topic->log;
+    const uint64_t sifted = self->census.sifted;
+    const uint64_t end = managed_ledger_next_local(log, sifted + 1) - 1;
+    if (end > sifted && managed_ledger_bytes_behind(log, sifted) >
+                            managed_ledger_bytes_behind(log, end) + SIFT_TIERED_BYTES_MAX)
+        self->census.sifted = end;
+}
+
 // Returns the ordinal behind which it reads. Replication keeps adding markers, which would pass for
-// messages. So a replicated queue reads each entry once, also in tiered storage.
-static uint64_t census_passed(const struct broker_backlog *self) {
+// messages. So a replicated queue reads unseen entries once, also while the census rests.
+static uint64_t census_pass(struct broker_backlog *self) {
     if (!backlog_census_rests(self)) return self->census.counted;
-    return self->topic->settings.replicates ? self->census.sifted : UINT64_MAX;
+    if (!self->topic->settings.replicates) return UINT64_MAX;
+    sifting_skip_large(self);
+    return self->census.sifted;
 }
 
 void backlog_census_advance(struct broker_backlog *self) {
@@ -242,7 +254,7 @@ void backlog_census_advance(struct broker_backlog *self) {
     if (census->counted >= last || census->is_reading || self->purges ||
         rt_timer_is_armed(&census->pause) || !backlog_may_read(self))
         return;
-    const uint64_t passed = census_passed(self);
+    const uint64_t passed = census_pass(self);
     if (passed >= last) return;
     census->is_reading = true;
     backlog_read(self, passed + 1, last, on_read, self);

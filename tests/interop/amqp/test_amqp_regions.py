@@ -310,12 +310,23 @@ class Offloaded(RegionsCase):
                       "managedLedgerOffloadDeletionLagMs=0", "retentionCheckIntervalInSeconds=1")
         super().setUpClass()
 
+    def admin(self, method, verb, *body):
+        return self.east.ask(method, f"persistent/public/default/amqp.{self.queue}/{verb}", *body)
+
+    def stats(self):
+        return self.admin("GET", "internalStats")
+
+    def offload(self, east, count):
+        """Offloads the queue's `count` messages, behind which it publishes one more."""
+        self.admin("PUT", "unload")
+        self.publish(east, numbered(1, count))
+        self.await_count(self.west, count + 1)
+        ledgers = [row["ledgerId"] for row in self.stats()["ledgers"]]
+        self.admin("PUT", "offload", {"ledgerId": ledgers[-1], "entryId": 0})
+        wait_until("only the store has the first ledger", lambda: not on_bookies(self.east.meta, ledgers[:1]))
+        self.admin("PUT", "unload")
+
     def test_markers_behind_offloaded_messages_are_not_counted(self):
-        topic = f"persistent/public/default/amqp.{self.queue}"
-
-        def stats():
-            return self.east.ask("GET", f"{topic}/internalStats")
-
         east = self.channel(self.east)
         east.declare(self.queue)
         east.declare_exchange(self.exchange, "x-delayed-message", {"x-delayed-type": "fanout"})
@@ -323,16 +334,29 @@ class Offloaded(RegionsCase):
         # With a delayed message each load counts from the start.
         self.publish(east, [b"late"], self.exchange, headers={"x-delay": 3600000})
         self.publish(east, numbered(100))
-        self.east.ask("PUT", f"{topic}/unload")
-        self.publish(east, [b"100"])
-        self.await_count(self.west, 101)
-        ledgers = [row["ledgerId"] for row in stats()["ledgers"]]
-        self.east.ask("PUT", f"{topic}/offload", {"ledgerId": ledgers[-1], "entryId": 0})
-        wait_until("only the store has the first ledger", lambda: not on_bookies(self.east.meta, ledgers[:1]))
-        self.east.ask("PUT", f"{topic}/unload")
-        entries = stats()["numberOfEntries"]
+        self.offload(east, 100)
+        entries = self.stats()["numberOfEntries"]
         self.publish(east, [b"101"])
-        wait_until("markers follow", lambda: stats()["numberOfEntries"] > entries + 2)
+        wait_until("markers follow", lambda: self.stats()["numberOfEntries"] > entries + 2)
         self.assertEqual(east.get(self.queue, no_ack=True).body, b"0")
         self.await_count(self.east, 101)
         self.assertEqual(self.bodies(self.east), numbered(101, 1))
+
+    def test_a_large_backlog_is_not_downloaded_for_its_count(self):
+        east = self.channel(self.east)
+        east.declare(self.queue)
+        self.publish(east, [body.ljust(80 << 10) for body in numbered(1000)])
+        self.offload(east, 1000)
+        self.assertIsNotNone(east.get(self.queue, no_ack=True))
+        self.await_count(self.west, 1000)
+        metric = "brk_ledgeroffloader_read_bytes_total"
+        before = self.east.metric(metric)
+        self.admin("POST", "subscription/amqp/resetcursor/0")
+        self.publish(east, [b"1001"])
+        ledger = self.stats()["ledgers"][-1]["ledgerId"]
+        wait_until("a new marker is acknowledged",
+                   lambda: f"..{ledger}:" in self.stats()["cursors"]["amqp"]["individuallyDeletedMessages"])
+        self.assertLess(self.east.metric(metric) - before, 32 << 20)
+        # The first message was consumed, and west's position may undo its return.
+        self.assertIn([body.rstrip() for body in self.bodies(self.east)], (numbered(1002), numbered(1001, 1)))
+        self.await_count(self.east, 0)
