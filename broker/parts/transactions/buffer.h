@@ -33,6 +33,7 @@ struct broker_txn {
     UT_hash_handle hh;
     enum broker_txn_state state;
     uint64_t first;  // ordinal of its first message; 0: none was stored
+    uint64_t last;   // ordinal of its last message
     uint64_t end;    // ordinal of its marker; 0: none was stored
     // Ordinal of its abort marker, if a late message has opened it again since a load; 0: none.
     uint64_t former_abort;

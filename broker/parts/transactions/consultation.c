@@ -39,13 +39,14 @@ static int64_t number_at(const json_t *numbers, size_t index) {
     return json_integer_value(json_array_get(numbers, index));
 }
 
-// A snapshot uses the ids of transactions again, but in ledgers with later dates.
+// A snapshot uses the ids of transactions again, and adds the next messages of a Kafka producer to
+// the one that it has open. Both happen in ledgers with later dates.
 static bool is_copy_of(const struct broker_txn_buffer *self, const struct broker_txn *txn,
                        uint64_t date_ms) {
     const struct managed_ledger *log = self->part.topic->log;
     if (!txn || !txn->first || txn->is_live) return false;
     return managed_ledger_date_of(
-               log, broker_position_of(managed_ledger_spans(log), txn->first).ledger) <= date_ms;
+               log, broker_position_of(managed_ledger_spans(log), txn->last).ledger) <= date_ms;
 }
 
 static bool copies_note(const struct broker_txn_buffer *self, const json_t *ids) {
@@ -78,7 +79,6 @@ static void consultation_end(struct broker_txn_consultation *self, bool is_answe
     broker_topic_drop(topic);
 }
 
-// 404: the other cluster has no such topic.
 static void on_answer(struct replication_web_request *request) {
     struct broker_txn_consultation *self =
         rt_container_of(request, struct broker_txn_consultation, request);
@@ -87,11 +87,13 @@ static void on_answer(struct replication_web_request *request) {
                          !broker_json_parse(rt_buf_bytes(&request->answer), &answer, NULL) &&
                          copies_note(self->buffer, json_object_get(answer, "transactions"));
     const json_t *next = json_object_get(answer, "next");
+    const bool lacks_topic =
+        broker_json_says_missing(request->status, rt_buf_bytes(&request->answer));
     rt_buf_fini(&request->answer);
     if (is_read && next)
         ask(self, number_at(next, 0), number_at(next, 1));
     else
-        consultation_end(self, is_read || request->status == 404);
+        consultation_end(self, is_read || lacks_topic);
     json_decref(answer);
 }
 

@@ -1,7 +1,9 @@
 """A transaction is open in a snapshot of the active cluster, and has been committed since."""
 
+import http.server
 import shutil
 import signal
+import threading
 import unittest
 
 import confluent_kafka
@@ -15,6 +17,16 @@ STANDBY = "namespaces/public/default/standby"
 PATIENCE_S = PATIENCE_MS / 1000
 
 
+class ProxyWithoutRoutes(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_error(404)
+        if "copiedTransactions" in self.path:
+            self.server.questions.release()
+
+    def log_message(self, *_):
+        pass
+
+
 class SnapshotTest(unittest.TestCase):
     def setUp(self):
         self.east, self.west = regions = [
@@ -25,11 +37,11 @@ class SnapshotTest(unittest.TestCase):
         self.east.ask("PUT", "persistent/public/default/t/subscription/s")
         self.east.ask("POST", f"{STANDBY}/enable?to=east")
         data = f"{self.east.folder.name}/data"
-        producer = self.begin("first", b"early")
+        self.first = self.begin("first", b"early")
         self.east.process.send_signal(signal.SIGSTOP)
         shutil.copytree(data, f"{data}.snapshot")
         self.east.process.send_signal(signal.SIGCONT)
-        producer.commit_transaction(PATIENCE_S)
+        self.first.commit_transaction(PATIENCE_S)
         self.begin("second", b"late").commit_transaction(PATIENCE_S)
         self.assertEqual(self.read(self.west, "t", 2), [b"early", b"late"])
         self.east.end(signal.SIGKILL)
@@ -86,3 +98,34 @@ class SnapshotTest(unittest.TestCase):
         self.assertEqual(self.read(self.east, "t", 1), [b"early"])
         self.producer("second")
         self.assertEqual(self.read(self.east, "t-unsent", 1), [b"plain"])
+
+    def test_message_that_joins_it_after_the_snapshot_is_not_committed(self):
+        self.west.end(signal.SIGTERM)
+        self.snapshot_goes_on()
+        self.first.begin_transaction()
+        self.first.produce("t", b"never committed")
+        self.assertEqual(self.first.flush(PATIENCE_S), 0)
+        producer = self.client(self.east).create_producer("t")
+        producer.send(b"plain")
+        producer.close()
+        self.east.end(signal.SIGKILL)
+        self.west.start()
+        self.west.ask("POST", f"{STANDBY}/promote")
+        self.east.start()
+        self.producer("first")
+        self.assertEqual(self.read(self.east, "t-unsent", 1), [b"plain"])
+
+    def test_404_of_a_proxy_is_no_answer(self):
+        proxy = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), ProxyWithoutRoutes))
+        proxy.questions = threading.Semaphore(0)
+        threading.Thread(target=proxy.serve_forever).start()
+        self.addCleanup(proxy.shutdown)
+        self.west.end(signal.SIGTERM)
+        self.snapshot_goes_on()
+        west = self.east.ask("GET", "clusters/west")
+        self.east.ask("POST", "clusters/west", west | {"serviceUrl": f"http://127.0.0.1:{proxy.server_port}"})
+        for _ in range(2):
+            self.assertTrue(proxy.questions.acquire(timeout=PATIENCE_S))
+        self.west.start()
+        self.east.ask("POST", "clusters/west", west)
+        self.assertEqual(self.read(self.east, "t", 1), [b"early"])
