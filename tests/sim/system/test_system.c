@@ -534,9 +534,10 @@ static void acks_before_move(const struct step *step) {
 Test(sim_system, a_move_of_a_bundle_excuses_only_acknowledgements_on_their_way) {
     static const struct act during = {.name = "acknowledge during a move", .run = acks_during_move};
     static const struct act before = {.name = "acknowledge before a move", .run = acks_before_move};
-    struct plan plan = {.seed = 1,
-                        .step_count = 2,
-                        .steps = {{act_find("publish"), .number = 1, .pause_ms = 100}, {&during}}};
+    struct plan plan = {
+        .seed = 1,
+        .step_count = 2,
+        .steps = {{act_find("publish"), .number = 1, .pause_ms = 100}, {.act = &during}}};
     const struct verdict verdict = plan_judge(&plan, 0, true);
     cr_expect_str_empty(verdict.rule, "%s: %s", verdict.rule, verdict.text);
     plan.steps[1].act = &before;
