@@ -185,7 +185,7 @@ static rt_err receive_raft(struct meta_replica *replica, uint64_t from, struct r
                                   &heard->payload, &arena, &message);
     if (!err && (message.from != from || message.to != replica->options.node_id)) err = RT_EPROTO;
     if (!err && message.kind == RAFT_HEARTBEAT) heartbeat_check(replica, &message);
-    if (!err && !replica_is_apart(replica)) {
+    if (!err && !replica_is_apart(replica) && !replica_progress_vetoes(replica, &message)) {
         struct raft_event event = {.kind = RAFT_RECEIVED, .message = &message};
         err = replica_step(replica, &event);
         if (err == RT_ECORRUPT)

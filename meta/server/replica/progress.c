@@ -16,10 +16,13 @@
 #include "runtime/digest/crc32c.h"
 
 enum { VERSION = 1, FILE_SIZE_MAX = 14 + 24 * RAFT_MEMBERS_MAX, SEND_MS = 200, SYNC_MS = 2000 };
+enum { CURRENT_MS = 10 * SEND_MS };
 
 struct peer_progress {
     uint64_t id;
-    struct raft_position applied;
+    struct raft_position applied;  // the latest that it has ever told
+    struct raft_position current;  // what it told last, which counts until `current_ns`
+    uint64_t current_ns;
 };
 
 struct replica_progress {
@@ -137,10 +140,16 @@ void replica_progress_note(struct meta_replica *replica, uint64_t id,
     struct replica_progress *progress = replica->progress;
     if (!replica->raft || !raft_config_is_member(raft_config(replica->raft), id)) return;
     struct peer_progress *peer = peer_find(progress, id);
-    if (peer ? raft_position_covers(peer->applied, applied) : progress->count == RAFT_MEMBERS_MAX)
-        return;
-    if (!peer) peer = &progress->peers[progress->count++];
-    *peer = (struct peer_progress){id, applied};
+    if (!peer && progress->count == RAFT_MEMBERS_MAX) return;
+    if (!peer) {
+        peer = &progress->peers[progress->count++];
+        *peer = (struct peer_progress){.id = id};
+        progress->is_changed = true;
+    }
+    peer->current = applied;
+    peer->current_ns = rt_loop_now(replica->loop) + CURRENT_MS * RT_NS_PER_MS;
+    if (raft_position_covers(peer->applied, applied)) return;
+    peer->applied = applied;
     progress->is_changed = true;
 }
 
@@ -151,6 +160,30 @@ static void removed_forget(struct replica_progress *progress, const struct raft_
         progress->peers[i] = progress->peers[--progress->count];
         progress->is_changed = true;
     }
+}
+
+// ELECTIONS. A log that lacks a committed entry can win only if a member has lost that entry
+// unnoticed. Only voters that run count as witnesses, since they can lead instead.
+
+static bool lacks_applied(const struct meta_replica *replica, struct raft_position last) {
+    const struct replica_progress *progress = replica->progress;
+    for (unsigned i = 0; i < progress->count; i++) {
+        const struct peer_progress *peer = &progress->peers[i];
+        if (rt_loop_now(replica->loop) < peer->current_ns &&
+            raft_config_is_voter(raft_config(replica->raft), peer->id) &&
+            !raft_position_covers(last, peer->current))
+            return true;
+    }
+    return false;
+}
+
+// A member that has the entry leaves the refusal to the Raft core.
+bool replica_progress_vetoes(const struct meta_replica *replica,
+                             const struct raft_message *message) {
+    bool asks = message->kind == RAFT_PRE_VOTE || message->kind == RAFT_VOTE;
+    bool replies = message->kind == RAFT_PRE_VOTE_REPLY || message->kind == RAFT_VOTE_REPLY;
+    if (!(asks || replies) || !lacks_applied(replica, replica_last_stored(replica))) return false;
+    return asks ? lacks_applied(replica, message->vote.last) : message->vote_reply.granted;
 }
 
 // FRAMES

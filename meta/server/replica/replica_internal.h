@@ -246,6 +246,9 @@ void replica_progress_close(struct replica_progress *progress, struct rt_task *c
 void replica_progress_read_now(struct meta_replica *replica);
 void replica_progress_greet(struct meta_replica *replica, uint64_t id);  // on a new connection
 void replica_progress_note(struct meta_replica *replica, uint64_t id, struct raft_position applied);
+// Whether the message would help to elect a log that lacks an entry which a peer has applied.
+bool replica_progress_vetoes(const struct meta_replica *replica,
+                             const struct raft_message *message);
 // The last entry of its log, or a later one that it is known to have lost.
 struct raft_position replica_last_stored(const struct meta_replica *replica);
 void replica_progress_tick(struct meta_replica *replica);

@@ -13,6 +13,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/queues.h"
+#include "tests/sim/system/standby/script.h"
 
 enum { SEEDS = 160, QUEUE_SEEDS = 70, KAFKA_SEEDS = 70, DAMAGE_SEEDS = 40, COVERING_SEEDS = 1000 };
 enum { DELETION_SEEDS = 4, THINNING_SEEDS = 12, RESTORE_SEEDS = 11 };
@@ -543,6 +544,18 @@ Test(sim_system, a_move_of_a_bundle_excuses_only_acknowledgements_on_their_way) 
     plan.steps[1].act = &before;
     const struct verdict loss = plan_judge(&plan, 0, true);
     cr_expect_str_eq(loss.rule, "acknowledgements last");
+}
+
+// The leader loses power and the end of its log, and returns together with a member that lags.
+Test(sim_system, no_metadata_server_is_elected_without_entries_that_a_running_one_has_applied) {
+    char text[] =
+        "seed 9000228:\n"
+        "  features: production's shape, authorization, schemas, a proxy, queues, split, expiry, "
+        "expired messages as dead letters\n"
+        "   1. east: publish with another schema (orders, number 851), wait 30 ms\n"
+        "   2. east: kill a metadata server (for 3000 ms, number 737), wait 100 ms\n"
+        "   3. east: damage a metadata server (for 100 ms, number 806)\n";
+    (void)text_judge(text);
 }
 
 Test(sim_system, a_planted_bug_is_found_and_shrunk_to_a_few_steps) {
