@@ -6,6 +6,7 @@
 
 enum {
     CLOCK_FIELD = 1003,
+    ESTIMATE_FIELD = 1005,
     SOURCE_TIME_FIELD = 1010,
     SOURCE_OFFSET_FIELD,
     TXN_LEAST_FIELD,
@@ -31,18 +32,24 @@ struct broker_original broker_original_read(struct rt_bytes metadata) {
     return original.cluster.data ? original : (struct broker_original){.offset = -1};
 }
 
-uint64_t broker_clock_label_read(const struct proto_pulsar_entry *entry) {
+static struct broker_version label_read(const struct proto_pulsar_entry *entry) {
     struct rt_reader r = rt_reader_over(entry->broker_metadata);
     struct proto_pb_item item;
     while (proto_pb_next_inline(&r, &item)) {
-        if (item.number == CLOCK_FIELD && item.wire == PROTO_PB_VARINT)
-            return item.value <= 2 * BROKER_ORIGINAL_NUMBER_MAX ? item.value : 0;
+        bool is_estimate = item.number == ESTIMATE_FIELD;
+        if ((item.number != CLOCK_FIELD && !is_estimate) || item.wire != PROTO_PB_VARINT) continue;
+        if (item.value > 2 * BROKER_ORIGINAL_NUMBER_MAX) break;
+        return (struct broker_version){.time_us = item.value, .is_estimate = is_estimate};
     }
-    return 0;
+    return (struct broker_version){0};
 }
 
-void broker_clock_label_write(uint64_t time_us, struct rt_writer *fields) {
-    form_write_number(fields, CLOCK_FIELD, time_us);
+uint64_t broker_clock_label_read(const struct proto_pulsar_entry *entry) {
+    return label_read(entry).time_us;
+}
+
+void broker_clock_label_write(uint64_t time_us, bool is_estimate, struct rt_writer *fields) {
+    form_write_number(fields, is_estimate ? ESTIMATE_FIELD : CLOCK_FIELD, time_us);
 }
 
 struct broker_version broker_version_of(const struct proto_pulsar_entry *entry,
@@ -50,7 +57,8 @@ struct broker_version broker_version_of(const struct proto_pulsar_entry *entry,
     const struct broker_original original = broker_original_read(entry->metadata);
     bool is_copy = original.cluster.data != NULL;
     uint32_t sum = rt_crc32c(0, is_copy ? original.cluster : local);
-    return (struct broker_version){.time_us =
-                                       is_copy ? original.time_us : broker_clock_label_read(entry),
-                                   .origin = 1 + sum % ((UINT32_C(1) << BROKER_ORIGIN_BITS) - 1)};
+    struct broker_version version =
+        is_copy ? (struct broker_version){.time_us = original.time_us} : label_read(entry);
+    version.origin = 1 + sum % ((UINT32_C(1) << BROKER_ORIGIN_BITS) - 1);
+    return version;
 }

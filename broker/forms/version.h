@@ -6,7 +6,8 @@
 // original. So all clusters order the values alike, in whichever order they get them.
 //
 //   broker entry metadata  1003  varint  the topic's clock, in microseconds
-//   metadata of a copy     1010  varint  the field 1003 of its original
+//                          1005  varint  instead, while that clock is unknown: an estimate
+//   metadata of a copy     1010  varint  the field 1003 or 1005 of its original
 //                          1011  varint  in a standby namespace: its first offset there, plus 1
 //                    1012, 1013  varint  there, too: the least and most bits of its transaction
 #ifndef GEMINGA_BROKER_FORMS_VERSION_H
@@ -22,6 +23,7 @@ enum { BROKER_ORIGIN_BITS = 22 };
 struct broker_version {
     uint64_t time_us;  // 0: its first broker gave it none
     uint32_t origin;   // a checksum of the name of its first cluster; not 0
+    bool is_estimate;  // the time may be too early; known only in its first cluster
 };
 
 // `local` is the name of the cluster that stores the entry.
@@ -36,7 +38,7 @@ static inline bool broker_versions_compete(struct broker_version a, struct broke
 // Whether a value replaces `held`, which lies before it in the log.
 static inline bool broker_version_replaces(struct broker_version later,
                                            struct broker_version held) {
-    if (!broker_versions_compete(later, held)) return true;
+    if (later.is_estimate || !broker_versions_compete(later, held)) return true;
     return later.time_us != held.time_us ? later.time_us > held.time_us
                                          : later.origin > held.origin;
 }
@@ -55,6 +57,6 @@ struct broker_original {
 struct broker_original broker_original_read(struct rt_bytes metadata);
 
 uint64_t broker_clock_label_read(const struct proto_pulsar_entry *entry);  // 0: it has none
-void broker_clock_label_write(uint64_t time_us, struct rt_writer *fields);
+void broker_clock_label_write(uint64_t time_us, bool is_estimate, struct rt_writer *fields);
 
 #endif

@@ -6,8 +6,8 @@
 #include "runtime/machine.h"
 
 enum {
-    // Producers wait this long for the last entry. Until it is read, their entries get no time, so
-    // the order of the log decides about their values.
+    // Producers wait this long for the last entry, also if the read fails. Then the wall clock
+    // gives an estimate, which is too early only if that clock is behind by more than this.
     PATIENCE_MS = 500,
     RETRY_MS = 1000,
     PASSED_MAX = 16  // markers without a time and lost entries, which the search passes
@@ -68,7 +68,7 @@ static void search_end(struct clock *self, uint64_t time_us) {
     rt_free(self->search);
     self->search = NULL;
     (void)clock_raise(self, time_us + 1);
-    self->label_us = time_us;
+    if (self->label_us < time_us) self->label_us = time_us;
     if (topic->state != BROKER_TOPIC_CLOSING) self->state = STATE_RUNNING;
     waiting_end(&self->patience);
     if (self->trims_when_set && topic->state == BROKER_TOPIC_READY) broker_topic_trim(topic);
@@ -92,10 +92,8 @@ static void on_read(struct managed_read *read, rt_err err) {
     bool is_read = !err && !broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts);
     uint64_t time_us = is_read ? broker_clock_label_read(&facts.parts) : 0;
     managed_read_fini(read);
-    if (err && !is_lost && search->clock->part.topic->state != BROKER_TOPIC_CLOSING) {
-        rt_timer_after(&search->retry, RETRY_MS * RT_NS_PER_MS);
-        return waiting_end(&search->clock->patience);
-    }
+    if (err && !is_lost && search->clock->part.topic->state != BROKER_TOPIC_CLOSING)
+        return rt_timer_after(&search->retry, RETRY_MS * RT_NS_PER_MS);
     // A log without any times takes one read.
     bool goes_on = !time_us && (!is_read || facts.is_marker) && ++search->passed < PASSED_MAX;
     if (!goes_on) return search_end(search->clock, time_us);
@@ -136,9 +134,10 @@ static void clock_labels(struct broker_part *part, struct broker_publish *publis
                          struct rt_writer *fields) {
     struct clock *self = clock_of(part);
     if (publish->facts->is_replicated) (void)clock_raise(self, self->original.time_us + 1);
-    if (self->state != STATE_RUNNING) return;
+    bool is_estimate = self->state != STATE_RUNNING;
+    if (is_estimate && publish->facts->is_marker) return;  // the next search passes it
     self->label_us = clock_raise(self, wall_us(self));
-    broker_clock_label_write(self->label_us, fields);
+    broker_clock_label_write(self->label_us, is_estimate, fields);
 }
 
 static void clock_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {

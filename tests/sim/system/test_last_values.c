@@ -1,8 +1,10 @@
 // Plans for the last values of keys that several regions write.
 #include <criterion/criterion.h>
+#include <string.h>
 
 #include "tests/sim/system/last_values.h"
 #include "tests/sim/system/oracle.h"
+#include "tests/sim/system/standby/script.h"
 
 enum { KEY_A, KEY_B };
 
@@ -66,4 +68,20 @@ Test(sim_system, a_later_value_wins_though_the_clock_of_its_region_is_a_minute_b
                                         write_in(EAST, KEY_B),
                                         {&sets_back, WEST, .pause_ms = 6000},
                                         write_in(WEST, KEY_B)}});
+}
+
+// A split unloads the topic before the bookie fails. Without the last step, west's value is newer.
+Test(sim_system, the_newest_value_wins_though_the_last_entry_could_not_be_read) {
+    char text[] =
+        "seed 9000224:\n"
+        "  features: bundle splits, compaction, replication\n"
+        "   1. east: write a last value (orders, number 117), wait 100 ms\n"
+        "   2. east: cut a broker from the metadata (for 100 ms, number 108)\n"
+        "   3. east: a bookie loses power (for 30000 ms, number 387), wait 3500 ms\n"
+        "   4. east: write a last value (orders, number 802), wait 1200 ms\n"
+        "   5. west: write a last value (orders, number 342), wait 1200 ms\n"
+        "   6. east: write a last value (orders, number 134)\n";
+    (void)text_judge(text);
+    *strstr(text, "   6.") = '\0';
+    (void)text_judge(text);
 }

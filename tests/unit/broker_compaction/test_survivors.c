@@ -112,7 +112,8 @@ Test(broker_survivors, the_hash_is_siphash) {
 }
 
 Test(broker_survivors, the_newest_version_survives_in_any_order_of_arrival) {
-    static const struct broker_version versions[] = {{10, 1}, {30, 2}, {20, 3}};
+    static const struct broker_version versions[] = {
+        {10, 1, false}, {30, 2, false}, {20, 3, false}};
     enum { KEYS = 50000, NEWEST = 1 };
     struct broker_survivors *survivors = broker_survivors_new(seed, 1 << 20);
     char text[32];

@@ -26,7 +26,7 @@ static struct proto_pulsar_entry copy_of(struct proto_pulsar_entry entry, struct
 CopyTest(an_entry_and_its_copy_have_the_same_version) {
     struct rt_buf label = {0};
     struct rt_writer w = rt_writer_into(&label);
-    broker_clock_label_write(300, &w);
+    broker_clock_label_write(300, false, &w);
     const struct proto_pulsar_entry first = {.broker_metadata = bytes_keep(&label)};
     const struct proto_pulsar_entry copy = {.metadata = ORIGINAL,
                                             .broker_metadata = TEXT("\xd8\x3e\x07")};
@@ -54,11 +54,26 @@ CopyTest(fields_that_are_cut_off_too_large_or_of_no_copy_count_as_absent) {
 }
 
 CopyTest(the_log_decides_within_a_cluster_and_without_a_time) {
-    const struct broker_version early = {1, 2}, late = {2, 1}, tied = {2, 2}, timeless = {0, 3};
+    const struct broker_version early = {1, 2, false}, late = {2, 1, false}, tied = {2, 2, false},
+                                timeless = {0, 3, false};
     cr_expect(broker_version_replaces(late, early) && !broker_version_replaces(early, late));
     cr_expect(broker_version_replaces(tied, late) && !broker_version_replaces(late, tied));
     cr_expect(broker_version_replaces(early, tied));
     cr_expect(broker_version_replaces(timeless, late) && broker_version_replaces(early, timeless));
+}
+
+CopyTest(an_estimate_replaces_what_its_log_had_and_competes_with_later_copies) {
+    struct rt_buf fields = {0};
+    struct rt_writer w = rt_writer_into(&fields);
+    broker_clock_label_write(300, true, &w);
+    struct proto_pulsar_entry entry = {.broker_metadata = bytes_keep(&fields)};
+    cr_expect(rt_bytes_equal(entry.broker_metadata, TEXT("\xe8\x3e\xac\x02")));
+    const struct broker_version estimate = broker_version_of(&entry, TEXT("east"));
+    const struct broker_version early = {299, 1, false}, late = {301, 1, false};
+    cr_expect(broker_version_replaces(estimate, late));
+    cr_expect(broker_version_replaces(late, estimate) && !broker_version_replaces(early, estimate));
+    entry.metadata = ORIGINAL;
+    cr_expect_not(broker_version_of(&entry, TEXT("west")).is_estimate);
 }
 
 CopyTest(a_stamp_says_that_its_marker_takes_no_offset) {

@@ -16,7 +16,8 @@ static uint64_t deletion_deadline_ms(const struct mqtt_retained_space *space,
 static struct broker_version version_of(const struct mqtt_retained_topic *topic) {
     if (!topic || !topic->value.origin) return (struct broker_version){0};
     return (struct broker_version){
-        topic->value.published_ms * US_PER_MS + topic->value.microseconds, topic->value.origin};
+        .time_us = topic->value.published_ms * US_PER_MS + topic->value.microseconds,
+        .origin = topic->value.origin};
 }
 
 // A will is as old as its connection, or else that of a region which returns would replace what the
@@ -39,6 +40,8 @@ static struct broker_version version_offered(const struct mqtt_offer *offer,
 static bool is_outdated(const struct mqtt_retained_topic *topic, const struct mqtt_offer *offer,
                         struct broker_version version) {
     const struct broker_version held = version_of(topic);
+    version.is_estimate &=
+        topic && topic->value.source == offer->source && !offer->message->will_since_ms;
     if (broker_versions_compete(version, held)) return !broker_version_replaces(version, held);
     if (!topic || topic->value.source == offer->source) return false;
     return held.time_us && version.time_us
