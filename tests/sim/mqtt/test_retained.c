@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/listeners/mqtt/core/placement.h"
+#include "broker/parts/parts.h"
 #include "broker/service/handles/message.h"
 #include "broker/storage/log/managed_stats.h"
 #include "client/replicated_entry.h"
@@ -93,12 +94,14 @@ Test(mqtt_retained, expired_ones_free_the_log_and_stay_away_after_a_replay) {
 // COPIES FROM OTHER CLUSTERS
 
 #define DATA_TOPIC "persistent://public/default/mqtt-partition-0"
+#define DATA_PATH "/admin/v2/persistent/public/default/mqtt-partition-0"
 
 enum { DAY_S = 24 * 3600 };
 
 struct copy {
     const char *cluster, *name, *text, *expiry_s;
     unsigned age_s;
+    bool is_original;  // stores the message as one of this cluster
     struct broker_topic *topic;
     struct broker_producer producer;
     struct broker_publish publish;
@@ -133,7 +136,8 @@ static void copy_publish(void *argument) {
     struct broker_entry_facts facts;
     cr_assert(!client_replicated_entry_make(&original, CLIENT_BY_POSITION, &made));
     rt_buf_append(&made.head, made.payload);
-    struct rt_slice entry = rt_slice_copy(pool, NULL, rt_buf_bytes(&made.head));
+    struct rt_slice entry = rt_slice_copy(
+        pool, NULL, self->is_original ? rt_slice_bytes(original.bytes) : rt_buf_bytes(&made.head));
     cr_assert(!broker_entry_facts(rt_slice_bytes(entry), &facts));
     self->producer = (struct broker_producer){.name = RT_BYTES_LITERAL("p"),
                                               .is_unnumbered = true,
@@ -197,5 +201,36 @@ Test(mqtt_retained, the_oldest_deletions_make_room_for_new_ones) {
     copy_store((struct copy){"north", "recent", "old", .age_s = 60});
     copy_store((struct copy){"north", "a", "back", .age_s = 2 * DAY_S});
     only_expect(device, "back");
+    scene_close();
+}
+
+static void replicator_announce(void *topic) {
+    broker_part_clock.arrives(topic, &(struct broker_producer){.is_replicator = true});
+}
+
+// The paused bookies delay the read of the last entry, so the value gets an estimated time.
+Test(mqtt_retained, an_estimate_replaces_what_its_log_had_and_wins_against_an_older_copy) {
+    scene_open(1, small);
+    struct device *device = scene_device("device", 0);
+    cr_assert(!scene_connect(device));
+    cr_assert_eq(scene_publish(device, "first", "", 1) & 0x80, 0);
+    cr_assert_eq(
+        cluster_admin(cluster_owner(DATA_TOPIC), "PUT", DATA_PATH "/subscription/keeper", NULL),
+        204);
+    copy_store((struct copy){"east", "t/0", .text = "ahead"});
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++)
+        rt_sim_clock_jump(cluster.brokers[i].sim_node, -600 * (int64_t)RT_NS_PER_S);
+    cr_assert_eq(cluster_admin(cluster_owner(DATA_TOPIC), "PUT", DATA_PATH "/unload", NULL), 204);
+    cluster_pass_ms(180000);  // the entry leaves the cache
+    struct broker_topic *topic = cluster_topic(cluster_owner(DATA_TOPIC), DATA_TOPIC);
+    for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_pause(cluster.world.bookies[i].sim_node);
+    cluster_run(topic->loop, replicator_announce, topic);
+    struct copy own = {"here", "t/0", "new", .is_original = true, .topic = topic};
+    cluster_run(topic->loop, copy_publish, &own);
+    cluster_pass_ms(1500);
+    for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_resume(cluster.world.bookies[i].sim_node);
+    cluster_await(&own.is_stored);
+    copy_store((struct copy){"north", "t/0", "old", .age_s = 60});
+    only_expect(device, "new");
     scene_close();
 }
