@@ -16,7 +16,7 @@
 #include "runtime/digest/crc32c.h"
 
 enum { VERSION = 1, FILE_SIZE_MAX = 14 + 24 * RAFT_MEMBERS_MAX, SEND_MS = 200, SYNC_MS = 2000 };
-enum { CURRENT_MS = 10 * SEND_MS };
+enum { CURRENT_MS = 10 * SEND_MS, PATIENCE_MS = 10000 };
 
 struct peer_progress {
     uint64_t id;
@@ -163,7 +163,8 @@ static void removed_forget(struct replica_progress *progress, const struct raft_
 }
 
 // ELECTIONS. A log that lacks a committed entry can win only if a member has lost that entry
-// unnoticed. Only voters that run count as witnesses, since they can lead instead.
+// unnoticed. Only voters that run count as witnesses, so stopping one that cannot lead ends the
+// wait for it.
 
 static bool lacks_applied(const struct meta_replica *replica, struct raft_position last) {
     const struct replica_progress *progress = replica->progress;
@@ -184,6 +185,13 @@ bool replica_progress_vetoes(const struct meta_replica *replica,
     bool replies = message->kind == RAFT_PRE_VOTE_REPLY || message->kind == RAFT_VOTE_REPLY;
     if (!(asks || replies) || !lacks_applied(replica, replica_last_stored(replica))) return false;
     return asks ? lacks_applied(replica, message->vote.last) : message->vote_reply.granted;
+}
+
+// A member that merely lags finds its leader sooner.
+static bool is_stalled(const struct meta_replica *replica, uint64_t now) {
+    uint64_t since = replica->leaderless_ns;
+    return replica->raft && since && now >= since + PATIENCE_MS * RT_NS_PER_MS &&
+           lacks_applied(replica, replica_last_stored(replica));
 }
 
 // FRAMES
@@ -223,6 +231,7 @@ void replica_progress_tick(struct meta_replica *replica) {
     const struct raft_position none = {0};
     uint64_t now = rt_loop_now(replica->loop);
     if (config) removed_forget(progress, config);
+    replica->awaits_longer_log = is_stalled(replica, now);
     file_write(progress, now);
     if (now < progress->send_ns) return;
     progress->send_ns = now + SEND_MS * RT_NS_PER_MS;

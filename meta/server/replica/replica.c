@@ -280,6 +280,9 @@ static const char *problem_of(const struct meta_replica *replica) {
         return "It is new or may have lost data, and takes no part until it has heard all other "
                "members or their leader.";
     if (replica->doubt.is_raised) return "It is new or has lost data, and is catching up.";
+    if (replica->awaits_longer_log)
+        return "It lacks changes that another member has applied, and waits for a leader that has "
+               "them.";
     if (replica_digests_differ(replica)) return "Its tree differs from that of another member.";
     return NULL;
 }

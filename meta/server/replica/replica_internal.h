@@ -104,6 +104,7 @@ struct meta_replica {
     bool had_identity, is_salvaging, has_reported_damage;
     bool expects_data;           // see meta_replica_expect_data()
     bool has_doubt_for_restart;  // on disk only, while a newcomer has applied no entry
+    bool awaits_longer_log;      // long without a leader, and lacks entries that a peer has applied
     struct replica_doubt doubt;
     struct replica_hearing hearing;
     struct replica_digests *digests;

@@ -525,6 +525,61 @@ Test(meta_replica_damage, member_whose_committed_entries_the_cluster_lacks_is_re
     stage_close(&stage);
 }
 
+static void peers_lose(struct stage_node *node) {
+    path_remove(node, "data/PEERS");
+}
+
+static void peers_and_log_end_lose(struct stage_node *node) {
+    peers_lose(node);
+    later_log_end_lose(node);
+}
+
+// Only node 2 has /b0 to /b9. Without its file PEERS, nothing reveals the older copies.
+static void two_set_back(struct stage *stage, void (*damage)(struct stage_node *)) {
+    open_with_data(stage, 3, 3);
+    for (uint64_t id = 1; id <= 3; id++) stage_crash(stage, id, RT_SIM_KILL);
+    for (uint64_t id = 1; id <= 3; id++) start_with(stage, id, all_save);
+    stage_lead(stage, 2);
+    stage_fill(&stage->nodes[1], "b", 10);
+    cr_assert(stage_snapshot(&stage->nodes[1]));
+    stage_pass(stage, 2000);
+    stage_fill(&stage->nodes[1], "c", 10);
+    for (uint64_t id = 1; id <= 3; id++) stage_crash(stage, id, RT_SIM_KILL);
+    for (uint64_t id = 1; id <= 3; id++) start_with(stage, id, id == 2 ? damage : all_set_back);
+}
+
+Test(meta_replica_damage, members_with_an_unnoticed_loss_elect_the_one_that_has_applied_more) {
+    static struct stage stage;
+    two_set_back(&stage, peers_lose);
+    check_all_repaired(&stage, "unnoticed");
+    stage_close(&stage);
+}
+
+Test(meta_replica_damage, members_report_that_they_wait_for_one_that_cannot_lead_until_it_stops) {
+    static struct stage stage;
+    two_set_back(&stage, peers_and_log_end_lose);
+    stage_pass(&stage, 2 * LONG_MS);
+    for (unsigned i = 0; i < 3; i++) cr_assert_eq(stage_status(&stage.nodes[i]).raft.leader, 0);
+    for (unsigned i = 0; i < 3; i++) cr_assert_not_null(stage_status(&stage.nodes[i]).problem);
+    stage_crash(&stage, 2, RT_SIM_KILL);
+    stage_fill(stage_node(&stage, stage_leader(&stage)), "b", 10);
+    start_with(&stage, 2, all_lose);
+    check_all_repaired(&stage, "given up");
+    stage_close(&stage);
+}
+
+Test(meta_replica_damage, members_lack_entries_that_a_damaged_one_keeps_when_it_goes_on_alone) {
+    static struct stage stage;
+    two_set_back(&stage, peers_and_log_end_lose);
+    stage_pass(&stage, LONG_MS);
+    for (uint64_t id = 1; id <= 3; id++) stage_crash(&stage, id, RT_SIM_KILL);
+    stage.nodes[1].options.member_count = 0;
+    stage.nodes[1].options.is_left_alone = true;
+    start_with(&stage, 2, salvage_ask);
+    check_repaired(&stage, 2, "alone");
+    stage_close(&stage);
+}
+
 // A SINGLE SERVER
 
 static struct stage_node *single_damaged(struct stage *stage, void (*damage)(struct stage_node *),
