@@ -24,6 +24,7 @@ CONFIG = ("brokerDeduplicationEnabled=true", "defaultRetentionTimeInMinutes=-1",
           "managedLedgerMaxEntriesPerLedger=500", "managedLedgerMinLedgerRolloverTimeMinutes=0")
 PATIENCE_MS = 120000
 PAUSE_S = 0.02
+PENDING_MAX = 1000000  # with its default, the client refuses messages after 20 s without a connection
 
 
 class Publisher(threading.Thread):
@@ -33,7 +34,8 @@ class Publisher(threading.Thread):
         super().__init__(daemon=True)
         self.region, self.ends, self.sent = region, False, 0
         self.client = pulsar.Client(region.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
-        self.producers = [self.client.create_producer(topic, send_timeout_millis=0) for topic in topics]
+        self.producers = [self.client.create_producer(topic, send_timeout_millis=0, max_pending_messages=PENDING_MAX)
+                          for topic in topics]
         self.publish()  # with a receipt before the first kill, or the client numbers messages anew
         for producer in self.producers:
             producer.flush()
