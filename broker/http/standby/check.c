@@ -10,6 +10,7 @@
 #include "broker/http/call/bundle_calls.h"
 #include "broker/http/standby/job.h"
 #include "broker/http/topics/topic_call.h"
+#include "broker/parts/offsets/equal.h"
 #include "broker/parts/queues/halves/halves.h"
 #include "broker/parts/queues/scheduled/scheduled.h"
 #include "broker/parts/standby/standby.h"
@@ -26,6 +27,7 @@ static const struct check {
     bool
         wants_no_halves;  // open half messages and delayed ones do not survive a change of the mode
     bool wants_no_lack;
+    bool passes_floors;   // of a restore, before the mode is on
     bool wants_no_doubt;  // of the cluster's role
     // Also before positions are handed over: a subscription without its settings takes no retries.
     bool wants_definitions;
@@ -36,8 +38,8 @@ static const struct check {
     {"near", .of_topic = BROKER_STANDBY_NEAR, .wants_no_lack = true, .wants_definitions = true},
     {"connected", .of_topic = BROKER_STANDBY_CONNECTED},
     {"sent", .of_topic = BROKER_STANDBY_SENT, .wants_no_lack = true, .wants_definitions = true},
-    {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true},
-    {"fed", .of_topic = BROKER_STANDBY_FED},
+    {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true, .passes_floors = true},
+    {"fed", .of_topic = BROKER_STANDBY_FED, .passes_floors = true},
     {"settled", .of_topic = BROKER_STANDBY_SETTLED, .wants_no_lack = true,
      .wants_definitions = true},
     {"ends", .lists_ends = true},
@@ -108,10 +110,13 @@ static void each_check(struct topic_call *call) {
     }
     if (self->check->tells_subscriptions) {
         objection_note(self, topic->full, broker_standby_tell_subscriptions(topic));
+        objection_note(self, topic->full, broker_offsets_tell_floor(topic));
         return topic_next(call);
     }
     if (self->check->wants_no_doubt && topic->settings.standby == BROKER_STANDBY_ASKS)
         objection_note(self, topic->full, "its broker still doubts its role");
+    if (self->check->passes_floors)
+        objection_note(self, topic->full, broker_offsets_pass_floor(topic));
     if (self->check->wants_no_lack) objection_note(self, topic->full, broker_standby_lack(topic));
     objection_note(self, topic->full, broker_standby_objection(topic, self->check->of_topic));
     transaction_note(self, topic);

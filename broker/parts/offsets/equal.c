@@ -1,5 +1,7 @@
 // Equal offsets in both clusters of a standby namespace. This feature is asked just before the one
 // that stamps entries, and moves the next offset forward, never back. See README.md.
+#include "broker/parts/offsets/equal.h"
+
 #include <inttypes.h>
 
 #include "broker/forms/version.h"
@@ -8,11 +10,15 @@
 #include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/offsets/leap.h"
 #include "broker/parts/offsets/state.h"
+#include "broker/parts/replication/settling.h"
+#include "broker/storage/backup/restored.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/marker_entry.h"
 #include "broker/topic/standby_record.h"
 #include "proto/decimal.h"
 #include "runtime/log.h"
+
+#define END_ON_ITS_WAY "the end of its offsets is on its way"
 
 // More than the copies that are on their way, once there is no backlog.
 enum { REQUEST_LEAP = 1 << 20 };
@@ -31,6 +37,8 @@ struct equal_offsets {
     struct broker_producer producer;  // of the request; the topic does not know it
     struct broker_publish request;
     bool is_requesting;
+    uint64_t request_ordinal;  // of the last request that was stored
+    uint64_t told_epoch;       // in which a request has told the end behind a floor; 0: none
 };
 
 static struct equal_offsets *equal_of(const struct broker_part *part) {
@@ -86,7 +94,12 @@ static void promotion_leap(struct equal_offsets *self, struct broker_offsets *of
 static void on_requested(struct broker_publish *publish, rt_err err) {
     struct equal_offsets *self = rt_container_of(publish, struct equal_offsets, request);
     self->is_requesting = self->producer.is_stopped = false;
-    if (err) self->requested = 0;
+    if (err) {
+        self->requested = 0;
+        self->told_epoch = 0;
+    } else {
+        self->request_ordinal = publish->add.ordinal;
+    }
     broker_topic_drop(self->part.topic);
 }
 
@@ -154,7 +167,7 @@ static const char *equal_drains(struct broker_part *part) {
         return NULL;
     const int64_t end = broker_leap_end(self->part.topic, self->epoch, offsets->next);
     if (self->requested != end) request_write(self, end);
-    return self->is_requesting ? "the end of its offsets is on its way" : NULL;
+    return self->is_requesting ? END_ON_ITS_WAY : NULL;
 }
 
 // PUBLISHING
@@ -219,17 +232,24 @@ static struct equal_offsets *equal_add(struct broker_topic *topic) {
     return self;
 }
 
+static struct equal_offsets *equal_require(struct broker_topic *topic) {
+    struct broker_part *part = broker_part_of(topic, &broker_part_equal_offsets);
+    return part ? equal_of(part) : equal_add(topic);
+}
+
+static bool is_exempt(const struct broker_topic *topic) {
+    return broker_standby_exempts(&topic->name) || broker_topic_is_internal(&topic->name);
+}
+
 static bool may_leap(const struct broker_topic *topic) {
-    return broker_leap_epoch(topic) && !broker_standby_exempts(&topic->name) &&
-           !broker_topic_is_internal(&topic->name);
+    return broker_leap_epoch(topic) && !is_exempt(topic);
 }
 
 static void equal_configure(struct broker_topic *topic) {
     if (!topic->log || managed_ledger_is_shadow(topic->log) ||
         (!topic->settings.standby && !may_leap(topic)))
         return;
-    struct broker_part *part = broker_part_of(topic, &broker_part_equal_offsets);
-    struct equal_offsets *self = part ? equal_of(part) : equal_add(topic);
+    struct equal_offsets *self = equal_require(topic);
     if (topic->settings.standby == BROKER_STANDBY_ACTIVE) self->requested = 0;
     if (topic->settings.standby == BROKER_STANDBY_FOLLOWS && broker_leap_floor_is_ahead(topic) &&
         !broker_leap_drops_floor(topic))
@@ -254,3 +274,38 @@ const struct broker_part_kind broker_part_equal_offsets = {
     .labels = equal_labels,
     .stored = equal_stored,
 };
+
+// WHEN THE MODE BEGINS after a restore, no promotion or switch has passed the lost offsets.
+
+// Returns NULL unless the topic has offsets and a floor, and can store a marker.
+static const struct broker_offsets *offsets_with_floor(const struct broker_topic *topic) {
+    const struct broker_offsets *offsets = broker_offsets_of(topic);
+    if (!offsets || !offsets->is_known || !offsets->floor || is_exempt(topic) ||
+        managed_ledger_is_shadow(topic->log) || managed_ledger_is_terminated(topic->log))
+        return NULL;
+    return offsets;
+}
+
+const char *broker_offsets_pass_floor(struct broker_topic *topic) {
+    const struct broker_offsets *offsets = offsets_with_floor(topic);
+    if (!offsets || !broker_leap_owes_floor(topic, offsets)) return NULL;
+    request_write(equal_require(topic), 0);
+    return "its offsets have not yet passed those that a restore has lost";
+}
+
+const char *broker_offsets_tell_floor(struct broker_topic *topic) {
+    const struct broker_offsets *offsets = offsets_with_floor(topic);
+    const struct broker_standby *record = broker_topic_standby(topic);
+    if (!offsets || !broker_leap_mode_is_on(topic) || offsets->next < offsets->floor) return NULL;
+    struct equal_offsets *self = equal_require(topic);
+    if (!self->is_requesting && self->told_epoch != record->epoch) {
+        self->told_epoch = record->epoch;
+        // With the marker a standby takes the epoch, so it has to include a leap that is due.
+        request_write(self, topic->settings.standby == BROKER_STANDBY_ACTIVE
+                                ? broker_leap_end(topic, self->epoch, offsets->next)
+                                : offsets->next);
+    }
+    return self->is_requesting || replication_last_sent(topic) < self->request_ordinal
+               ? END_ON_ITS_WAY
+               : NULL;
+}

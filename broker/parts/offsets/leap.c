@@ -14,6 +14,12 @@ enum { UNSAVED_OFFSETS = 1 << 24 };  // from a leap until its epoch is stored
 // More than the unsent tail of a partition can have.
 #define TAIL_LEAP (INT64_C(1) << 32)
 
+bool broker_leap_mode_is_on(const struct broker_topic *topic) {
+    const struct broker_standby *record =
+        topic->settings.standby ? broker_topic_standby(topic) : NULL;
+    return record && record->active[0];
+}
+
 uint64_t broker_leap_epoch(const struct broker_topic *topic) {
     const struct broker_standby *record = broker_topic_standby(topic);
     return record ? record->leap_epoch : 0;
@@ -44,20 +50,24 @@ int64_t broker_leap_floor(const struct broker_topic *topic) {
                : 0;
 }
 
+bool broker_leap_owes_floor(const struct broker_topic *topic,
+                            const struct broker_offsets *offsets) {
+    return offsets->segments.end.offset < offsets->floor && !broker_leap_mode_is_on(topic);
+}
+
 // The floor of a restore has a margin, which soon after a promotion reaches into the offsets of
 // future epochs. Before the first promotion that takes a backup that is 48 days old.
 bool broker_leap_floor_is_ahead(const struct broker_topic *topic) {
-    const struct broker_standby *record =
-        topic->settings.standby ? broker_topic_standby(topic) : NULL;
     const int64_t floor = broker_leap_floor(topic);
-    if (!record || !floor) return false;
+    if (!floor || !broker_leap_mode_is_on(topic)) return false;
+    const struct broker_standby *record = broker_topic_standby(topic);
     const int64_t age_ms = (int64_t)broker_stats_now_ms(topic->topics) - record->origin_ms;
     return (floor - EPOCH_BASE) / OFFSETS_PER_TICK > age_ms / BROKER_STANDBY_TICK_MS;
 }
 
 // The promotion or switch since the restore has passed the lost offsets without the floor. Before
-// the first promotion only a standby stores an epoch. A cluster that was restored before the mode
-// began, and has been active since, needs its floor.
+// the first promotion only a standby stores an epoch. A topic that was restored before the mode
+// began has passed its floor then (equal.h), or still needs it because it had no offsets.
 bool broker_leap_drops_floor(const struct broker_topic *topic) {
     return broker_leap_floor_is_ahead(topic) &&
            (broker_leap_epoch(topic) || managed_ledger_property(topic->log, BROKER_LEAP_KEY).size);

@@ -7,16 +7,19 @@
 
 #include "broker/topic/topic.h"
 
-// The topic's property with the last leap epoch that its offsets take into account.
-#define BROKER_LEAP_KEY "geminga.offsetsEpoch"
+struct broker_offsets;
 
-uint64_t broker_leap_epoch(const struct broker_topic *topic);  // 0: there was no promotion
+bool broker_leap_mode_is_on(const struct broker_topic *topic);  // false while it is being turned on
+uint64_t broker_leap_epoch(const struct broker_topic *topic);   // 0: there was no promotion
 // Returns `next` behind the leap that is due, if there is one. `epoch` is the last leap epoch that
 // the offsets of the topic take into account.
 int64_t broker_leap_end(const struct broker_topic *topic, uint64_t epoch, int64_t next);
 
 // Returns the lowest offset of a new message after a restore; 0: there was none.
 int64_t broker_leap_floor(const struct broker_topic *topic);
+// Whether the end is below that floor, and the mode is not on: any entry then takes an offset
+// there.
+bool broker_leap_owes_floor(const struct broker_topic *topic, const struct broker_offsets *offsets);
 // Whether that floor lies among the offsets of future epochs, so that no promotion would pass it.
 bool broker_leap_floor_is_ahead(const struct broker_topic *topic);
 // Whether it is ahead, and the topic can do without it.

@@ -456,8 +456,9 @@ static void offsets_stamp(struct broker_part *part, struct broker_publish *publi
     struct publish_note *note = broker_publish_note(part, publish);
     if (!self->is_known) return;
     if (!self->windows[!self->window].count) self->window = !self->window;
-    *note = (struct publish_note){timestamp_bound_of(publish), (uint8_t)self->window, true,
-                                  takes_none(publish)};
+    *note =
+        (struct publish_note){timestamp_bound_of(publish), (uint8_t)self->window, true,
+                              takes_none(publish) && !broker_leap_owes_floor(part->topic, self)};
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;

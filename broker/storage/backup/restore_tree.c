@@ -19,7 +19,6 @@ enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
 #define OFFLOAD_FOLDERS "/admin/offload-folders"
 #define TOPICS_ROOT "/managed-ledgers"
 #define OFFSETS_PROPERTY "geminga.offsets"  // "LEDGER:ENTRY,END_OFFSET,…"
-#define EPOCH_PROPERTY "geminga.offsetsEpoch"
 #define TRANSACTION_LOGS TOPICS_ROOT "/pulsar/system/persistent/__transaction_log_"
 #define TRANSACTIONS_PROPERTY "max_local_txn_id"
 
@@ -236,7 +235,7 @@ static int64_t number_of(struct tree *self, const struct proto_ml_info *info, co
 
 // The epoch 0 only says that the topic can do without the floor of an earlier restore.
 static bool drops_floor(const struct proto_ml_property *property) {
-    return rt_bytes_equal(property->key, RT_BYTES_LITERAL(EPOCH_PROPERTY)) &&
+    return rt_bytes_equal(property->key, RT_BYTES_LITERAL(BROKER_LEAP_KEY)) &&
            rt_bytes_equal(property->value, RT_BYTES_LITERAL("0"));
 }
 

@@ -14,6 +14,8 @@
 #define BACKUP_RESTORED_PATH "/admin/restore"
 // A property of restored topics: no new message gets an offset below this decimal number.
 #define BACKUP_OFFSET_FLOOR "geminga.offsetFloor"
+// The topic's property with the last leap epoch that its offsets take into account.
+#define BROKER_LEAP_KEY "geminga.offsetsEpoch"
 
 struct backup_restored {
     const char *from;          // the URL of the place

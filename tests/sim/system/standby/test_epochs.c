@@ -285,9 +285,15 @@ Test(sim_system, epochs_of_a_first_promotion_have_higher_offsets_than_a_restored
     script_check(first_promotion_after_a_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
 }
 
+static int64_t end_of(unsigned region) {
+    return offsets_end(&(struct channel){.process = &(struct kafka_process){.region = region}});
+}
+
+static int64_t lost_end;
+
 // Only the floor passes the offset of the lost record. Any marker would move east to the floor
 // before the mode is on, so the topic has no subscriptions, and is empty in west.
-static void mode_begins_after_a_restore(void) {
+static void restore_without_the_mode(void) {
     for (unsigned i = 0; i < 4; i++)
         rest_insist(i % 2, "DELETE", NULL, SUBSCRIPTION_PATH "?force=true", "orders",
                     i / 2 ? "billing" : "eu-billing");
@@ -297,13 +303,22 @@ static void mode_begins_after_a_restore(void) {
     CHECK(backup_take(EAST));
     regions_separate(true);
     record_publish(EAST);
+    lost_end = end_of(EAST);
     backup_start(EAST);
     regions_separate(false);
     adopt(EAST);
-    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/enable?to=east") == 200);
+}
+
+static void mode_begin(unsigned active) {
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/enable?to=%s", region_names[active]) == 200);
+    CHECK(!rest_json("unprotected", NULL));
+}
+
+static void mode_begins_after_a_restore(void) {
+    restore_without_the_mode();
+    mode_begin(EAST);
     record_publish(EAST);
-    CHECK(offsets_end(&(struct channel){.process = &(struct kafka_process){.region = EAST}}) >
-          INT64_C(1) << 42);
+    CHECK(end_of(EAST) > INT64_C(1) << 42);
 }
 
 Test(sim_system, epochs_leave_the_floor_to_a_cluster_that_was_no_standby_since_its_restore) {
@@ -322,6 +337,51 @@ static void mode_begins_after_a_second_restore(void) {
 
 Test(sim_system, epochs_leave_the_floor_to_a_cluster_that_was_a_standby_before_its_restore) {
     script_check(mode_begins_after_a_second_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
+}
+
+static unsigned next_active;
+
+static void mode_begins_after_a_promotion_and_a_restore(void) {
+    standby_note_attempt(WEST);
+    promote(WEST);
+    record_publish(WEST);
+    switch_to(EAST);
+    restore_without_the_mode();
+    log_await(DIFFERENCE);
+    mode_begin(next_active);
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", "orders");
+    record_publish(next_active);
+    CHECK(end_of(next_active) > lost_end + 1000 && !log_has_awaited());
+}
+
+Test(sim_system, epochs_of_an_earlier_promotion_leave_the_floor_to_the_next_active_cluster) {
+    next_active = EAST;
+    script_check(mode_begins_after_a_promotion_and_a_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
+    script_check(mode_begins_after_a_promotion_and_a_restore, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
+Test(sim_system, epochs_of_an_earlier_promotion_leave_the_floor_to_the_next_standby) {
+    next_active = WEST;
+    script_check(mode_begins_after_a_promotion_and_a_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
+    script_check(mode_begins_after_a_promotion_and_a_restore, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
+static void first_record_of_the_mode_is_unsent(void) {
+    restore_without_the_mode();
+    if (!is_empty) record_publish(EAST);
+    mode_begin(EAST);
+    regions_separate(true);
+    record_publish(EAST);
+    const int64_t unsent_end = end_of(EAST);
+    promote(WEST);
+    record_publish(WEST);
+    CHECK(end_of(WEST) > unsent_end);
+}
+
+Test(sim_system, epochs_of_a_first_promotion_pass_a_floor_from_before_the_mode) {
+    script_check(first_record_of_the_mode_is_unsent, WITH_OLD_BACKUPS, WITH(KAFKA));
+    is_empty = true;
+    script_check(first_record_of_the_mode_is_unsent, WITH_OLD_BACKUPS, WITH(KAFKA));
 }
 
 static void end_reach(unsigned region) {
