@@ -64,8 +64,14 @@ static bool will_is_valid(struct rt_bytes will) {
     return mqtt_message_decode(will, &message) && proto_mqtt_name_is_valid(message.topic);
 }
 
+static void mark_ids_earlier(struct mqtt_received_ids *received) {
+    for (uint32_t i = 0; received && i < received->count; i++)
+        received->ids[i] &= ~((uint64_t)MQTT_DIGEST_CURRENT << 16);
+}
+
 static void apply_connect(struct record *record) {
     struct mqtt_session *session = record->session;
+    const struct mqtt_connection_id former = session->connection;
     session->connection.front = rt_read_be64(&record->r);
     session->connection.number = rt_read_varint(&record->r);
     session->connected_ms = rt_read_varint(&record->r);
@@ -76,6 +82,8 @@ static void apply_connect(struct record *record) {
     struct rt_bytes will = broker_sized_read(&record->r);
     uint32_t will_delay_s = will.size ? read_number(record, UINT32_MAX) : 0;
     if (!require(record, !will.size || will_is_valid(will))) return;
+    if (former.front != session->connection.front || former.number != session->connection.number)
+        mark_ids_earlier(session->received);
     mqtt_session_set_roles(session, role, role_list);
     mqtt_session_set_will(session, will, will_delay_s);
     mqtt_session_set_connected(session, true);

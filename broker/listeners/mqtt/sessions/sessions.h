@@ -78,6 +78,7 @@ struct mqtt_will {
 // A received id is the packet id of a device's message of QoS 2 whose PUBREL has not come. In a
 // standby namespace a digest of the message, which is not 0, stands above its 16 bits.
 #define MQTT_RECEIVED_ID_MAX ((UINT64_C(1) << 48) - 1)
+enum { MQTT_DIGEST_CURRENT = 1 };  // this bit: the message came on the session's latest connection
 struct mqtt_received_ids {
     uint32_t count, capacity;
     uint64_t ids[];  // by their packet ids

@@ -138,7 +138,6 @@ struct mqtt_attachment {
     uint32_t acknowledgements;     // that are not confirmed yet
     struct mqtt_publish intents;   // of the session's earlier connections
     bool awaits_intents;
-    bool has_earlier_ids;  // its session had received ids when it attached
     bool is_subscribing;
     bool may_connect;          // it was checked since the last change of patterns or grants
     bool awaits_rules;         // a message cannot be judged, so nothing is sent

@@ -22,10 +22,6 @@ struct request {
     uint8_t message[];  // of a PUBLISH that is held
 };
 
-static bool is_first_attempt(const struct mqtt_request *event) {
-    return event->is_first_attempt && !event->is_repeated;
-}
-
 static struct request *request_new(struct mqtt_attachment *conn, const struct mqtt_request *event,
                                    size_t message_size) {
     struct request *request = rt_alloc(sizeof(*request) + message_size);
@@ -34,7 +30,7 @@ static struct request *request_new(struct mqtt_attachment *conn, const struct mq
                                 .type = event->type,
                                 .packet_id = event->packet_id,
                                 .message_size = (uint32_t)message_size,
-                                .is_first_attempt = is_first_attempt(event)};
+                                .is_first_attempt = event->is_first_attempt};
     mqtt_usage_add(&conn->served->requests, sizeof(*request) + message_size);
     return request;
 }
@@ -70,7 +66,8 @@ static void first_copy_published(struct mqtt_publish *publish, uint8_t code) {
 }
 
 static uint32_t digest_of(const struct mqtt_message *message) {
-    return rt_crc32c(rt_crc32c(0, message->topic), message->payload) | 1;
+    const uint32_t checksum = rt_crc32c(rt_crc32c(0, message->topic), message->payload);
+    return (uint32_t)mqtt_greater(checksum, 2) | MQTT_DIGEST_CURRENT;  // not 0 without that bit
 }
 
 static uint64_t received_id_of(const struct request *request, const struct mqtt_message *message) {
@@ -82,9 +79,10 @@ static uint64_t received_id_of(const struct request *request, const struct mqtt_
 // other one may have got the PUBREL for an id from an earlier connection.
 static void stale_id_remove(struct mqtt_attachment *conn, const struct mqtt_message *message,
                             uint16_t packet_id, bool is_first) {
-    if (message->qos != 2 || !conn->has_earlier_ids) return;
+    if (message->qos != 2) return;
     const uint32_t held = mqtt_session_received_digest(conn->session, packet_id);
-    if (held && (is_first || held != digest_of(message)))
+    if (!held || held & MQTT_DIGEST_CURRENT) return;
+    if (is_first || (held | MQTT_DIGEST_CURRENT) != digest_of(message))
         mqtt_record_remove_id(&conn->engine->sessions, conn->session, packet_id);
 }
 
@@ -256,7 +254,7 @@ static void add_publish(struct mqtt_attachment *conn, const struct mqtt_request 
     conn->served->traffic.received_bytes += event->message.payload.size;
     const bool is_next =
         rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_room(conn);
-    if (is_next) stale_id_remove(conn, &event->message, event->packet_id, is_first_attempt(event));
+    if (is_next) stale_id_remove(conn, &event->message, event->packet_id, event->is_first_attempt);
     const uint8_t refusal =
         is_next ? permission_refusal(conn, &event->message, event->packet_id) : 0;
     if (is_next && (refusal || use_retained_allowance(conn, &event->message, event->packet_id))) {
@@ -367,7 +365,6 @@ static void intents_ended(struct mqtt_publish *publish, uint8_t code) {
 }
 
 void mqtt_pipeline_open(struct mqtt_attachment *conn) {
-    conn->has_earlier_ids = conn->session->received != NULL;
     conn->awaits_intents = mqtt_publish_await_intents(
         conn->served->publisher, mqtt_session_client(conn->session), &conn->intents, intents_ended);
 }

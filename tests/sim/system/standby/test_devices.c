@@ -247,6 +247,54 @@ Test(sim_system, devices_repeat_a_message_of_qos_2_without_a_duplicate) {
     script_check(rover_repeats, WITH_DEVICES, 0);
 }
 
+static void on_reading_due(struct rt_task *task) {
+    (void)task;
+    device_send(rover.connection, reading_of("1", false));
+}
+
+// The second broker gets all shards, and dies before it has read the PUBLISH. So the front of the
+// first one repeats that.
+static void rover_reports_across_a_crash(unsigned region) {
+    struct rt_sim_node *front = region_broker(region, 0), *owner = region_broker(region, 1);
+    static struct rt_task task;
+    rt_sim_crash(front, RT_SIM_KILL);
+    time_pass(SECONDS(2 * RECOVERY_S));
+    rt_sim_start(front);
+    time_pass(SECONDS(10));
+    rover_visit(region, (struct proto_mqtt_packet){.id = 0});
+    device_subscribe(&rover, "readings", 2);
+    time_pass(SECONDS(3));
+    receptions = 0;
+    rt_sim_pause(owner);
+    rt_task_init(&task, on_reading_due, "test.reading");
+    rt_post(rover.loop, &task);
+    time_pass(SECONDS(1));
+    CHECK(!receptions);
+    rt_sim_crash(owner, RT_SIM_KILL);
+    rt_sim_start(owner);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(rover.is_connected);
+    CHECK(receptions == 1);
+    rt_post(rover.loop, &task);  // on the same connection it is a copy
+    time_pass(SECONDS(3));
+    CHECK(rover.is_connected && receptions == 1);
+}
+
+static void rover_reads_the_same(void) {
+    rover_start();
+    regions_separate(true);
+    promote_alone(WEST);
+    for (unsigned region = EAST; region <= WEST; region++) {
+        CHECK(rover_reports(region, reading_of("1", false)) == 1);
+        rover_visit(!region, release);
+        rover_reports_across_a_crash(region);
+    }
+}
+
+Test(sim_system, devices_lose_no_equal_message_that_their_front_repeats) {
+    script_check(rover_reads_the_same, WITH_DEVICES, WITH(TWO_BROKERS));
+}
+
 // A DEVICE THAT MAY HAVE MISSED A CONNACK
 
 // The broker cannot tell a device that stays silent from one that has not got the answer.
