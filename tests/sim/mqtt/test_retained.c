@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/listeners/mqtt/core/placement.h"
+#include "broker/listeners/mqtt/feed/feed.h"
 #include "broker/parts/parts.h"
 #include "broker/service/handles/message.h"
 #include "broker/storage/log/managed_stats.h"
@@ -232,5 +233,47 @@ Test(mqtt_retained, an_estimate_replaces_what_its_log_had_and_wins_against_an_ol
     cluster_await(&own.is_stored);
     copy_store((struct copy){"north", "t/0", "old", .age_s = 60});
     only_expect(device, "new");
+    scene_close();
+}
+
+Test(mqtt_retained, a_scan_learns_of_a_new_partition_once) {
+    struct rt_buf positions = {0};
+    for (uint32_t index = 0; index < 2; index++) {
+        const struct mqtt_position first = {5, 7, index};
+        const struct mqtt_position before[] = {{5, 6, UINT32_MAX}, {5, 7, 0}};
+        mqtt_positions_extend(&positions, index, first);
+        const size_t size = positions.size;
+        mqtt_positions_extend(&positions, index, (struct mqtt_position){6, 0, 0});
+        cr_expect_eq(positions.size, size);
+        cr_expect(mqtt_positions_precede(rt_buf_bytes(&positions), index, first));
+        cr_expect_not(mqtt_positions_precede(rt_buf_bytes(&positions), index, before[index]));
+    }
+    rt_buf_fini(&positions);
+}
+
+// The delays let the copy arrive before, during and after the fetch.
+Test(mqtt_retained, a_subscriber_gets_the_value_although_an_older_copy_arrives_meanwhile) {
+    scene_open(1, small);
+    struct device *device = scene_device("device", 0);
+    cr_assert(!scene_connect(device));
+    cr_assert_eq(scene_publish(device, "first", "", 1) & 0x80, 0);
+    for (unsigned delay_ms = 0; delay_ms < 20; delay_ms++) {
+        char name[] = {(char)('a' + delay_ms), '/', '0', 0};
+        const char filter[] = {name[0], '/', '+', 0};
+        for (; name[2] <= '9'; name[2]++) copy_store((struct copy){"east", name, .text = "new"});
+        name[2] = (char)('0' + delay_ms % 10);
+        (void)device_subscribe(device, filter, 1);
+        cluster_pass_ms(delay_ms);
+        copy_store((struct copy){"north", name, "old", .age_s = 60});
+        cluster_pass_ms(2000);
+        unsigned counts[10] = {0};
+        while (scene_unread(device)) {
+            const struct device_message message = scene_receive(device).message;
+            counts[message.topic[2] - '0'] += message.text[0] == 'n';
+        }
+        for (unsigned i = 0; i < 10; i++)
+            cr_expect_eq(counts[i], 1, "after %u ms: value %u came %u times", delay_ms, i,
+                         counts[i]);
+    }
     scene_close();
 }

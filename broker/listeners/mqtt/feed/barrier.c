@@ -162,17 +162,20 @@ void mqtt_feed_barrier(struct mqtt_feed *feed, const struct rt_bytes *filters, s
 
 // POSITIONS: source, ledger and entry as be64 and the index as be32, for each partition
 
+static void position_append(struct rt_buf *out, uint64_t source, struct mqtt_position position) {
+    struct rt_writer w = rt_writer_into(out);
+    rt_write_be64(&w, source);
+    rt_write_be64(&w, (uint64_t)position.ledger);
+    rt_write_be64(&w, (uint64_t)position.entry);
+    rt_write_be32(&w, position.index);
+}
+
 static void positions_encode(const struct mqtt_feed *feed, const struct rt_bytes *filters,
                              size_t count, struct rt_buf *out) {
-    struct rt_writer w = rt_writer_into(out);
     for (const struct mqtt_feed_topic *topic = feed->topics; topic; topic = topic->hh.next) {
         const struct mqtt_tap *tap = can_match(topic, filters, count) ? topic->taps : NULL;
         for (; tap; tap = tap->hh.next) {
-            if (!tap->has_position) continue;
-            rt_write_be64(&w, tap->source);
-            rt_write_be64(&w, (uint64_t)tap->position.ledger);
-            rt_write_be64(&w, (uint64_t)tap->position.entry);
-            rt_write_be32(&w, tap->position.index);
+            if (tap->has_position) position_append(out, tap->source, tap->position);
         }
     }
 }
@@ -231,6 +234,15 @@ bool mqtt_positions_precede(struct rt_bytes positions, uint64_t source,
         if (own_source == source) return mqtt_position_compare(own, position) < 0;
     }
     return false;
+}
+
+void mqtt_positions_extend(struct rt_buf *positions, uint64_t source,
+                           struct mqtt_position position) {
+    const struct mqtt_position last = {INT64_MAX, INT64_MAX, UINT32_MAX};
+    if (mqtt_positions_precede(rt_buf_bytes(positions), source, last)) return;
+    if (!position.index) position.entry--;
+    position.index = position.index ? position.index - 1 : UINT32_MAX;
+    position_append(positions, source, position);
 }
 
 // THE GATE

@@ -116,6 +116,9 @@ bool mqtt_feed_has_reached(const struct mqtt_feed *feed,
 // they do not name its partition.
 bool mqtt_positions_precede(struct rt_bytes positions, uint64_t source,
                             struct mqtt_position position);
+// Appends the position just before the message, unless the positions name its partition.
+void mqtt_positions_extend(struct rt_buf *positions, uint64_t source,
+                           struct mqtt_position position);
 
 // FOR OPERATORS
 

@@ -37,25 +37,31 @@ struct mqtt_retained_channel {
 struct mqtt_retained_arrival {
     uint64_t topic;  // its hash
     uint64_t stamp;
+    uint64_t source;  // with `position`, as in struct mqtt_offer
+    struct mqtt_position position;
     UT_hash_handle hh;
 };
 
-void mqtt_retained_arrived(struct mqtt_retained_space *space, struct rt_bytes topic) {
+void mqtt_retained_arrived(struct mqtt_retained_space *space, const struct mqtt_offer *offer) {
     if (rt_list_is_empty(&space->fetchings)) return;
     struct mqtt_retained_arrival *arrival = RT_NEW(struct mqtt_retained_arrival), *former;
-    arrival->topic = rt_siphash(space->retained->secret, 0, topic);
+    arrival->topic = rt_siphash(space->retained->secret, 0, offer->message->topic);
+    arrival->source = offer->source;
+    arrival->position = offer->position;
     arrival->stamp = ++space->stamp;
     HASH_REPLACE(hh, space->arrivals, topic, sizeof(arrival->topic), arrival, former);
     rt_free(former);
 }
 
-static bool has_arrived(const struct mqtt_fetching *self, struct rt_bytes topic) {
+// Returns NULL if no value of the topic has arrived during the fetch.
+static const struct mqtt_retained_arrival *arrival_find(const struct mqtt_fetching *self,
+                                                        struct rt_bytes topic) {
     const struct mqtt_retained_space *space = self->space;
     struct mqtt_retained_arrival *arrival;
-    if (space->stamp == self->stamp) return false;
+    if (space->stamp == self->stamp) return NULL;
     uint64_t hash = rt_siphash(space->retained->secret, 0, topic);
     HASH_FIND(hh, space->arrivals, &hash, sizeof(hash), arrival);
-    return arrival && arrival->stamp > self->stamp;
+    return arrival && arrival->stamp > self->stamp ? arrival : NULL;
 }
 
 static void arrivals_prune(struct mqtt_retained_space *space) {
@@ -115,6 +121,16 @@ static void cursor_write(struct rt_buf *cursor, uint32_t shard, struct rt_bytes 
     broker_sized_write(&w, from);
 }
 
+// Lets the next page begin with this topic, since only its shard knows whether the arrival has
+// replaced the fetched value. It leaves out a newer one only if `subscribed` names its partition.
+static void fetching_rewind(struct mqtt_fetching *self, struct rt_bytes topic,
+                            const struct mqtt_retained_arrival *arrival) {
+    self->shard = mqtt_placement(self->space->name, topic) % self->space->retained->shard->count;
+    rt_buf_clear(&self->from);
+    rt_buf_append(&self->from, topic);
+    mqtt_positions_extend(&self->subscribed, arrival->source, arrival->position);
+}
+
 static void fetching_finish(struct mqtt_fetching *self) {
     struct mqtt_message *messages = rt_alloc_zero(self->count + 1, sizeof(*messages));
     struct mqtt_retained_page page = {.messages = messages};
@@ -124,8 +140,12 @@ static void fetching_finish(struct mqtt_fetching *self) {
     for (size_t i = 0; i < self->count; i++) {
         struct mqtt_message *message = &messages[page.count];
         mqtt_message_read(&r, message);
-        if (!mqtt_message_has_expired(message, now_ms) && !has_arrived(self, message->topic))
-            page.count++;
+        const struct mqtt_retained_arrival *arrival = arrival_find(self, message->topic);
+        if (arrival) {
+            fetching_rewind(self, message->topic, arrival);
+            break;
+        }
+        if (!mqtt_message_has_expired(message, now_ms)) page.count++;
     }
     if (self->shard < self->shard_end) {
         cursor_write(&cursor, self->shard, rt_buf_bytes(&self->from));

@@ -111,8 +111,8 @@ void mqtt_retained_serve(void *state, struct broker_remote_request *request);
 void mqtt_retained_answerings_fini(struct mqtt_retained *retained);
 
 // fetching.c
-// The shard's subscribers get a new value of this topic, so running fetches leave it out.
-void mqtt_retained_arrived(struct mqtt_retained_space *space, struct rt_bytes topic);
+// The shard's subscribers get a value of this topic, so running fetches have to ask for it again.
+void mqtt_retained_arrived(struct mqtt_retained_space *space, const struct mqtt_offer *offer);
 void mqtt_retained_fetchings_fini(struct mqtt_retained_space *space);
 
 #endif

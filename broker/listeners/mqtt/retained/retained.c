@@ -54,7 +54,7 @@ static void on_offer(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
     struct mqtt_retained *self = shard->parts[MQTT_PART_RETAINED];
     if (!*offer->cache) *offer->cache = mqtt_retained_space_get(self, offer->space);
     struct mqtt_retained_space *space = *offer->cache;
-    mqtt_retained_arrived(space, message->topic);
+    mqtt_retained_arrived(space, offer);
     if (!mqtt_shard_has(shard, offer->space, message->topic)) return;
     const struct mqtt_retained_topic *held = mqtt_retained_find(&space->index, message->topic);
     const struct broker_version version = version_offered(offer, version_of(held));
