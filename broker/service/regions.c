@@ -110,9 +110,22 @@ void broker_region_watch_end(struct broker_region_watch *watch) {
     *watch = (struct broker_region_watch){.changed = watch->changed};
 }
 
-bool broker_region_seems_active(const struct broker_service *service, struct rt_bytes space) {
+static const struct broker_namespace *space_find(const struct broker_service *service,
+                                                 struct rt_bytes space) {
     const struct broker_namespace *known = NULL;
     HASH_FIND(hh, service->topics->spaces.items, space.data, space.size, known);
+    return known;
+}
+
+bool broker_region_may_have_role(const struct broker_region_watch *watch) {
+    if (watch->region.role) return true;
+    if (!watch->service || broker_service_is_stopping(watch->service)) return false;
+    const struct broker_namespace *known = space_find(watch->service, watch->space);
+    return known && known->is_reading;
+}
+
+bool broker_region_seems_active(const struct broker_service *service, struct rt_bytes space) {
+    const struct broker_namespace *known = space_find(service, space);
     return known && known->is_known && known->settings.standby <= BROKER_STANDBY_ACTIVE;
 }
 

@@ -44,6 +44,9 @@ void broker_region_watch_start(struct broker_region_watch *watch, struct broker_
 void broker_region_watch_refresh(struct broker_region_watch *watch);
 void broker_region_watch_end(struct broker_region_watch *watch);  // harmless if it watches nothing
 
+// Whether this cluster has a role, or the loop is reading records that may give it one. Behind a
+// sync of this loop with the metadata service, it covers every record that was stored before.
+bool broker_region_may_have_role(const struct broker_region_watch *watch);
 // Whether a watch that starts now may be told at first that this cluster is the active one.
 bool broker_region_seems_active(const struct broker_service *service, struct rt_bytes space);
 

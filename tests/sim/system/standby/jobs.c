@@ -193,6 +193,10 @@ static void process_grant(enum job_client client, unsigned region, unsigned coun
 
 // STEPS
 
+void jobs_connect_publisher(unsigned region) {
+    process_grant(JOB_PUBLISHER, region, 0);
+}
+
 void jobs_publish(const struct step *step) {
     if (protocol()) process_grant(JOB_PUBLISHER, step->region, 1 + step->number % 12);
 }

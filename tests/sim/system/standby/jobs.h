@@ -44,6 +44,7 @@ void job_client_miss_queue(enum job_client client, const char *why);
 // Whether it was promoted as a new standby that may not have been filled, and no switch has
 // followed.
 bool job_may_lack_definitions(unsigned region);
+void jobs_connect_publisher(unsigned region);
 void jobs_declare_if_lost(void);  // after a loss of disks, once a region is active
 bool job_worker_declares(void);   // the queue is new, or both regions may have lost it
 

@@ -1,6 +1,7 @@
 // Fixed plans for definitions, and for the jobs of jobs.c.
 #include <criterion/criterion.h>
 
+#include "tests/sim/system/standby/jobs.h"
 #include "tests/sim/system/standby/script.h"
 
 enum { WITH_AMQP = 1, WITH_RETRIES = 4, WITHOUT_JOBS = 7 };  // seeds
@@ -27,6 +28,39 @@ Test(sim_system, jobs_get_their_queue_in_a_new_standby_that_is_promoted_at_once)
                                  step_of("promote the region", WEST, 0, 0),
                                  step_of("publish, mostly in the active region", WEST, 621, 0)};
     plan_check(WITH_AMQP, 0, steps, COUNT_OF(steps));
+}
+
+// The script hands the record over, so no definition arrives. A returned job breaks a rule.
+static void publish_behind_first_record(void) {
+    char record[1000];
+    way_block(EAST, true);
+    region_reinstall(WEST);
+    jobs_connect_publisher(WEST);
+    time_pass(SECONDS(1));
+    CHECK(rest(EAST, "GET", NULL, STANDBY_PATH) == 200);
+    snprintf(record, sizeof(record), "%s", rest_text());
+    CHECK(rest(WEST, "PUT", record, STANDBY_PATH) == 200);
+    jobs_publish(&(struct step){.region = WEST});
+    time_pass(SECONDS(1));
+    CHECK(!job_identify(rt_bytes_of("0"))->is_confirmed);
+}
+
+Test(sim_system, jobs_are_refused_as_soon_as_a_new_standby_names_the_active_region) {
+    for (unsigned i = 0; i < 16; i++)
+        script_check(publish_behind_first_record, WITH_AMQP + 9 * i,
+                     (i & 1 ? WITH(TWO_LOOPS) : 0) | (i & 2 ? WITH(TWO_BROKERS) : 0));
+}
+
+Test(sim_system, jobs_are_not_returned_while_a_new_standby_reads_its_role) {
+    char text[] =
+        "seed 8500285:\n"
+        "  features: a standby, a distance, partitions, retention, replication, replicated "
+        "subscriptions, queues, half messages\n"
+        "1. east: switch the namespace (orders, number 128), faults for 100 ms, wait 1 ms\n"
+        "2. east: switch the namespace (orders, number 295), faults for 8000 ms, wait 3500 ms\n"
+        "3. east: install the standby anew (orders, number 520), faults for 30000 ms\n"
+        "4. west: prepare, mostly in the active region (orders, number 115)\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_NEW]);
 }
 
 // West is promoted before it has the definitions, and east is erased before it has sent them.
