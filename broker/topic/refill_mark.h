@@ -2,10 +2,23 @@
 #ifndef GEMINGA_BROKER_TOPIC_REFILL_MARK_H
 #define GEMINGA_BROKER_TOPIC_REFILL_MARK_H
 
+#include <stdint.h>
+
+struct broker_subscription;
+
 // It has this one while it refills a standby. No time to live moves it then, since the messages had
 // reached the standby in time.
 #define BROKER_CURSOR_REFILLS "geminga.refill.state"
 // The last ledger from which a time to live or a quota has taken its entries.
 #define BROKER_CURSOR_EXPIRED "geminga.refill.expired"
+
+// One range of ordinals around all entries of the log that were taken in this way, also before
+// standby mode was on. It is empty unless `before` is below `last`. The cursor must be durable.
+struct broker_taken {
+    uint64_t before, last;
+};
+struct broker_taken broker_taken_load(const struct broker_subscription *cursor);
+// The entries behind this one are sent again.
+void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal);
 
 #endif

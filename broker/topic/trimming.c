@@ -202,15 +202,55 @@ uint64_t broker_topic_slowest(const struct broker_topic *topic) {
     return done;
 }
 
+// ENTRIES THAT WERE TAKEN FROM A REPLICATOR (refill_mark.h)
+
+struct bound {
+    const char *ledger, *entry;
+};
+static const struct bound lower = {"geminga.taken.before.ledger", "geminga.taken.before.entry"};
+static const struct bound upper = {"geminga.taken.last.ledger", "geminga.taken.last.entry"};
+
+static uint64_t bound_load(const struct broker_subscription *cursor, const struct bound *bound) {
+    struct proto_ml_position position = {-1, -1};
+    (void)managed_cursor_number(cursor->cursor, bound->ledger, &position.ledger);
+    (void)managed_cursor_number(cursor->cursor, bound->entry, &position.entry);
+    return broker_ordinal_upto(managed_ledger_spans(cursor->topic->log), position);
+}
+
+static void bound_store(const struct broker_subscription *cursor, const struct bound *bound,
+                        uint64_t ordinal) {
+    const struct proto_ml_position position =
+        broker_position_of(managed_ledger_spans(cursor->topic->log), ordinal);
+    managed_cursor_set_number(cursor->cursor, bound->ledger, &position.ledger);
+    managed_cursor_set_number(cursor->cursor, bound->entry, &position.entry);
+}
+
+struct broker_taken broker_taken_load(const struct broker_subscription *cursor) {
+    return (struct broker_taken){bound_load(cursor, &lower), bound_load(cursor, &upper)};
+}
+
+static void taken_add(const struct broker_subscription *cursor, struct broker_taken added) {
+    const struct broker_taken taken = broker_taken_load(cursor);
+    const bool is_empty = taken.last <= taken.before;
+    if (is_empty || added.before < taken.before) bound_store(cursor, &lower, added.before);
+    if (is_empty || added.last > taken.last) bound_store(cursor, &upper, added.last);
+}
+
+void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal) {
+    if (ordinal < bound_load(cursor, &upper)) bound_store(cursor, &upper, ordinal);
+}
+
 // EXPIRY
 
-static void expiry_mark(const struct broker_subscription *cursor) {
+static void expiry_mark(const struct broker_subscription *cursor, uint64_t before) {
     struct broker_topic *topic = cursor->topic;
-    if (!topic->settings.standby || !cursor->cursor ||
-        broker_topic_subscription(topic, rt_bytes_of(cursor->name)) == cursor)
+    if (!cursor->cursor || broker_topic_subscription(topic, rt_bytes_of(cursor->name)) == cursor)
         return;
-    const struct proto_ml_position last = broker_position_of(
-        managed_ledger_spans(topic->log), broker_subscription_acks(cursor)->done);
+    const uint64_t done = broker_subscription_acks(cursor)->done;
+    taken_add(cursor, (struct broker_taken){before, done});
+    if (!topic->settings.standby) return;
+    const struct proto_ml_position last =
+        broker_position_of(managed_ledger_spans(topic->log), done);
     managed_cursor_set_number(cursor->cursor, BROKER_CURSOR_EXPIRED, &last.ledger);
 }
 
@@ -224,7 +264,7 @@ void broker_subscription_expire(struct broker_subscription *subscription, uint64
                     .subscription = subscription);
     uint64_t skipped = broker_subscription_pass(subscription, ordinal);
     if (skipped) broker_stats_expired(subscription, skipped);
-    if (skipped) expiry_mark(subscription);
+    if (skipped) expiry_mark(subscription, done);
     if (skipped && (broker_label_is_own(name) || broker_subscription_feeds_queue(subscription)))
         rt_log_warn("broker", "a backlog has expired topic=%s entries=%llu subscription=%s",
                     subscription->topic->full, (unsigned long long)skipped, subscription->name);

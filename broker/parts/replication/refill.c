@@ -283,8 +283,12 @@ static struct claim claim_of(const struct broker_subscription *cursor,
     const struct broker_dedup_last kept = replication_last_kept_of(cursor);
     const uint64_t date_ms =
         confirmed.entry < 0 ? 0 : managed_ledger_date_of(cursor->topic->log, confirmed.ledger);
-    if (confirmed.ledger < 0 && refill.state != REFILL_WHOLE && replication_leads(cursor))
+    if (confirmed.ledger < 0 && refill.state != REFILL_WHOLE && replication_leads(cursor)) {
         confirmed = replication_lacks_older(cursor);
+        // Without any claim, a deletion of the topic there would begin no refill.
+        if (confirmed.ledger < 0 && kept.position.ledger < 0)
+            confirmed = replication_lacks_taken(cursor);
+    }
     const struct proto_ml_position owed = replication_cursor_position(cursor->cursor, OWED);
     if (is_before(confirmed, owed) && replication_leads(cursor)) confirmed = owed;
     const struct broker_standby *record = broker_topic_standby(cursor->topic);

@@ -218,6 +218,7 @@ static void refill_begin(struct broker_replicator *self,
     }
     broker_subscription_reset(cursor, broker_ledger_list_first(spans));
     (void)managed_cursor_ack_upto(cursor->cursor, held < done ? held : done);
+    broker_taken_cut(cursor, held);
     replication_compacted_confirm(&self->compacted, cursor, self->confirmed);
     replication_doubt_store(cursor->cursor, self->doubts_copies, self->confirmed);
     replicator_stand_in_offer(self);
@@ -259,6 +260,7 @@ static void expired_recall(struct broker_replicator *self) {
     if (sent < broker_ledger_list_first(spans)) sent = broker_ledger_list_first(spans);
     if (ledger < self->confirmed.ledger || sent >= done || self->compacted.is_open) return;
     managed_cursor_reset(cursor->cursor, sent);
+    broker_taken_cut(cursor, sent);
     if (self->passed < done) self->passed = done;
     self->refused = 0;
 }

@@ -15,6 +15,7 @@
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/mirror.h"
+#include "broker/topic/refill_mark.h"
 #include "broker/topic/standby_record.h"
 #include "proto/decimal.h"
 #include "runtime/log.h"
@@ -304,6 +305,12 @@ bool replication_lacks_records(struct broker_topic *topic) {
            (bounds.start < bounds.end && (uint64_t)bounds.start < positions->purged);
 }
 
+static enum replication_lack origin_seek(struct positions *positions, uint64_t ordinal) {
+    positions->seeks_lack = true;
+    origins_read(&positions->origins, ordinal);
+    return REPLICATION_MAY_LACK;
+}
+
 // Only its origin says whether an entry in front of the end of a lack is among the lacked ones.
 static enum replication_lack subscription_lack(struct positions *positions,
                                                struct broker_subscription *subscription,
@@ -326,13 +333,46 @@ static enum replication_lack subscription_lack(struct positions *positions,
     traveller->lack.copies = copies;
     for (uint64_t at; (at = broker_acks_next_open(acks, *passed + 1)) <= until;
          *passed = run.last) {
-        if (!origins_find(&positions->origins, at, &run)) {
-            positions->seeks_lack = true;
-            origins_read(&positions->origins, at);
-            return REPLICATION_MAY_LACK;
-        }
+        if (!origins_find(&positions->origins, at, &run)) return origin_seek(positions, at);
         if (run.kind != ORIGIN_VOID &&
             at <= replication_lacks_until(subscription, partner, run.origin.cluster))
+            return REPLICATION_LACKS;
+    }
+    return REPLICATION_HAS_ALL;
+}
+
+static bool backlog_travels(struct broker_subscription *subscription) {
+    return subscription->cursor && replication_position_travels(subscription) &&
+           !broker_mirror_is_of_log_start(subscription);
+}
+
+static bool backlog_has(const struct broker_subscription *subscription, struct broker_taken taken) {
+    return broker_acks_next_open(broker_subscription_acks(subscription), taken.before + 1) <=
+           taken.last;
+}
+
+struct proto_ml_position replication_lacks_taken(const struct broker_subscription *cursor) {
+    const struct broker_taken taken = broker_taken_load(cursor);
+    for (struct broker_subscription *at = cursor->topic->subscriptions; at; at = at->hh.next) {
+        if (backlog_travels(at) && backlog_has(at, taken))
+            return broker_position_of(managed_ledger_spans(cursor->topic->log), taken.last);
+    }
+    return (struct proto_ml_position){-1, -1};
+}
+
+static enum replication_lack taken_lack(struct positions *positions,
+                                        struct broker_subscription *subscription,
+                                        struct rt_bytes partner, struct broker_taken taken) {
+    if (!backlog_has(subscription, taken)) return REPLICATION_HAS_ALL;
+    if (!positions) return REPLICATION_LACKS;
+    const struct broker_acks *acks = broker_subscription_acks(subscription);
+    uint64_t *passed = &traveller_get(subscription)->lack.taken;
+    struct origin_run run;
+    if (*passed < taken.before) *passed = taken.before;
+    for (uint64_t at; (at = broker_acks_next_open(acks, *passed + 1)) <= taken.last;
+         *passed = run.last) {
+        if (!origins_find(&positions->origins, at, &run)) return origin_seek(positions, at);
+        if (run.kind != ORIGIN_VOID && !rt_bytes_equal(run.origin.cluster, partner))
             return REPLICATION_LACKS;
     }
     return REPLICATION_HAS_ALL;
@@ -344,11 +384,13 @@ enum replication_lack replication_lacks_backlog(const struct broker_topic *topic
     enum replication_lack worst = REPLICATION_HAS_ALL;
     if (positions) positions->seeks_lack = false;
     if (!cursor) return worst;
+    const struct rt_bytes partner = rt_bytes_of(broker_replication_cluster(cursor));
+    const struct broker_taken taken =
+        replication_leads(cursor) ? broker_taken_load(cursor) : (struct broker_taken){0};
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (!at->cursor || !replication_position_travels(at) || broker_mirror_is_of_log_start(at))
-            continue;
-        const enum replication_lack lack =
-            subscription_lack(positions, at, rt_bytes_of(broker_replication_cluster(cursor)));
+        if (!backlog_travels(at)) continue;
+        enum replication_lack lack = subscription_lack(positions, at, partner);
+        if (!lack) lack = taken_lack(positions, at, partner, taken);
         if (lack > worst) worst = lack;
     }
     return worst;

@@ -12,6 +12,10 @@
 // cluster had trimmed them when it created its copy of the subscription, or put it back for a reset
 // or a promotion (starts.c).
 //
+// Messages that a time to live or a quota has TAKEN from the replicator
+// (broker/topic/refill_mark.h) only hold a switch up. Positions pass them, or each promotion would
+// bring them back.
+//
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LACKS_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LACKS_H
@@ -86,6 +90,9 @@ const char *replication_positions_tell(struct broker_topic *topic);
 // Returns the last entry from before the replication to the cursor's cluster. Ledger -1: the log
 // has none.
 struct proto_ml_position replication_lacks_older(const struct broker_subscription *cursor);
+// Returns the last entry that was taken from the cursor. Ledger -1: no travelling subscription has
+// such an entry in its backlog.
+struct proto_ml_position replication_lacks_taken(const struct broker_subscription *cursor);
 // Whether the log has messages of the cursor's cluster which that cluster has lost.
 bool replication_lacks_own(const struct broker_subscription *cursor);
 // Returns the last ordinal at which the cluster `sender` may lack a message of the cluster `origin`

@@ -58,6 +58,7 @@ struct traveller {
     // the lacks of this cluster's messages and of that one's end here (lacks.h).
     struct {
         uint64_t passed, own, copies;
+        uint64_t taken;  // as `passed`, for the entries that were taken from the replicator
     } lack;
     bool lacks_start;  // the last one that was told could not be applied, so only names count
     bool is_in_conflict;

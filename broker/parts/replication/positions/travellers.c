@@ -170,7 +170,8 @@ void traveller_moved(struct traveller *self) {
                       restarts ? 0 : broker_subscription_acks(self->subscription)->done);
     broker_ordinal_set_clear(&self->retries);
     broker_ordinal_set_clear(&self->partials);
-    self->snapshot = self->searched = self->passed = self->sifted = self->lack.passed = 0;
+    self->snapshot = self->searched = self->passed = self->sifted = 0;
+    self->lack.passed = self->lack.taken = 0;
     self->has_searched = false;
     self->repeats |= restarts;
     self->repeated = UINT64_MAX;

@@ -380,7 +380,6 @@ static bool doubted_topic_refill(unsigned region) {
     char name[64];
     const bool is_purged = uses(KAFKA_PURGES) && standby_had_promotion() &&
                            strstr(rest_text(), "the standby has deleted records");
-    const bool is_deposed = standby_was_deposed_since(!region, now_ns());
     if (!is_purged && !strstr(rest_text(), "a backlog that the standby lacks")) return false;
     if (doubted_letters_refill(region)) return false;
     for (unsigned i = 0; i < TOPICS * PARTITIONS_MAX; i++) {
@@ -389,9 +388,8 @@ static bool doubted_topic_refill(unsigned region) {
         snprintf(name, sizeof(name), "/%s:", partition_name(step.topic, i / TOPICS));
         if (!strstr(rest_text(), name)) continue;
         const bool is_restored = !uses(RETENTION) && copies_loss_is_forgotten(region);
-        const bool is_undone = !uses(RETENTION) && is_deposed;
-        if (!is_purged && !is_restored && !is_undone &&
-            !resets_may_reach_lacked(!region, step.topic))
+        const bool is_undone = !uses(RETENTION) && standby_is_unproven(!region);
+        if (!is_purged && !is_restored && !is_undone && !backlogs_may_reach_lacked(step.topic))
             return false;
         const bool waits = region_doubt_end(region) > now_ns();
         time_pass_until(region_doubt_end(region));

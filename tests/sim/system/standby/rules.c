@@ -26,6 +26,7 @@ static struct {
     bool is_late;            // the other one takes none of its messages any more
     uint64_t passive_ns;     // since when it has certainly refused producers; 0: it may take them
     uint64_t reinstated_ns;  // when it last ceased to be deposed
+    bool is_unproven;        // no switch has gone to it since it was deposed
 } regions[2];
 
 bool standby_is_passive_since(unsigned region, uint64_t time_ns) {
@@ -36,6 +37,10 @@ bool standby_is_passive_since(unsigned region, uint64_t time_ns) {
 bool standby_was_deposed_since(unsigned region, uint64_t time_ns) {
     if (!has_trait(STANDBY)) return false;
     return regions[region].is_deposed || regions[region].reinstated_ns > time_ns;
+}
+
+bool standby_is_unproven(unsigned region) {
+    return regions[region].is_unproven;
 }
 
 bool standby_had_promotion(void) {
@@ -152,6 +157,7 @@ void standby_note_switch(unsigned to) {
         if (regions[r].is_deposed) regions[r].reinstated_ns = now_ns();
         regions[r].is_deposed = false;
     }
+    regions[to].is_unproven = false;
     standby_note_passive(!to);
     copies_note_switch(to);
     for (struct message *m = messages; m < messages + message_count; m++) {
@@ -166,7 +172,7 @@ void standby_note_switch(unsigned to) {
     jobs_note_switch();
 }
 
-// A switch does not wait for what a time to live or a quota has taken from the replicator.
+// What a time to live or a quota has taken from the replicator holds a switch up only in a backlog.
 static bool is_stored_in(const struct message *message, unsigned region) {
     const bool may_be_withheld = message->may_have_been_dropped && message->region != region;
     return message->in[region].position.is_known ||
@@ -214,7 +220,7 @@ void standby_note_promotion(unsigned to) {
     resets_note_promotion(to);
     jobs_note_promotion(to);
     if (!regions[!to].is_deposed) regions[!to].deposed_ns = now_ns();
-    regions[!to].is_deposed = true;
+    regions[!to].is_deposed = regions[!to].is_unproven = true;
     standby_doubt_acks(!to);
     for (struct message *m = messages; m < messages + message_count; m++) {
         if (m->region == to) notes[m - messages].is_late = false;

@@ -50,8 +50,8 @@ void copies_ask_status(unsigned region);  // of the active region
 void roamer_reset(const struct step *step);
 void roamer_skip(const struct step *step);
 // Whether a reset since the last switch has brought back messages that the standby may have
-// trimmed, or never got.
-bool resets_may_reach_lacked(unsigned standby, unsigned topic);
+// trimmed, or a message may be withheld. A group or an earlier reset can have that in its backlog.
+bool backlogs_may_reach_lacked(unsigned topic);
 // Whether a time to live or an eviction may have taken the message from a replicator that a fault
 // or a quota held up.
 bool standby_may_be_withheld(const struct message *message);
@@ -127,6 +127,8 @@ void standby_note_end(void);                                       // before the
 bool standby_is_passive_since(unsigned region, uint64_t time_ns);  // for certain, until now
 // From the promotion of the other region until the next switch.
 bool standby_was_deposed_since(unsigned region, uint64_t time_ns);
+// Whether it was deposed, and no switch to it has shown since that it lacks no backlog.
+bool standby_is_unproven(unsigned region);
 bool standby_had_promotion(void);
 bool standby_may_have_lost(const struct message *message);  // with the disks that had it
 void standby_letters_read(void);  // dead letters that a promotion has set aside

@@ -168,8 +168,7 @@ static void next_take(struct audience_place place, struct rt_bytes data) {
     CHECK(oracle_identify(place, data) == messages + taken_count++);
 }
 
-static void reset_to_withheld(void) {
-    subscribe(EAST, "idle", "");
+static void messages_withhold(void) {
     regions_separate(true);
     time_pass(SECONDS(RECOVERY_S));
     rest_insist(EAST, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=3", "orders");
@@ -177,11 +176,16 @@ static void reset_to_withheld(void) {
     time_pass(SECONDS(RECOVERY_S));
     rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/messageTTL", "orders");
     regions_separate(false);
-    CHECK(takes_message(EAST));
     time_pass(SECONDS(RECOVERY_S));
-    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/resetcursor/1", "orders", "idle");
+}
+
+static void refusal_expect(void) {
     CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/switch?to=west&timeout=8") == 503);
     CHECK(shows(EAST, STATUS_PATH, "a backlog that the standby lacks"));
+}
+
+static void refill_brings_all(void) {
+    refusal_expect();
     rest_insist(WEST, "DELETE", NULL, TOPIC_PATH "?force=true", "orders");
     time_pass(SECONDS(RECOVERY_S));
     switch_to(WEST);
@@ -191,8 +195,70 @@ static void reset_to_withheld(void) {
     CHECK(taken_count == message_count);
 }
 
+static unsigned neighbours;  // the messages that reach the standby
+enum { EARLIER = 1, LATER = 2 };
+
+static void reset_to_withheld(void) {
+    subscribe(EAST, "idle", "");
+    if (neighbours & EARLIER) CHECK(takes_message(EAST));
+    messages_withhold();
+    if (neighbours & LATER) CHECK(takes_message(EAST));
+    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/resetcursor/1", "orders", "idle");
+    refill_brings_all();
+}
+
 Test(sim_system, refusals_name_a_refill_that_brings_expired_messages_after_a_reset) {
-    script_check(reset_to_withheld, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+    for (neighbours = 0; neighbours <= (EARLIER | LATER); neighbours++)
+        script_check(reset_to_withheld, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+}
+
+// Without a backlog in the gap, the switches succeed.
+static void subscription_before_withheld(void) {
+    CHECK(takes_message(EAST));
+    messages_withhold();
+    CHECK(takes_message(EAST));
+    switch_to(WEST);
+    switch_to(EAST);
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", "orders");
+    time_pass(SECONDS(RECOVERY_S));
+    subscribe(EAST, "idle", "");
+    refill_brings_all();
+}
+
+Test(sim_system, refusals_name_expired_messages_of_a_new_subscription) {
+    script_check(subscription_before_withheld, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+}
+
+static void withheld_are_skipped(void) {
+    CHECK(takes_message(EAST));
+    messages_withhold();
+    subscribe(EAST, "idle", "");
+    refusal_expect();
+    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/skip_all", "orders", "idle");
+    switch_to(WEST);
+}
+
+Test(sim_system, refusals_end_when_expired_messages_are_skipped) {
+    script_check(withheld_are_skipped, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+}
+
+// No time to live moves the offset of a group.
+static void group_before_withheld(void) {
+    CHECK(takes_message(EAST));
+    for (unsigned number = 400; number < 404; number++) {
+        act_find("consume by Kafka")->run(&(struct step){.region = EAST, .number = number});
+        time_pass(SECONDS(5));
+    }
+    clients_stop(EAST, 0);
+    messages_withhold();
+    refusal_expect();
+    rest_insist(WEST, "DELETE", NULL, TOPIC_PATH "?force=true", "orders");
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(WEST);
+}
+
+Test(sim_system, refusals_name_expired_messages_of_a_kafka_group) {
+    script_check(group_before_withheld, WITHOUT_DEVICES, WITH(TIME_TO_LIVE) | WITH(KAFKA));
 }
 
 // A PROMOTION FOLLOWS A SWITCH AT ONCE
@@ -264,7 +330,26 @@ Test(sim_system, refusals_name_no_batches_that_the_standby_would_split) {
     script_check(batches_before_settings, WITHOUT_DEVICES, WITH(BATCHES));
 }
 
-// A DEPOSED CLUSTER HAS TRIMMED JOBS
+// A DEPOSED CLUSTER HAS TRIMMED A BACKLOG
+
+// East trims in step 5, and is promoted without that backlog. West keeps it over the switch back.
+Test(sim_system, refusals_end_with_a_refill_of_a_cluster_that_was_promoted_without_a_backlog) {
+    static char text[] =
+        "seed 8540170:\n"
+        "  features: a standby, replication, replicated subscriptions\n"
+        "   1. west: lose the active region, and restore it (orders, number 683), faults for 3000 "
+        "ms\n"
+        "   2. east: publish, mostly in the active region (orders, number 899), wait 1200 ms\n"
+        "   3. east: promote the standby during an outage (orders, number 352), faults for 1000 "
+        "ms\n"
+        "   4. east: consume all on every subscription (orders, number 451)\n"
+        "   5. east: promote the standby during an outage (orders, number 82), faults for 1 ms\n"
+        "   6. east: switch the namespace (orders, number 571), faults for 3000 ms\n"
+        "   7. east: switch the namespace (orders-eu, number 621), faults for 1 ms\n"
+        "   8. east: lose the active region, and restore it (orders-eu, number 666), faults for "
+        "1000 ms\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_DELETION]);
+}
 
 Test(sim_system, refusals_end_when_jobs_from_before_an_earlier_promotion_are_consumed) {
     static char text[] =

@@ -60,10 +60,10 @@ bool standby_may_be_withheld(const struct message *message) {
             !region_was_faultless(BETWEEN_REGIONS, message->queued_ns, now_ns()));
 }
 
-bool resets_may_reach_lacked(unsigned standby, unsigned topic) {
+bool backlogs_may_reach_lacked(unsigned topic) {
     for (const struct message *m = messages; m < messages + message_count; m++) {
-        if (!is_brought_back[m - messages] || m->topic != topic) continue;
-        if (!uses(RETENTION) || (standby_may_be_withheld(m) && !m->in[standby].position.is_known))
+        if (m->topic != topic) continue;
+        if ((is_brought_back[m - messages] && !uses(RETENTION)) || standby_may_be_withheld(m))
             return true;
     }
     return false;
