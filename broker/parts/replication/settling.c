@@ -56,6 +56,11 @@ struct replication_peer *replication_cursor_peer_hold(const struct broker_subscr
     return replicator ? replication_peer_hold(&replicator->user) : NULL;
 }
 
+void replication_cursor_stand(const struct broker_subscription *cursor, const char *why) {
+    struct broker_replicator *replicator = broker_replicator_of(cursor);
+    if (replicator) replication_standstill_begin(&replicator->standstill, REPLICATION_REMOTE, why);
+}
+
 // ENDING
 
 static void settling_free(struct replication_settling *self) {

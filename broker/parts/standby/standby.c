@@ -19,6 +19,7 @@
 #include "broker/parts/standby/unsent.h"
 #include "broker/parts/standby/unsent_keeper.h"
 #include "broker/parts/standby/unsent_record.h"
+#include "broker/parts/transactions/transactions.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/queue_topic.h"
@@ -310,10 +311,27 @@ enum broker_sight broker_standby_sight(const struct broker_topic *topic,
     return self && self->unsent ? unsent_sees(self->unsent, entry, facts) : BROKER_SIGHT_SENT;
 }
 
+// A replicator passes a message whose commit a restore has lost only when a tail has it.
+static enum broker_sight abort_review(const struct broker_subscription *cursor,
+                                      const struct managed_entry *entry,
+                                      const struct broker_entry_facts *facts) {
+    struct standby *self = standby_of(cursor->topic);
+    const char *cluster = broker_replication_cluster(cursor);
+    uint64_t last;
+    if (!self || !self->role || !cluster) return BROKER_SIGHT_SENT;
+    if (!broker_txn_abort_review(cursor, entry, facts, &last)) return BROKER_SIGHT_WAITS;
+    if (!last) return BROKER_SIGHT_SENT;
+    if (self->unsent || !unsent_open(cursor->topic, &self->unsent))
+        unsent_begin_txn(self->unsent, cluster, entry->ordinal, last, facts->txn);
+    return BROKER_SIGHT_WAITS;
+}
+
 static enum broker_sight standby_sees(struct broker_subscription *subscription,
                                       const struct managed_entry *entry,
                                       const struct broker_entry_facts *facts) {
-    return broker_standby_sight(subscription->topic, entry, facts);
+    const enum broker_sight sight = broker_standby_sight(subscription->topic, entry, facts);
+    if (sight != BROKER_SIGHT_SENT || !facts->has_txn || facts->is_marker) return sight;
+    return abort_review(subscription, entry, facts);
 }
 
 // Positions come to rest during a switch.

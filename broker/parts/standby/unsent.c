@@ -150,18 +150,18 @@ static void record_write(struct unsent *self) {
 
 static void tail_add(struct unsent *self, struct unsent_tail tail) {
     rt_log_warn("broker",
-                "messages were not sent before another cluster was promoted, and go to a topic "
-                "with the suffix " BROKER_UNSENT_SUFFIX " topic=%s cluster=%s from=%" PRId64
-                ":%" PRId64,
+                "%s, and go to a topic with the suffix " BROKER_UNSENT_SUFFIX
+                " topic=%s cluster=%s from=%" PRId64 ":%" PRId64,
+                tail.has_txn ? "committed messages were aborted after a restore"
+                             : "messages were not sent before another cluster was promoted",
                 self->topic->full, self->wanted.cluster, tail.first.ledger, tail.first.entry);
     unsent_record_add(&self->wanted, tail);
 }
 
-void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal,
-                  const struct replication_adoptions *adoptions) {
+// `ordinal` is that of its first entry.
+static void tail_begin(struct unsent *self, const char *cluster, uint64_t ordinal,
+                       struct unsent_tail tail) {
     const struct broker_ledger_list *spans = spans_of(self);
-    struct unsent_tail tail = {.first = broker_position_of(spans, ordinal),
-                               .last = broker_ledger_list_end(spans)};
     if (self->is_writing || ordinal <= broker_ledger_list_first(spans) ||
         unsent_record_at(&self->record, tail.first))
         return;
@@ -170,13 +170,30 @@ void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal,
             managed_ledger_date_of(self->topic->log, broker_ledger_list_at(spans, i)->ledger);
         if (date_ms > tail.date_ms) tail.date_ms = date_ms;
     }
+    record_draft(self, cluster, self->record.found + 1);
+    tail_add(self, tail);
+    record_write(self);
+}
+
+void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal,
+                  const struct replication_adoptions *adoptions) {
+    const struct broker_ledger_list *spans = spans_of(self);
+    struct unsent_tail tail = {.first = broker_position_of(spans, ordinal),
+                               .last = broker_ledger_list_end(spans)};
     for (size_t i = 0; i < adoptions->count; i++) {
         if (broker_position_compare(tail.first, adoptions->items[i].end) <= 0)
             tail.adoptions.items[tail.adoptions.count++] = adoptions->items[i];
     }
-    record_draft(self, cluster, self->record.found + 1);
-    tail_add(self, tail);
-    record_write(self);
+    tail_begin(self, cluster, ordinal, tail);
+}
+
+void unsent_begin_txn(struct unsent *self, const char *cluster, uint64_t first, uint64_t last,
+                      struct broker_txn_id txn) {
+    const struct unsent_tail tail = {.first = broker_position_of(spans_of(self), first),
+                                     .last = broker_position_of(spans_of(self), last),
+                                     .has_txn = true,
+                                     .txn = txn};
+    tail_begin(self, cluster, first, tail);
 }
 
 // Cuts the tail to the entries that the restore has brought back: later ledgers may have the same
@@ -229,7 +246,8 @@ static bool on_prepare(struct queue_mover_owner *owner, struct queue_move *move,
     if (!(tail && is_copying(self, tail)) &&
         !broker_ordinal_set_has(&self->fronts.ordinals, entry->ordinal))
         return false;
-    enum broker_sight sight = broker_txn_sight(topic, entry, &facts);
+    enum broker_sight sight =
+        tail && tail->has_txn ? BROKER_SIGHT_SENT : broker_txn_sight(topic, entry, &facts);
     self->is_undecided |= sight != BROKER_SIGHT_SENT && sight != BROKER_SIGHT_SKIPPED;
     if (sight != BROKER_SIGHT_SENT || self->is_undecided) return false;
     struct proto_pulsar_property *added = rt_arena_zero(arena, 3, sizeof(*added));

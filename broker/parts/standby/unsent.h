@@ -23,6 +23,10 @@ void unsent_free(struct unsent *self);
 // Does nothing if a tail begins with it, or while the property is being written.
 void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal,
                   const struct replication_adoptions *adoptions);
+// The same for the messages of an aborted transaction between two ordinals, of which `cluster` has
+// shown that they were committed.
+void unsent_begin_txn(struct unsent *self, const char *cluster, uint64_t first, uint64_t last,
+                      struct broker_txn_id txn);
 // Takes the tails that a restore has made this cluster forget from the record that the other one
 // has kept. Does nothing while the property is being written.
 void unsent_recall(struct unsent *self, struct rt_bytes kept);

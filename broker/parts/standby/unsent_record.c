@@ -24,6 +24,10 @@ struct unsent_tail *unsent_record_at(const struct unsent_record *record,
     return NULL;
 }
 
+static bool is_of_txn(const struct broker_entry_facts *facts, struct broker_txn_id txn) {
+    return facts->has_txn && facts->txn.most == txn.most && facts->txn.least == txn.least;
+}
+
 const struct unsent_tail *unsent_record_find(const struct unsent_record *record,
                                              const struct managed_entry *entry,
                                              const struct broker_entry_facts *facts) {
@@ -32,6 +36,7 @@ const struct unsent_tail *unsent_record_find(const struct unsent_record *record,
         const struct unsent_tail *tail = &record->tails[i];
         if (broker_position_compare(tail->first, entry->position) <= 0 &&
             broker_position_compare(entry->position, tail->last) <= 0 &&
+            (!tail->has_txn || is_of_txn(facts, tail->txn)) &&
             (replication_entry_is_for(facts->parts.metadata, record->cluster, &schema) ||
              replication_adoptions_have(&tail->adoptions, record->cluster, entry, facts)))
             return tail;
@@ -53,9 +58,17 @@ static bool position_take(const json_t *numbers, size_t at, struct proto_ml_posi
     return json_is_integer(ledger) && json_is_integer(entry);
 }
 
+static bool txn_take(const json_t *pair, struct broker_txn_id *txn) {
+    const json_t *most = json_array_get(pair, 0), *least = json_array_get(pair, 1);
+    *txn = (struct broker_txn_id){(uint64_t)json_integer_value(most),
+                                  (uint64_t)json_integer_value(least)};
+    return json_is_integer(most) && json_is_integer(least);
+}
+
 static bool tail_take(const json_t *numbers, struct unsent_tail *tail) {
     enum { FRONT = 6, EACH = 5 };
-    const size_t size = json_array_size(numbers);
+    tail->has_txn = txn_take(json_array_get(numbers, FRONT), &tail->txn);
+    const size_t size = json_array_size(numbers) - tail->has_txn;
     if (size < FRONT || (size - FRONT) % EACH || (size - FRONT) / EACH > REPLICATION_ADOPTIONS_MAX)
         return false;
     for (size_t at = FRONT; at < size; at += EACH) {
@@ -108,6 +121,9 @@ void unsent_record_encode(const struct unsent_record *record, struct rt_buf *out
         position_add(numbers, tail->last);
         json_array_append_new(numbers, json_integer((json_int_t)tail->date_ms));
         json_array_append_new(numbers, json_boolean(tail->is_copied));
+        if (tail->has_txn)
+            json_array_append_new(numbers, json_pack("[I, I]", (json_int_t)tail->txn.most,
+                                                     (json_int_t)tail->txn.least));
         for (size_t a = 0; a < tail->adoptions.count; a++) {
             position_add(numbers, tail->adoptions.items[a].end);
             position_add(numbers, tail->adoptions.items[a].kept);

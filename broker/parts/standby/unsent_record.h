@@ -11,6 +11,9 @@ struct unsent_tail {
     uint64_t date_ms;                        // the latest date of the ledgers up to `last`
     bool is_copied;                          // to TOPIC-unsent
     struct replication_adoptions adoptions;  // copies of the other cluster that belong to it
+    // It has only the messages of this transaction, whose commit a restore has lost.
+    bool has_txn;
+    struct broker_txn_id txn;
 };
 
 // Zero is empty.

@@ -42,6 +42,8 @@ struct broker_txn {
     bool is_live;        // a producer has sent a message of it since the topic was loaded
     bool is_copied;      // the other cluster has a message of it, so it was committed
     bool is_abort_held;  // until that is known
+    // Its messages in ledgers that are dated before this time were committed; 0: none is known.
+    uint64_t proven_ms;
     struct broker_txn_age age;
     struct rt_list link;  // in `open`, once a message was stored
 };
@@ -71,6 +73,10 @@ struct broker_txn_buffer {
     enum broker_standby_role role;  // in which it asks
     uint64_t role_ns;               // since when
     uint64_t consulted;  // the other cluster has answered for the messages up to this ordinal
+    uint64_t loaded;     // ordinal; later entries are not from a backup
+    uint64_t answered_first, answered_last;        // the ordinals that the latest answer covers
+    unsigned refusals;                             // in a row
+    uint64_t again_ns;                             // no question before this time
     bool has_consulted_in_vain;                    // which was logged
     struct broker_txn_consultation *consultation;  // is under way; NULL: none
     // PREPARATION (preparation.c)
@@ -193,6 +199,10 @@ uint64_t broker_txn_outcomes_known_upto(const struct broker_txn_buffer *self);
 // Asks the other cluster about open transactions if that is due. Stops that if the topic closes or
 // its role has changed.
 void broker_txn_consult(struct broker_txn_buffer *self);
+// broker_txn_abort_review for a message of this aborted transaction.
+bool broker_txn_consult_aborted(struct broker_txn_buffer *self,
+                                const struct broker_subscription *cursor,
+                                const struct broker_txn *txn, uint64_t ordinal, uint64_t *last);
 // Whether the transaction must not be aborted yet.
 bool broker_txn_awaits_consultation(const struct broker_txn_buffer *self,
                                     const struct broker_txn *txn);

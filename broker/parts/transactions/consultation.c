@@ -5,6 +5,10 @@
 //
 // The active cluster may be a backup or a snapshot, too, and cannot always know. So it asks about
 // the transactions that it finds open when it loads a topic, but waits for the answer only briefly.
+//
+// So an abort may be wrong. The replicator passes no aborted message from before the load without
+// an answer, and a committed one becomes an unsent message (../standby). Its cursor keeps the
+// message, and the reports of positions lie behind it, so the doubt need not be stored.
 #include <inttypes.h>
 
 #include "broker/json.h"
@@ -22,8 +26,8 @@ struct broker_txn_consultation {
     struct broker_txn_buffer *buffer;
     struct replication_peer *peer;
     struct replication_web_request request;
-    struct rt_buf path;  // without the place at which the search goes on
-    uint64_t last;       // ordinal of the last message that is asked about
+    struct rt_buf path;    // without the place at which the search goes on
+    uint64_t first, last;  // ordinals of the entries that are asked about
     bool is_cancelled;
 };
 
@@ -55,22 +59,37 @@ static bool copies_note(const struct broker_txn_buffer *self, const json_t *ids)
         const struct broker_txn_id id = {.most = (uint64_t)number_at(numbers, 0),
                                          .least = (uint64_t)number_at(numbers, 1)};
         struct broker_txn *txn = broker_txn_find(self, &id);
-        if (is_copy_of(self, txn, (uint64_t)number_at(numbers, 2))) txn->is_copied = true;
+        const uint64_t date_ms = (uint64_t)number_at(numbers, 2);
+        if (txn && txn->proven_ms <= date_ms) txn->proven_ms = date_ms + 1;
+        if (is_copy_of(self, txn, date_ms)) txn->is_copied = true;
     }
     return json_is_array(ids);
+}
+
+// A search that fails may have read much, while an attempt to connect costs little.
+static void result_note(const struct broker_txn_consultation *self, bool is_answered) {
+    struct broker_txn_buffer *buffer = self->buffer;
+    if (is_answered) {
+        buffer->consulted = buffer->answered_last = self->last;
+        buffer->answered_first = self->first;
+        buffer->refusals = 0;
+    } else if (self->request.status) {
+        buffer->again_ns = rt_loop_now(buffer->part.topic->loop) +
+                           replication_pause_ms(++buffer->refusals) * RT_NS_PER_MS;
+    }
 }
 
 static void consultation_end(struct broker_txn_consultation *self, bool is_answered) {
     struct broker_txn_buffer *buffer = self->buffer;
     struct broker_topic *topic = buffer->part.topic;
     if (!is_answered && !self->is_cancelled && !buffer->has_consulted_in_vain &&
-        buffer->role == BROKER_STANDBY_FOLLOWS)
+        buffer->role == BROKER_STANDBY_FOLLOWS && topic->held_from)
         rt_log_warn("broker",
                     "transactions stay open until the active cluster says whether it has their "
                     "messages topic=%s status=%d",
                     topic->full, self->request.status);
     buffer->has_consulted_in_vain = !is_answered && !self->is_cancelled;
-    if (is_answered && !self->is_cancelled) buffer->consulted = self->last;
+    if (!self->is_cancelled) result_note(self, is_answered);
     buffer->consultation = NULL;
     replication_peer_drop(self->peer);
     rt_buf_fini(&self->path);
@@ -97,11 +116,11 @@ static void on_answer(struct replication_web_request *request) {
     json_decref(answer);
 }
 
-static void path_print(const struct broker_txn_buffer *self, struct rt_buf *path) {
-    const struct broker_topic *topic = self->part.topic;
+static void path_print(const struct broker_txn_consultation *self, struct rt_buf *path) {
+    const struct broker_topic *topic = self->buffer->part.topic;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    const struct proto_ml_position first = broker_position_of(spans, topic->held_from),
-                                   last = broker_position_of(spans, self->last_message);
+    const struct proto_ml_position first = broker_position_of(spans, self->first),
+                                   last = broker_position_of(spans, self->last);
     const struct rt_bytes space = broker_name_namespace(&topic->name);
     uint64_t since_ms = INT64_MAX;
     for (size_t i = 0; i < spans->count; i++) {
@@ -157,25 +176,63 @@ static void role_follow(struct broker_txn_buffer *self) {
     if (role == self->role) return;
     self->role = role;
     self->role_ns = rt_loop_now(topic->loop);
-    self->consulted = 0;
+    self->consulted = self->again_ns = self->refusals = 0;
     self->has_consulted_in_vain = false;
     if (!self->consultation || self->consultation->is_cancelled) return;
     self->consultation->is_cancelled = true;
     replication_web_request_cancel(&self->consultation->request);
 }
 
-void broker_txn_consult(struct broker_txn_buffer *self) {
+// No open transaction begins before `first`.
+static void consultation_begin(struct broker_txn_buffer *self, uint64_t first, uint64_t last) {
     struct broker_topic *topic = self->part.topic;
-    role_follow(self);
-    if (self->consultation || !has_question(self)) return;
+    if (self->consultation || rt_loop_now(topic->loop) < self->again_ns) return;
     const struct broker_subscription *cursor = replication_partner_cursor(topic);
     struct replication_peer *peer = cursor ? replication_cursor_peer_hold(cursor) : NULL;
     if (!peer) return;
     if (!peer->data.web_url) return replication_peer_drop(peer);
     self->consultation = RT_NEW(struct broker_txn_consultation);
     *self->consultation = (struct broker_txn_consultation){
-        .buffer = self, .peer = peer, .request.done = on_answer, .last = self->last_message};
-    path_print(self, &self->consultation->path);
+        .buffer = self, .peer = peer, .request.done = on_answer, .first = first, .last = last};
+    path_print(self->consultation, &self->consultation->path);
     broker_topic_hold(topic);
     ask(self->consultation, INT64_MAX, -1);
+}
+
+void broker_txn_consult(struct broker_txn_buffer *self) {
+    role_follow(self);
+    if (has_question(self))
+        consultation_begin(self, self->part.topic->held_from, self->last_message);
+}
+
+// Returns the end of the ledgers from this entry on in which the messages of the transaction were
+// committed, or 0. is_copy_of says why those in later ledgers may not be.
+static uint64_t last_proven(const struct broker_txn_buffer *self, const struct broker_txn *txn,
+                            uint64_t ordinal) {
+    const struct managed_ledger *log = self->part.topic->log;
+    const struct broker_ledger_list *spans = managed_ledger_spans(log);
+    uint64_t last = 0;
+    for (; ordinal <= self->loaded; ordinal = last + 1) {
+        const int64_t ledger = broker_position_of(spans, ordinal).ledger;
+        if (managed_ledger_date_of(log, ledger) >= txn->proven_ms) break;
+        last = broker_ordinal_upto(spans, (struct proto_ml_position){ledger + 1, -1});
+    }
+    return last;
+}
+
+bool broker_txn_consult_aborted(struct broker_txn_buffer *self,
+                                const struct broker_subscription *cursor,
+                                const struct broker_txn *txn, uint64_t ordinal, uint64_t *last) {
+    if (ordinal > self->loaded || cursor != replication_partner_cursor(cursor->topic)) return true;
+    if (self->answered_first <= ordinal && ordinal <= self->answered_last) {
+        *last = last_proven(self, txn, ordinal);
+        return true;
+    }
+    role_follow(self);
+    if (self->role) consultation_begin(self, ordinal, self->loaded);
+    if (self->has_consulted_in_vain || !self->consultation)
+        replication_cursor_stand(cursor,
+                                 "the admin API of the other cluster does not say whether it has "
+                                 "the messages of a transaction that was aborted here");
+    return false;
 }

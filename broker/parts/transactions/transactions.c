@@ -96,6 +96,7 @@ static struct broker_txn_buffer *buffer_add(struct broker_topic *topic) {
     broker_part_add(topic, &self->part, &broker_part_transactions);
     const struct rt_bytes restored = managed_ledger_property(topic->log, BROKER_TXN_RESTORED_KEY);
     if (!proto_decimal_read(restored, &self->restored_last)) self->restored_last = -1;
+    self->loaded = broker_ledger_list_last(managed_ledger_spans(topic->log));
     self->advance = broker_txn_buffer_advance;
     self->answered = broker_txn_consulted_end;
     rt_timer_init(&self->inquiry, topic->loop, inquiry_fire, "broker.txn_inquiry");
@@ -260,6 +261,18 @@ enum broker_sight broker_txn_sight(struct broker_topic *topic, const struct mana
         return BROKER_SIGHT_WAITS;
     }
     return txn || transacts ? BROKER_SIGHT_SENT : BROKER_SIGHT_LATER;
+}
+
+bool broker_txn_abort_review(const struct broker_subscription *cursor,
+                             const struct managed_entry *entry,
+                             const struct broker_entry_facts *facts, uint64_t *last) {
+    const enum broker_sight sight = broker_txn_sight(cursor->topic, entry, facts);
+    *last = 0;
+    if (sight != BROKER_SIGHT_SKIPPED) return sight != BROKER_SIGHT_WAITS;
+    struct broker_txn_buffer *self = buffer_find(cursor->topic);
+    const struct broker_txn_id id = broker_txn_id_of(self, entry, facts);
+    const struct broker_txn *txn = broker_txn_find(self, &id);
+    return !txn || broker_txn_consult_aborted(self, cursor, txn, entry->ordinal, last);
 }
 
 static enum broker_sight txns_see(struct broker_subscription *subscription,

@@ -113,7 +113,7 @@ class SnapshotTest(unittest.TestCase):
         self.west.ask("POST", f"{STANDBY}/promote")
         self.east.start()
         self.producer("first")
-        self.assertEqual(self.read(self.east, "t-unsent", 1), [b"plain"])
+        self.assertEqual(self.read(self.east, "t-unsent", 2), [b"early", b"plain"])
 
     def test_404_of_a_proxy_is_no_answer(self):
         proxy = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), ProxyWithoutRoutes))

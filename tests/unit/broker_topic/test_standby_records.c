@@ -11,7 +11,7 @@ static const char record_text[] =
     "\"leapEpoch\":2,\"originMs\":1767225600000}";
 static const char tails_text[] =
     "{\"cluster\":\"west\",\"found\":3,\"tails\":"
-    "[[9,0,11,4,500,true],[7,10,12,0,600,false,8,2,3,5,400]]}";
+    "[[9,0,11,4,500,true],[7,10,12,0,600,false,8,2,3,5,400],[6,0,13,0,700,false,[1,8]]]}";
 
 Test(standby_records, record_of_a_namespace_has_its_golden_text) {
     struct broker_standby record;
@@ -40,7 +40,8 @@ Test(standby_records, cut_and_impossible_records_are_damaged) {
     for (size_t size = 0; size < strlen(tails_text); size++)
         cr_assert_eq(unsent_record_decode(RT_BYTES(tails_text, size), &tails), RT_ECORRUPT);
     static const char *const impossible_tails[] = {"[2,0,1,0,0,true]", "[1,0,2,0,0,1]",
-                                                   "[1,0,2,0,0,true,1,0]", "[1,0,2,0]"};
+                                                   "[1,0,2,0,0,true,1,0]", "[1,0,2,0]",
+                                                   "[1,0,2,0,0,true,[1]]"};
     for (size_t i = 0; i < sizeof(impossible_tails) / sizeof(impossible_tails[0]); i++) {
         char text[100];
         snprintf(text, sizeof(text), "{\"cluster\":\"w\",\"found\":1,\"tails\":[%s]}",
@@ -117,6 +118,11 @@ Test(standby_records, tails_have_their_golden_text_and_their_bounds) {
     cr_assert_eq(tail_of(&record, 11, 4), 0);
     cr_assert_eq(tail_of(&record, 11, 5), 1);
     cr_assert_eq(tail_of(&record, 12, 1), -1);
+    const struct managed_entry entry = {.position = {12, 1}};
+    struct broker_entry_facts facts = {.has_txn = true, .txn = {1, 8}};
+    cr_assert_eq(unsent_record_find(&record, &entry, &facts), &record.tails[2]);
+    facts.txn.least++;
+    cr_assert_null(unsent_record_find(&record, &entry, &facts));
     unsent_record_encode(&record, &text);
     cr_assert(rt_bytes_equal(rt_buf_bytes(&text), rt_bytes_of(tails_text)));
     unsent_record_fini(&record);

@@ -7,6 +7,9 @@
 enum { KEEPS = 1, COMMITS = 183, ABORTS = 188 };  // numbers for worker_transact
 
 static unsigned ending, rounds, counts[2][MESSAGES_MAX];
+static unsigned backed_up;  // so many messages are in the backup
+static bool is_cut_off;     // the restored cluster aborts before it can ask
+static bool is_deposed;     // and becomes the standby then
 
 static void message_count_in(struct audience_place place, struct rt_bytes data) {
     counts[place.region][oracle_identify(place, data) - messages]++;
@@ -21,7 +24,8 @@ static void topics_check(void) {
     time_pass(SECONDS(5));
     for (unsigned i = 0; i < 2 * message_count; i++) {
         const struct message *message = &messages[i / 2];
-        if (counts[i % 2][i / 2] != (!message->txn || ending == COMMITS))
+        const unsigned copies = is_cut_off && i % 2 == WEST && i / 2 < backed_up ? 2 : 1;
+        if (counts[i % 2][i / 2] != (!message->txn ? 1 : ending == COMMITS ? copies : 0))
             rule_broken("the script", "%s has %s %u times", region_names[i % 2],
                         message_text(message), counts[i % 2][i / 2]);
     }
@@ -33,6 +37,7 @@ static void open_transaction_restore(void) {
     producer_publish(EAST, 0, 1, false);
     time_pass(MILLISECONDS(500));
     CHECK(backup_take(EAST));
+    backed_up = message_count;
     worker_transact(EAST, 0, ending);
     time_pass(SECONDS(3));
     CHECK(messages[message_count - 1].txn->state ==
@@ -61,6 +66,17 @@ Test(sim_system, restored_transactions_end_as_they_did_after_the_backup) {
     }
 }
 
+static void unsent_count_in(void) {
+    if (ending == ABORTS)
+        CHECK(rest(EAST, "GET", NULL, TOPIC_PATH "/stats", "orders-unsent") == 404);
+    for (unsigned r = 0; r < 2 && ending == COMMITS; r++) {
+        rest_insist(r, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", SUBSCRIPTION_PATH,
+                    "orders-unsent", region_names[r]);
+        reader_start((struct audience_place){r, 0, READER}, "persistent://" SPACE "/orders-unsent",
+                     region_names[r], message_count_in);
+    }
+}
+
 static void promoted_with_open_transaction(void) {
     open_transaction_restore();
     adopt(EAST);
@@ -68,12 +84,7 @@ static void promoted_with_open_transaction(void) {
     time_pass(SECONDS(RECOVERY_S));
     CHECK(takes_message(EAST));
     switch_to(WEST);
-    for (unsigned r = 0; r < 2 && ending == COMMITS; r++) {  // the messages since the backup
-        rest_insist(r, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", SUBSCRIPTION_PATH,
-                    "orders-unsent", region_names[r]);
-        reader_start((struct audience_place){r, 0, READER}, "persistent://" SPACE "/orders-unsent",
-                     region_names[r], message_count_in);
-    }
+    unsent_count_in();
     topics_check();
 }
 
@@ -81,6 +92,32 @@ Test(sim_system, restored_transactions_end_as_they_did_if_the_restored_cluster_i
     for (unsigned i = 0; i < 2; i++) {
         ending = i ? ABORTS : COMMITS;
         script_check(promoted_with_open_transaction, WITHOUT_DEVICES, WITH(TRANSACTIONS));
+    }
+}
+
+// A copy cannot ask, and after the restart only its log knows of the transaction.
+static void aborted_without_asking(void) {
+    open_transaction_restore();
+    CHECK(roles_request(EAST, "promote") == 200);
+    CHECK(takes_message(EAST));
+    time_pass(SECONDS(2 * RECOVERY_S));
+    CHECK(shows(EAST, "/admin/v2/persistent/" SPACE "/orders/stats", "\"ongoingTxnCount\":0"));
+    halt(EAST, DISKS_BACK_UP);
+    if (is_deposed) CHECK(roles_request(WEST, "promote?force=true") == 200);
+    start(EAST);
+    adopt(EAST);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(is_deposed ? EAST : WEST);
+    unsent_count_in();
+    topics_check();
+}
+
+Test(sim_system, restored_transactions_that_were_aborted_are_unsent_if_they_had_been_committed) {
+    is_cut_off = true;
+    for (unsigned i = 0; i < 3; i++) {
+        ending = i < 2 ? COMMITS : ABORTS;
+        is_deposed = i == 1;
+        script_check(aborted_without_asking, WITHOUT_DEVICES, WITH(TRANSACTIONS));
     }
 }
 
