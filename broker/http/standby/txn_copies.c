@@ -108,19 +108,16 @@ static void each_search(struct topic_call *call) {
     search_go_on(self);
 }
 
-static bool position_take(struct rt_bytes *text, struct proto_ml_position *position) {
-    return replication_number_take(text, &position->ledger) &&
-           replication_number_take(text, &position->entry) && position->ledger >= 0 &&
-           position->entry >= -1;
-}
-
 static void get_copies(struct admin_call *call) {
     struct copies_call *self = rt_container_of(topic_call_of(call), struct copies_call, topic);
     const char *cluster = admin_query(call, "cluster"), *numbers = admin_query(call, "range");
     struct rt_bytes text = rt_bytes_of(numbers ? numbers : "");
     int64_t since_ms;
-    if (!cluster || !position_take(&text, &self->first) || !position_take(&text, &self->last) ||
-        !replication_number_take(&text, &since_ms) || !position_take(&text, &self->next))
+    if (!cluster || !replication_position_take(&text, &self->first) ||
+        !replication_position_take(&text, &self->last) ||
+        !replication_number_take(&text, &since_ms) ||
+        !replication_position_take(&text, &self->next) || self->next.ledger < 0 ||
+        self->next.entry < -1)
         return admin_refuse(call, 400, "cluster and a range of seven numbers are needed");
     self->cluster = rt_bytes_of(cluster);
     self->since_ms = (uint64_t)since_ms;

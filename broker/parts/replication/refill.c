@@ -309,7 +309,7 @@ static void position_print(struct proto_ml_position position, struct rt_buf *tex
     rt_buf_print(text, "%" PRId64 " %" PRId64 " ", position.ledger, position.entry);
 }
 
-static bool position_take(struct rt_bytes *text, struct proto_ml_position *position) {
+bool replication_position_take(struct rt_bytes *text, struct proto_ml_position *position) {
     return replication_number_take(text, &position->ledger) &&
            replication_number_take(text, &position->entry);
 }
@@ -322,9 +322,10 @@ static void holdings_print(const struct replication_holdings *holdings, struct r
 
 static bool holdings_take(struct rt_bytes *text, struct replication_holdings *holdings) {
     int64_t ours_ms = 0, theirs_ms = 0;
-    bool is_valid =
-        position_take(text, &holdings->ours) && position_take(text, &holdings->theirs) &&
-        replication_number_take(text, &ours_ms) && replication_number_take(text, &theirs_ms);
+    bool is_valid = replication_position_take(text, &holdings->ours) &&
+                    replication_position_take(text, &holdings->theirs) &&
+                    replication_number_take(text, &ours_ms) &&
+                    replication_number_take(text, &theirs_ms);
     holdings->ours_ms = (uint64_t)ours_ms;
     holdings->theirs_ms = (uint64_t)theirs_ms;
     return is_valid;
@@ -349,9 +350,9 @@ struct replication_claimed replication_claim_print(const struct broker_subscript
 static void losses_take(struct rt_bytes *text, struct replication_adoptions *losses) {
     struct proto_ml_position kept;
     int64_t kept_ms, lost_ms;
-    for (losses->count = 0; losses->count < REPLICATION_ADOPTIONS_MAX &&
-                            position_take(text, &kept) && replication_number_take(text, &kept_ms) &&
-                            replication_number_take(text, &lost_ms);)
+    for (losses->count = 0;
+         losses->count < REPLICATION_ADOPTIONS_MAX && replication_position_take(text, &kept) &&
+         replication_number_take(text, &kept_ms) && replication_number_take(text, &lost_ms);)
         losses->items[losses->count++] =
             (struct replication_adoption){none, kept, (uint64_t)lost_ms, (uint64_t)kept_ms};
 }
@@ -363,7 +364,7 @@ static bool claim_read(const struct broker_producer *producer, struct claim *cla
     const bool is_valid = holdings_take(&text, &claim->holdings) &&
                           replication_number_take(&text, &claim->epoch) &&
                           replication_number_take(&text, &claim->beat) &&
-                          position_take(&text, &claim->last_copy.position) &&
+                          replication_position_take(&text, &claim->last_copy.position) &&
                           replication_number_take(&text, &date_ms);
     losses_take(&text, &claim->losses);
     claim->last_copy.ledger_ms = (uint64_t)date_ms;

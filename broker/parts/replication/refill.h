@@ -92,6 +92,8 @@ const char *replication_kept_tails_key(const char *cluster, struct rt_buf *key);
 struct broker_dedup_last replication_last_copy_of(const struct broker_subscription *cursor);
 // The same without the adopted messages: the last message of its own that it must have.
 struct broker_dedup_last replication_last_kept_of(const struct broker_subscription *cursor);
+// Takes a ledger and an entry from the front of a list of numbers, such as a claim.
+bool replication_position_take(struct rt_bytes *text, struct proto_ml_position *position);
 
 // THE CLUSTER THAT CLAIMS. `confirmed` is the last message that the other one has confirmed.
 
