@@ -200,6 +200,9 @@ static void equal_labels(struct broker_part *part, struct broker_publish *publis
     if (offset < offsets->next) return difference_note(self, offset, offsets->next);
     offsets->next = offset;
     difference_end(self, offset);
+    // The standby gets its end marker back and takes the epoch with it, so it has to see the leap.
+    if (facts->is_marker && part->topic->settings.standby == BROKER_STANDBY_ACTIVE)
+        promotion_leap(self, offsets, publish);
 }
 
 static void equal_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {

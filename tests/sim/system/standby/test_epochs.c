@@ -290,11 +290,12 @@ static int64_t end_of(unsigned region) {
 }
 
 static int64_t lost_end;
+static bool lacks_offsets;  // the topic, in the backups
 
 // Only the floor passes the offset of the lost record. Any marker would move east to the floor
 // before the mode is on, so the topic has no subscriptions, and is empty in west.
 static void restore_without_the_mode(void) {
-    for (unsigned i = 0; i < 4; i++)
+    for (unsigned i = 0; i < 4 && !lacks_offsets; i++)
         rest_insist(i % 2, "DELETE", NULL, SUBSCRIPTION_PATH "?force=true", "orders",
                     i / 2 ? "billing" : "eu-billing");
     time_pass(SECONDS(RECOVERY_S));
@@ -337,6 +338,28 @@ static void mode_begins_after_a_second_restore(void) {
 
 Test(sim_system, epochs_leave_the_floor_to_a_cluster_that_was_a_standby_before_its_restore) {
     script_check(mode_begins_after_a_second_restore, WITH_OLD_BACKUPS, WITH(KAFKA));
+}
+
+static bool was_standby;
+
+// No marker passes the floor of such a topic, so it must not have the epoch 0.
+static void mode_begins_without_offsets(void) {
+    lacks_offsets = true;
+    regions_separate(true);
+    for (unsigned r = 0; r < 2; r++) {
+        rest_insist(r, "DELETE", NULL, TOPIC_PATH "?force=true", "orders");
+        rest_insist(r, "PUT", NULL, TOPIC_PATH, "orders");
+    }
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    if (was_standby) return mode_begins_after_a_second_restore();
+    mode_begins_after_a_restore();
+}
+
+Test(sim_system, epochs_leave_the_floor_to_a_topic_that_had_no_offsets_when_the_mode_began) {
+    script_check(mode_begins_without_offsets, WITH_OLD_BACKUPS, WITH(KAFKA));
+    was_standby = true;
+    script_check(mode_begins_without_offsets, WITH_OLD_BACKUPS, WITH(KAFKA));
 }
 
 static unsigned next_active;
@@ -382,6 +405,63 @@ Test(sim_system, epochs_of_a_first_promotion_pass_a_floor_from_before_the_mode) 
     script_check(first_record_of_the_mode_is_unsent, WITH_OLD_BACKUPS, WITH(KAFKA));
     is_empty = true;
     script_check(first_record_of_the_mode_is_unsent, WITH_OLD_BACKUPS, WITH(KAFKA));
+}
+
+static bool are_both_restored;
+
+// West has had no record since its promotion, so it still has to leap when it hears of the floor.
+static void floor_arrives_before_the_leap(void) {
+    time_pass(SECONDS(300));  // a leap from a floor grows with the time since the last one
+    standby_note_attempt(WEST);
+    promote(WEST);
+    switch_to(EAST);
+    restore_without_the_mode();
+    if (are_both_restored) {
+        CHECK(backup_take(WEST));
+        backup_start(WEST);
+        adopt(WEST);
+    }
+    mode_begin(WEST);
+    time_pass(SECONDS(3));
+    regions_separate(true);
+    record_publish(WEST);
+    const int64_t unsent_end = end_of(WEST);
+    promote(EAST);
+    record_publish(EAST);
+    CHECK(end_of(EAST) > unsent_end);
+}
+
+Test(sim_system, epochs_of_promotions_pass_a_leap_from_the_floor_of_the_standby) {
+    script_check(floor_arrives_before_the_leap, WITH_OLD_BACKUPS, WITH(KAFKA));
+    are_both_restored = true;
+    script_check(floor_arrives_before_the_leap, WITH_OLD_BACKUPS, WITH(KAFKA));
+}
+
+// A topic tells its end once for each load.
+static void command_is_repeated(void) {
+    restore_without_the_mode();
+    CHECK(backup_take(WEST));
+    backup_start(WEST);
+    adopt(WEST);
+    mode_begin(EAST);
+    log_await(DIFFERENCE);
+    record_publish(EAST);
+    const int64_t end = end_of(EAST) - (int64_t)message_count;
+    for (unsigned i = 0; i < 6; i++) {
+        rest_insist(i % 2, "PUT", NULL, TOPIC_PATH "/unload", "orders");
+        idempotent_publish(EAST, 0, 0);
+        standby_note_messages();
+        time_pass(MILLISECONDS(i * i));
+        mode_begin(EAST);
+    }
+    record_publish(EAST);
+    switch_to(WEST);
+    record_publish(WEST);
+    CHECK(end_of(WEST) == end + (int64_t)message_count && !log_has_awaited());
+}
+
+Test(sim_system, epochs_a_repeated_start_of_the_mode_moves_no_offsets_of_restored_clusters) {
+    script_check(command_is_repeated, WITH_OLD_BACKUPS, WITH(KAFKA));
 }
 
 static void end_reach(unsigned region) {
