@@ -277,3 +277,83 @@ Test(mqtt_retained, a_subscriber_gets_the_value_although_an_older_copy_arrives_m
     }
     scene_close();
 }
+
+// BUSY TOPICS
+
+// Stores the value "1" for the topics from t/0 on, and returns a device without a subscription.
+static struct device *values_store(unsigned count) {
+    static const char *const wide[] = {"--geminga.mqttShards=16",
+                                       "--loadBalancerSheddingEnabled=false", NULL};
+    scene_open(1, wide);
+    struct device *device = scene_device("device", 0);
+    device->receive_max = 100;
+    cr_assert(!scene_connect(device));
+    for (unsigned topic = 1; topic < count; topic++) retain(device, topic, 1, 0);
+    cr_assert_eq(scene_await(retain(device, 0, 1, 0)), 0);
+    rt_sim_link_set_all(cluster.world.sim, &(struct rt_sim_link){.latency_min_ns = RT_NS_PER_MS / 2,
+                                                                 .latency_max_ns = RT_NS_PER_MS});
+    return device;
+}
+
+static unsigned retained_take(struct device *device) {
+    unsigned count = 0;
+    while (scene_unread(device)) count += scene_receive(device).message.retain;
+    return count;
+}
+
+// Stores a copy again and again, and calls `begin` when that is under way. Returns how many
+// retained messages the device has got meanwhile.
+static unsigned copies_stream(struct device *device, const char *partition, struct copy copy,
+                              unsigned pause_us, void (*begin)(struct device *device)) {
+    static struct copy copies[1500];
+    unsigned count = 0;
+    copy.topic = cluster_topic(cluster_owner(partition), partition);
+    for (size_t i = 0; i < sizeof(copies) / sizeof(copies[0]); i++) {
+        copies[i] = copy;
+        cluster_run(copy.topic->loop, copy_publish, &copies[i]);
+        if (i == 100) begin(device);
+        rt_sim_run_for(cluster.world.sim, pause_us * UINT64_C(1000));
+        count += retained_take(device);
+    }
+    return count;
+}
+
+static void scan_begin(struct device *device) {
+    (void)device_subscribe(device, "t/+", 0);
+}
+
+// The gaps between the copies are longer than a call, and shorter than a call to each shard.
+Test(mqtt_retained, a_scan_passes_a_topic_whose_older_copies_keep_arriving) {
+    struct device *device = values_store(100);
+    const struct copy old = {"north", "t/busy", "old", .age_s = 600};
+    copy_store((struct copy){"east", old.name, .text = "new"});
+    cr_expect_eq(copies_stream(device, DATA_TOPIC, old, 2000, scan_begin), 101);
+    cluster_pass_ms(2000);
+    cr_expect_eq(retained_take(device), 0);
+    scene_close();
+}
+
+static void scan_resume(struct device *device) {
+    device_hold_acks(device, false);
+}
+
+Test(mqtt_retained, a_scan_leaves_out_a_busy_topic_of_a_partition_that_is_newer_than_it) {
+    struct device *device = values_store(700);
+    char name[DEVICE_TEXT_SIZE] =
+        "t/busy";  // of a shard that the scan has not reached when it stops
+    for (unsigned i = 0; mqtt_placement(rt_bytes_of("public/default"), rt_bytes_of(name)) % 16 < 14;
+         i++)
+        snprintf(name, sizeof(name), "t/busy%u", i);
+    device_hold_acks(device, true);
+    cr_assert_eq(scene_subscribe(device, "t/+", 1), 1);
+    cr_assert_eq(
+        cluster_admin(0, "POST", "/admin/v2/persistent/public/default/mqtt/partitions", "2"), 204);
+    cluster_pass_ms(10000);
+    const struct copy copy = {"east", name, .text = "new"};
+    cr_expect_eq(copies_stream(device, "persistent://public/default/mqtt-partition-1", copy, 1000,
+                               scan_resume),
+                 700);
+    cluster_pass_ms(2000);
+    cr_expect_eq(retained_take(device), 0);
+    scene_close();
+}

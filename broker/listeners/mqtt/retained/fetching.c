@@ -17,9 +17,11 @@ struct mqtt_fetching {
     uint64_t stamp;  // of the last arrival before `awaited`
     uint32_t shard, shard_end;
     bool is_asked;
+    uint32_t pause_ms;  // before its latest repetition; 0: it was not repeated
+    struct rt_timer pause;
     struct rt_buf filter, subscribed, awaited, from;
     struct rt_buf messages;  // `count` whole ones, and then the beginning of a cut one
-    size_t count, charged_bytes;
+    size_t count, count_max, charged_bytes;
     struct mqtt_retained_cut cut;
 };
 
@@ -86,6 +88,7 @@ static struct mqtt_fetching *fetching_pop(struct rt_list *list) {
 static void fetching_free(struct mqtt_fetching *self) {
     rt_list_remove(&self->link);
     rt_list_remove(&self->channel_link);
+    rt_timer_cancel(&self->pause);
     mqtt_usage_remove(&self->space->pages, self->charged_bytes);
     arrivals_prune(self->space);
     rt_buf_fini(&self->filter);
@@ -131,7 +134,27 @@ static void fetching_rewind(struct mqtt_fetching *self, struct rt_bytes topic,
     mqtt_positions_extend(&self->subscribed, arrival->source, arrival->position);
 }
 
+// A busy topic would spoil page after page. So it is fetched alone, which takes only one call, and
+// after growing pauses. Returns false if the page does not begin with a topic that has arrived.
+static bool fetching_repeat(struct mqtt_fetching *self) {
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->messages));
+    struct mqtt_message first;
+    if (!self->count) return false;
+    mqtt_message_read(&r, &first);
+    const struct mqtt_retained_arrival *arrival = arrival_find(self, first.topic);
+    if (!arrival) return false;
+    fetching_rewind(self, first.topic, arrival);
+    rt_buf_fini(&self->messages);
+    self->count = 0;
+    self->count_max = 1;
+    self->cut = (struct mqtt_retained_cut){0};
+    self->pause_ms += self->pause_ms < RETRY_MS;
+    rt_timer_after(&self->pause, self->pause_ms * RT_NS_PER_MS);
+    return true;
+}
+
 static void fetching_finish(struct mqtt_fetching *self) {
+    if (fetching_repeat(self)) return;
     struct mqtt_message *messages = rt_alloc_zero(self->count + 1, sizeof(*messages));
     struct mqtt_retained_page page = {.messages = messages};
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->messages));
@@ -183,7 +206,7 @@ static bool reply_take(struct mqtt_fetching *self, struct rt_reader *answer) {
 
 static bool is_page_complete(const struct mqtt_fetching *self) {
     if (self->count && rt_budget_is_scarce(self->space->pages.budget)) return true;
-    return self->shard == self->shard_end || self->count >= self->fetch->count_max ||
+    return self->shard == self->shard_end || self->count >= self->count_max ||
            self->messages.size - self->cut.size >= MQTT_RETAINED_PAGE_BYTES;
 }
 
@@ -207,6 +230,12 @@ static void fetching_enqueue(struct mqtt_fetching *self) {
     }
     fetching_charge(self);
     rt_list_push_back(&channel->waiting, &self->channel_link);
+}
+
+static void fetching_begin(struct rt_timer *pause) {
+    struct mqtt_fetching *self = rt_container_of(pause, struct mqtt_fetching, pause);
+    fetching_stamp(self);
+    fetching_enqueue(self);
 }
 
 static void channel_free(struct mqtt_retained_channel *self) {
@@ -283,7 +312,7 @@ static size_t questions_write(struct mqtt_retained_channel *self, struct rt_buf 
             .from = rt_buf_bytes(&fetching->from),
             .subscribed = rt_buf_bytes(&fetching->subscribed),
             .awaited = rt_buf_bytes(&fetching->awaited),
-            .count_max = fetching->fetch->count_max - fetching->count,
+            .count_max = fetching->count_max - fetching->count,
             .cut = fetching->cut};
         mqtt_retained_question_write(&w, &question);
         fetching->is_asked = true;
@@ -326,6 +355,7 @@ void mqtt_retained_fetch_start(struct mqtt_shard *shard, struct mqtt_retained_fe
     assert(self->space && fetch->count_max && !fetch->fetching);
     fetch->fetching = self;
     self->fetch = fetch;
+    self->count_max = fetch->count_max;
     self->shard = (uint32_t)(rt_read_varint(&cursor) % shard->count);
     self->shard_end = shard->count;
     rt_buf_append(&self->from, broker_sized_read(&cursor));
@@ -336,8 +366,8 @@ void mqtt_retained_fetch_start(struct mqtt_shard *shard, struct mqtt_retained_fe
         self->shard_end = self->shard + 1;
     }
     rt_list_init(&self->link);
-    fetching_stamp(self);
-    fetching_enqueue(self);
+    rt_timer_init(&self->pause, shard->loop, fetching_begin, "mqtt.retained_pause");
+    fetching_begin(&self->pause);
 }
 
 void mqtt_retained_fetch_cancel(struct mqtt_retained_fetch *fetch) {
