@@ -12,12 +12,16 @@ struct broker_subscription;
 // The last ledger from which a time to live or a quota has taken its entries.
 #define BROKER_CURSOR_EXPIRED "geminga.refill.expired"
 
-// One range of ordinals around all entries of the log that were taken in this way, also before
-// standby mode was on. It is empty unless `before` is below `last`. The cursor must be durable.
+// One range of ordinals around all entries of the log that were taken in this way or by an
+// operator, also before standby mode was on. It is empty unless `before` is below `last`. The
+// cursor must be durable.
 struct broker_taken {
     uint64_t before, last;
 };
 struct broker_taken broker_taken_load(const struct broker_subscription *cursor);
+// Call it in the turn that has moved the cursor from `before`, so that both are stored at once. It
+// ignores subscriptions, and a backward move.
+void broker_taken_add(const struct broker_subscription *cursor, uint64_t before);
 // The entries behind this one are sent again.
 void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal);
 

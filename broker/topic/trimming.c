@@ -229,7 +229,14 @@ struct broker_taken broker_taken_load(const struct broker_subscription *cursor) 
     return (struct broker_taken){bound_load(cursor, &lower), bound_load(cursor, &upper)};
 }
 
-static void taken_add(const struct broker_subscription *cursor, struct broker_taken added) {
+static bool is_of_replicator(const struct broker_subscription *cursor) {
+    return cursor->cursor &&
+           broker_topic_subscription(cursor->topic, rt_bytes_of(cursor->name)) != cursor;
+}
+
+void broker_taken_add(const struct broker_subscription *cursor, uint64_t before) {
+    const struct broker_taken added = {before, broker_subscription_acks(cursor)->done};
+    if (added.last <= before || !is_of_replicator(cursor)) return;
     const struct broker_taken taken = broker_taken_load(cursor);
     const bool is_empty = taken.last <= taken.before;
     if (is_empty || added.before < taken.before) bound_store(cursor, &lower, added.before);
@@ -244,11 +251,9 @@ void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal
 
 static void expiry_mark(const struct broker_subscription *cursor, uint64_t before) {
     struct broker_topic *topic = cursor->topic;
-    if (!cursor->cursor || broker_topic_subscription(topic, rt_bytes_of(cursor->name)) == cursor)
-        return;
     const uint64_t done = broker_subscription_acks(cursor)->done;
-    taken_add(cursor, (struct broker_taken){before, done});
-    if (!topic->settings.standby) return;
+    broker_taken_add(cursor, before);
+    if (!topic->settings.standby || !is_of_replicator(cursor)) return;
     const struct proto_ml_position last =
         broker_position_of(managed_ledger_spans(topic->log), done);
     managed_cursor_set_number(cursor->cursor, BROKER_CURSOR_EXPIRED, &last.ledger);

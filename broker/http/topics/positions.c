@@ -7,6 +7,7 @@
 #include "broker/parts/queues/split/piece_search.h"
 #include "broker/parts/transactions/pending_acks.h"
 #include "broker/topic/entry.h"
+#include "broker/topic/refill_mark.h"
 #include "broker/topic/search.h"
 #include "broker/topic/trimming.h"
 
@@ -140,7 +141,9 @@ static void reset(struct topic_call *self, uint64_t done) {
         broker_subscription_begin_at(subscription, is_after ? broker_position_next(own->position)
                                                             : own->position);
     }
+    const uint64_t before = broker_subscription_acks(subscription)->done;
     broker_subscription_reset(subscription, done);
+    broker_taken_add(subscription, before);
     topic_next_when_stored(self, subscription);
 }
 
@@ -187,12 +190,14 @@ static void on_batch(struct managed_read *read, rt_err err) {
     struct broker_entry_facts facts = {0};
     if (!err) err = broker_entry_facts(rt_slice_bytes(held.entries[0].payload), &facts);
     if (subscription) {
+        const uint64_t before = broker_subscription_acks(subscription)->done;
         uint64_t first = (uint64_t)own->batch + own->is_after;
         subscription->is_fenced = false;
         if (!err && facts.is_batch && first < facts.messages)
             broker_subscription_reset_at(subscription, held.first, (uint32_t)first, facts.messages);
         else if (!err)
             broker_subscription_reset(subscription, own->is_after ? held.first : held.first - 1);
+        broker_taken_add(subscription, before);
         if (err)
             refuse_unread(self, err);
         else
@@ -241,10 +246,16 @@ static void post_reset(struct admin_call *call) {
 
 // SKIPPING. Consumers stay connected.
 
+static void skip(struct broker_subscription *subscription, uint64_t ordinal) {
+    const uint64_t before = broker_subscription_acks(subscription)->done;
+    broker_subscription_skip(subscription, ordinal);
+    broker_taken_add(subscription, before);
+}
+
 static void each_skip_all(struct topic_call *self) {
     struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription || !topic_may_move(self, subscription)) return;
-    broker_subscription_skip(subscription, UINT64_MAX);
+    skip(subscription, UINT64_MAX);
     topic_next_when_stored(self, subscription);
 }
 
@@ -254,7 +265,7 @@ static void each_skip(struct topic_call *self) {
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(self->topic->log));
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     uint64_t ordinal = broker_search_open(acks, last, own_of(self)->number);
-    if (ordinal) broker_subscription_skip(subscription, ordinal);
+    if (ordinal) skip(subscription, ordinal);
     topic_next_when_stored(self, subscription);
 }
 

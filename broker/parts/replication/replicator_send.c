@@ -16,6 +16,7 @@
 #include "broker/topic/delivery.h"
 #include "broker/topic/marker_entry.h"
 #include "broker/topic/pulsar_form.h"
+#include "broker/topic/refill_mark.h"
 #include "runtime/log.h"
 
 // More entries than queue_size are sent while they need less memory than this together. Otherwise a
@@ -99,6 +100,15 @@ static void confirmed(struct broker_replicator *self, const struct replicated_se
         rt_flush_later(self->loop, &self->flush);
 }
 
+// After a reset, the other cluster drops taken messages if it has a later one. Once it stores one
+// as its latest, the rest follows.
+static void taken_cut(const struct broker_replicator *self, const struct replicated_send *sent) {
+    if (!self->cursor || !sent->ordinal || sent->is_marker) return;
+    if (sent->ordinal > broker_subscription_acks(self->cursor)->done &&
+        broker_position_compare(sent->position, self->confirmed) > 0)
+        broker_taken_cut(self->cursor, sent->ordinal - 1);
+}
+
 static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
     struct replicated_send *own = rt_container_of(send, struct replicated_send, send);
     struct broker_replicator *self = own->replicator;
@@ -119,6 +129,7 @@ static void on_sent(struct client_send *send, client_result result, const struct
             "installation here; upgrade Geminga there, or for Apache Pulsar run "
             "'namespaces set-deduplication --disable' there");
     }
+    if (!result && !is_copy) taken_cut(self, &sent);
     if (!result) return confirmed(self, &sent);
     if (!is_stored || self->state != REPLICATOR_STARTED) return;
     snprintf(why, sizeof(why), "the other cluster has refused a message: %s",

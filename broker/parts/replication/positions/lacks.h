@@ -12,7 +12,7 @@
 // cluster had trimmed them when it created its copy of the subscription, or put it back for a reset
 // or a promotion (starts.c).
 //
-// Messages that a time to live or a quota has TAKEN from the replicator
+// Messages that a time to live, a quota or an operator has TAKEN from the replicator
 // (broker/topic/refill_mark.h) only hold a switch up. Positions pass them, or each promotion would
 // bring them back.
 //

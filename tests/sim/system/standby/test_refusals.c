@@ -168,15 +168,23 @@ static void next_take(struct audience_place place, struct rt_bytes data) {
     CHECK(oracle_identify(place, data) == messages + taken_count++);
 }
 
-static void messages_withhold(void) {
+static void outage_begin(void) {
     regions_separate(true);
     time_pass(SECONDS(RECOVERY_S));
+}
+
+static void outage_end(void) {
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+}
+
+static void messages_withhold(void) {
+    outage_begin();
     rest_insist(EAST, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=3", "orders");
     CHECK(takes_message(EAST));
     time_pass(SECONDS(RECOVERY_S));
     rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/messageTTL", "orders");
-    regions_separate(false);
-    time_pass(SECONDS(RECOVERY_S));
+    outage_end();
 }
 
 static void refusal_expect(void) {
@@ -184,15 +192,19 @@ static void refusal_expect(void) {
     CHECK(shows(EAST, STATUS_PATH, "a backlog that the standby lacks"));
 }
 
-static void refill_brings_all(void) {
-    refusal_expect();
-    rest_insist(WEST, "DELETE", NULL, TOPIC_PATH "?force=true", "orders");
+static void switch_brings_all(void) {
     time_pass(SECONDS(RECOVERY_S));
     switch_to(WEST);
     reader_start((struct audience_place){WEST, 0, READER}, "persistent://" SPACE "/orders", "idle",
                  next_take);
     time_pass(SECONDS(3));
     CHECK(taken_count == message_count);
+}
+
+static void refill_brings_all(void) {
+    refusal_expect();
+    rest_insist(WEST, "DELETE", NULL, TOPIC_PATH "?force=true", "orders");
+    switch_brings_all();
 }
 
 static unsigned neighbours;  // the messages that reach the standby
@@ -259,6 +271,164 @@ static void group_before_withheld(void) {
 
 Test(sim_system, refusals_name_expired_messages_of_a_kafka_group) {
     script_check(group_before_withheld, WITHOUT_DEVICES, WITH(TIME_TO_LIVE) | WITH(KAFKA));
+}
+
+static void withheld_before_mode(void) {
+    CHECK(takes_message(EAST) && roles_request(EAST, "disable") == 200);
+    messages_withhold();
+    CHECK(takes_message(EAST));
+    subscribe(EAST, "idle", "");
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/enable?to=east&timeout=8") == 200);
+    refill_brings_all();
+}
+
+Test(sim_system, refusals_name_messages_that_expired_before_standby_mode) {
+    script_check(withheld_before_mode, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+}
+
+static void evicted_before_restore(void) {
+    CHECK(takes_message(EAST));
+    outage_begin();
+    CHECK(takes_message(EAST));
+    rest_insist(EAST, "POST", "{\"limitSize\":1,\"policy\":\"consumer_backlog_eviction\"}",
+                TOPIC_PATH "/backlogQuota", "orders");
+    time_pass(SECONDS(5));
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/backlogQuota", "orders");
+    outage_end();
+    CHECK(takes_message(EAST));
+    snapshot_take(WEST);
+    CHECK(takes_message(EAST));
+    snapshot_start(WEST);
+    snapshot_take(EAST);
+    subscribe(EAST, "idle", "");
+    refill_brings_all();
+}
+
+Test(sim_system, refusals_name_evicted_messages_after_a_partial_refill_and_a_restart) {
+    script_check(evicted_before_restore, WITHOUT_DEVICES, WITH(QUOTAS));
+}
+
+// The outage takes only the report of the expiry from the replicator.
+static void replicated_expire(void) {
+    subscribe(EAST, "idle", "");
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=5", "orders");
+    for (unsigned i = 0; i < 4; i++) CHECK(takes_message(EAST));
+    outage_begin();
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/messageTTL", "orders");
+    outage_end();
+    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/resetcursor/1", "orders", "idle");
+    switch_brings_all();
+}
+
+Test(sim_system, refusals_name_no_expired_markers_or_messages_that_had_arrived) {
+    script_check(replicated_expire, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+}
+
+// AN OPERATOR MOVES THE REPLICATOR
+
+#define REPLICATOR_PATH "/admin/v2/persistent/" SPACE "/orders/subscription/pulsar.repl.west"
+
+static const char *move_path;
+
+static void replicator_move(void) {
+    outage_begin();
+    CHECK(takes_message(EAST));
+    rest_insist(EAST, "POST", NULL, "%s", move_path);
+    outage_end();
+    CHECK(takes_message(EAST));
+}
+
+static void move_makes_gap(void) {
+    subscribe(EAST, "idle", "");
+    CHECK(takes_message(EAST));
+    replicator_move();
+    refill_brings_all();
+}
+
+Test(sim_system, refusals_name_messages_that_an_operator_took_from_the_replicator) {
+    static const char *const paths[] = {REPLICATOR_PATH "/skip_all", REPLICATOR_PATH "/skip/100",
+                                        REPLICATOR_PATH "/resetcursor/9000000000000"};
+    for (unsigned i = 0; i < COUNT_OF(paths); i++) {
+        move_path = paths[i];
+        script_check(move_makes_gap, WITHOUT_DEVICES, 0);
+    }
+}
+
+static void move_makes_no_gap(void) {
+    subscribe(EAST, "idle", "");
+    CHECK(takes_message(EAST));
+    replicator_move();
+    switch_brings_all();
+}
+
+Test(sim_system, refusals_name_nothing_after_an_operator_has_left_the_replicator_its_backlog) {
+    static const char *const paths[] = {REPLICATOR_PATH "/resetcursor/1",
+                                        SPACE_PATH "/clearBacklog/pulsar.repl.west"};
+    for (unsigned i = 0; i < COUNT_OF(paths); i++) {
+        move_path = paths[i];
+        script_check(move_makes_no_gap, WITHOUT_DEVICES, 0);
+    }
+}
+
+// The standby drops a message that arrives behind a later one.
+static void withheld_are_sent_again(void) {
+    CHECK(takes_message(EAST));
+    messages_withhold();
+    if (neighbours & LATER) CHECK(takes_message(EAST));
+    subscribe(EAST, "idle", "");
+    refusal_expect();
+    rest_insist(EAST, "POST", NULL, REPLICATOR_PATH "/resetcursor/1");
+    if (neighbours & LATER) return refill_brings_all();
+    switch_brings_all();
+}
+
+Test(sim_system, refusals_end_when_an_operator_sends_the_last_messages_again) {
+    for (neighbours = EARLIER; neighbours <= (EARLIER | LATER); neighbours += LATER)
+        script_check(withheld_are_sent_again, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+}
+
+// A standby without any message is refilled by itself, which takes the first skip back.
+static void first_is_skipped(void) {
+    subscribe(EAST, "idle", "");
+    rest_insist(WEST, "POST", "1", TOPIC_PATH "/maxMessageSize", "orders");
+    time_pass(SECONDS(3));
+    CHECK(takes_message(EAST));
+    for (unsigned i = 0; i < 2; i++) {
+        rest_insist(EAST, "POST", NULL, REPLICATOR_PATH "/skip_all");
+        time_pass(SECONDS(RECOVERY_S));
+    }
+    rest_insist(WEST, "DELETE", NULL, TOPIC_PATH "/maxMessageSize", "orders");
+    time_pass(SECONDS(3));
+    CHECK(takes_message(EAST));
+    refill_brings_all();
+}
+
+Test(sim_system, refusals_let_an_operator_skip_a_first_message_that_is_too_large) {
+    script_check(first_is_skipped, WITHOUT_DEVICES, 0);
+}
+
+// The refill closes one gap, and gets another in front of it.
+static void refill_is_skipped(void) {
+    subscribe(EAST, "idle", "");
+    CHECK(takes_message(EAST));
+    snapshot_take(WEST);
+    for (unsigned i = 0; i < 4; i++) CHECK(takes_message(EAST));
+    move_path = REPLICATOR_PATH "/skip_all";
+    replicator_move();
+    refusal_expect();
+    rest_insist(EAST, "POST",
+                "{\"dispatchThrottlingRateInMsg\":1,\"dispatchThrottlingRateInByte\":-1,"
+                "\"ratePeriodInSecond\":1000}",
+                TOPIC_PATH "/replicatorDispatchRate", "orders");
+    snapshot_start(WEST);
+    rest_insist(EAST, "POST", NULL, REPLICATOR_PATH "/skip/3");
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", "orders");
+    time_pass(SECONDS(RECOVERY_S));
+    refill_brings_all();
+}
+
+Test(sim_system, refusals_name_messages_that_an_operator_took_from_a_refill) {
+    script_check(refill_is_skipped, WITHOUT_DEVICES, 0);
 }
 
 // A PROMOTION FOLLOWS A SWITCH AT ONCE
