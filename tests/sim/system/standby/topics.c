@@ -11,6 +11,7 @@ enum { POSITIONS_TRAVEL_S = 2, RECONNECT_S = 12, DELETION_TIMEOUT_MS = 5000 };
 
 // Messages that a reset has brought back. The standby may not know of it before the next switch.
 static bool is_brought_back[MESSAGES_MAX];
+static bool was_brought_back[MESSAGES_MAX];  // also before the last switch
 
 static bool is_active_for_certain(void) {
     roles_learn();
@@ -39,6 +40,7 @@ void roamer_reset(const struct step *step) {
         if (m->topic != step->topic) continue;
         is_brought_back[m - messages] |=
             east->has_come || west->has_come || east->is_excused || west->is_excused;
+        was_brought_back[m - messages] |= is_brought_back[m - messages];
     }
     for (unsigned r = 0; r < 2; r++)
         oracle_reset((struct audience_place){r, step->topic, ROAMING}, is_confirmed);
@@ -63,7 +65,8 @@ bool standby_may_be_withheld(const struct message *message) {
 bool backlogs_may_reach_lacked(unsigned topic) {
     for (const struct message *m = messages; m < messages + message_count; m++) {
         if (m->topic != topic) continue;
-        if ((is_brought_back[m - messages] && !uses(RETENTION)) || standby_may_be_withheld(m))
+        if (is_brought_back[m - messages] && !uses(RETENTION)) return true;
+        if ((was_brought_back[m - messages] || uses(KAFKA)) && standby_may_be_withheld(m))
             return true;
     }
     return false;
