@@ -9,6 +9,7 @@
 #include "broker/service/resolve.h"
 #include "broker/service/rpc/fan_out.h"
 #include "broker/service/topic_cache.h"
+#include "runtime/text/suffix.h"
 
 #define HANDLER "moves.replicated"
 
@@ -70,7 +71,9 @@ struct job {
     struct rt_bytes cluster;
     struct rt_bytes targets;    // whose logs are not known yet
     struct broker_name target;  // the first of them
+    struct rt_buf implied;      // targets that follow from those
     struct broker_record_watch record;
+    struct broker_wholes_query listing;
     struct rt_buf logs;  // struct log
     size_t passed;
     struct broker_fan_out round;
@@ -84,6 +87,8 @@ static void job_abandon(struct replication_targets_wait *wait) {
     broker_record_watch_end(&self->record);
     broker_fan_out_abandon(&self->round);
     rt_timer_cancel(&self->pause);
+    broker_survey_wholes_abandon(&self->listing);
+    rt_buf_fini(&self->implied);
     rt_buf_fini(&self->logs);
     rt_arena_fini(&self->arena);
     rt_free(self);
@@ -132,6 +137,29 @@ static struct rt_bytes target_first(const struct job *self) {
 
 static void target_end(struct job *self) {
     self->targets = rt_bytes_skip(self->targets, target_first(self).size + 1);
+    if (self->targets.size || !self->implied.size) return;
+    self->targets = rt_arena_copy(&self->arena, rt_buf_bytes(&self->implied));
+    rt_buf_clear(&self->implied);
+}
+
+static void letters_imply(struct job *self) {
+    const struct rt_bytes full = self->target.full;
+    if (!rt_bytes_ends_with(full, REPLICATION_RETRIES_SUFFIX)) return;
+    self->wait->has_retries = true;
+    rt_buf_append(&self->implied,
+                  RT_BYTES(full.data, full.size - strlen(REPLICATION_RETRIES_SUFFIX)));
+    rt_buf_print(&self->implied, REPLICATION_LETTERS_SUFFIX "%c", 0);
+}
+
+static void on_listed(struct broker_wholes_query *query, rt_err err, const struct rt_bytes *locals,
+                      size_t count) {
+    struct job *self = rt_container_of(query, struct job, listing);
+    if (err) return job_pause(self);
+    for (size_t i = 0; i < count; i++)
+        rt_buf_print(&self->implied, "persistent://%s/%.*s%c", (const char *)self->targets.data,
+                     (int)locals[i].size, (const char *)locals[i].data, 0);
+    target_end(self);
+    rt_timer_after(&self->pause, 0);
 }
 
 static void on_record(struct broker_record_watch *watch, rt_err err,
@@ -139,7 +167,10 @@ static void on_record(struct broker_record_watch *watch, rt_err err,
     struct job *self = rt_container_of(watch, struct job, record);
     broker_record_watch_end(watch);
     if (err && err != RT_ENOTFOUND) return job_pause(self);
-    if (!err) logs_add(self, record);
+    if (!err) {
+        logs_add(self, record);
+        letters_imply(self);
+    }
     target_end(self);
     rt_timer_after(&self->pause, 0);
 }
@@ -179,6 +210,9 @@ static void job_run(struct rt_timer *pause) {
     struct job *self = rt_container_of(pause, struct job, pause);
     struct replication_targets_wait *wait = self->wait;
     for (; self->targets.size; target_end(self)) {
+        const char *first = (const char *)self->targets.data;
+        if (!strstr(first, "://"))
+            return broker_survey_wholes(self->service, first, &self->listing);
         if (broker_name_parse(target_first(self), &self->target) || !self->target.is_persistent)
             continue;
         // It is never replicated, and a question would assign a bundle of any such name.
@@ -206,6 +240,8 @@ static void job_start(void *service, struct replication_targets_wait *wait, cons
     self->cluster = rt_arena_copy(&self->arena, rt_bytes_of(cluster));
     self->targets = rt_arena_copy(&self->arena, targets);
     self->record.read = on_record;
+    self->listing.done = on_listed;
+    wait->has_retries = false;
     self->began_ns = rt_loop_now(self->service->loop);
     rt_timer_init(&self->pause, self->service->loop, job_run, "broker.move_targets");
     rt_timer_after(&self->pause, 0);

@@ -88,6 +88,31 @@ class FeedsCase(RegionsCase):
             return not missing
         wait_until("the queue has had all messages", has_all)
 
+    def promote_before_the_copies_arrive(self):
+        self.await_count(self.west, 0)
+        self.send_and_settle(self.east)
+        self.east.ask("POST", f"persistent/{self.space}/amqp.{self.queue}/replicatorDispatchRate", STANDSTILL)
+        for _ in range(3):
+            self.send(self.east)
+            self.await_feed(self.east)
+        self.await_replication(self.east)
+        for number in range(3):  # the standby hears of later subscriptions, one after another
+            path = f"persistent/{self.space}/{self.topics[0]}/subscription"
+            self.east.ask("PUT", f"{path}/witness{number}")
+            wait_until("it arrives", lambda: f"witness{number}" in self.west.ask("GET", f"{path}s"))  # noqa: B023
+        self.assertLess(self.count(self.west), self.sent)
+        self.command(self.west, "promote?force=true")
+        self.await_all(self.west)
+
+
+class SmallProperties(FeedsCase):
+    config = (*FeedsCase.config, "maxConsumerMetadataSize=40")
+
+    def test_a_queue_is_awaited_although_its_feed_cannot_name_it(self):
+        self.turn_on()
+        self.declare(self.east)
+        self.promote_before_the_copies_arrive()
+
 
 class WithoutTicks(FeedsCase):
     """Positions travel only in a handover."""
@@ -120,22 +145,6 @@ class WithoutTicks(FeedsCase):
 
 
 class Feeds(FeedsCase):
-    def promote_before_the_copies_arrive(self):
-        self.await_count(self.west, 0)
-        self.send_and_settle(self.east)
-        self.east.ask("POST", f"persistent/{self.space}/amqp.{self.queue}/replicatorDispatchRate", STANDSTILL)
-        for _ in range(3):
-            self.send(self.east)
-            self.await_feed(self.east)
-        self.await_replication(self.east)
-        for number in range(3):  # the standby hears of later subscriptions, one after another
-            path = f"persistent/{self.space}/{self.topics[0]}/subscription"
-            self.east.ask("PUT", f"{path}/witness{number}")
-            wait_until("it arrives", lambda: f"witness{number}" in self.west.ask("GET", f"{path}s"))  # noqa: B023
-        self.assertLess(self.count(self.west), self.sent)
-        self.command(self.west, "promote?force=true")
-        self.await_all(self.west)
-
     def test_a_promoted_region_moves_what_had_arrived_only_in_the_topic(self):
         self.turn_on()
         self.declare(self.east)

@@ -16,16 +16,64 @@
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/queue_topic.h"
 #include "proto/pulsar/move_names.h"
+#include "runtime/text/suffix.h"
 
-#define TARGET_PREFIX "geminga.movedTo."  // then a full name; the value is the time of a late move
+#define TARGET_PREFIX "geminga.movedTo."  // then a target; the value is the time of a late move
+#define RETRY_TOPIC "geminga.retryTopic"  // an enum retry_topic; absent for RETRY_TOPIC_NONE
 
 enum { RENEWAL_MS = 10000, TARGET_KEPT_MS = 60000, PATIENCE_S = 10 };
-// Of a subscription at a time. An AMQP queue keeps further targets in memory, since an exchange
-// routes its dead letters. Yet more are not awaited.
-enum { STORED_TARGETS_MAX = 100, FURTHER_TARGETS_MAX = 10000 };
+// Of a subscription at a time. Beyond the first limit a topic's namespace becomes the target.
+enum { TOPIC_TARGETS_MAX = 100, TARGETS_MAX = 200 };
 
 static int64_t now_ms_of(const struct broker_topic *topic) {
     return (int64_t)broker_stats_now_ms(topic->topics);
+}
+
+// RETRY TOPICS of Apache's libraries. A consumer subscribes to its retry topic before the
+// application gets a message. So one search after its first acknowledgement shows whether it has
+// one.
+
+enum retry_topic { RETRY_TOPIC_NONE, RETRY_TOPIC_POSSIBLE, RETRY_TOPIC_SOUGHT, RETRY_TOPIC_FOUND };
+
+static int64_t retry_topic_of(const struct broker_subscription *source) {
+    int64_t state = RETRY_TOPIC_NONE;
+    (void)managed_cursor_number(source->cursor, RETRY_TOPIC, &state);
+    return state;
+}
+
+static void retry_topic_set(struct broker_subscription *source, int64_t state) {
+    managed_cursor_set_number(source->cursor, RETRY_TOPIC, state ? &state : NULL);
+}
+
+static void retry_search_begin(struct broker_subscription *source) {
+    if (retry_topic_of(source) != RETRY_TOPIC_POSSIBLE) return;
+    rt_list_each (node, &source->consumers) {
+        const struct broker_consumer *consumer =
+            rt_container_of(node, struct broker_consumer, link);
+        if (consumer->times.sent && !consumer->times.acked) return;
+    }
+    retry_topic_set(source, RETRY_TOPIC_SOUGHT);
+}
+
+static void retry_search_end(struct broker_subscription *source, bool is_found) {
+    if (retry_topic_of(source) == RETRY_TOPIC_SOUGHT)
+        retry_topic_set(source, is_found ? RETRY_TOPIC_FOUND : RETRY_TOPIC_NONE);
+}
+
+// The default names (docs/protocols/pulsar-wire-behaviour.md, 23). A retry topic is its own target.
+// That is no circle, since its replicator waits for no report.
+static void retry_topics_list(const struct broker_subscription *source, struct rt_buf *targets) {
+    static const char suffix[] = REPLICATION_RETRIES_SUFFIX;
+    const struct broker_name *name = &source->topic->name;
+    const struct rt_bytes whole = broker_partitions_local(name);
+    const char *full = (const char *)name->full.data;
+    const int space_end = (int)(name->full.size - name->local.size);
+    const int whole_end = space_end + (int)whole.size;
+    if (rt_bytes_ends_with(whole, suffix)) rt_buf_print(targets, "%.*s%c", whole_end, full, 0);
+    rt_buf_print(targets, "%.*s%s%s%c", space_end, full, source->name, suffix, 0);
+    rt_buf_print(targets, "%.*s-%s%s%c", whole_end, full, source->name, suffix, 0);
+    if (name->partition >= 0)
+        rt_buf_print(targets, "%.*s-%s%s%c", (int)name->full.size, full, source->name, suffix, 0);
 }
 
 // TARGETS
@@ -38,28 +86,26 @@ static size_t targets_count(const struct managed_cursor *cursor) {
     return found;
 }
 
-static void further_target_note(struct traveller *self, const char *target, int64_t now_ms) {
-    if (!self->held.further) self->held.further = json_object();
-    if (json_object_size(self->held.further) < FURTHER_TARGETS_MAX ||
-        json_object_get(self->held.further, target))
-        json_object_set_new_nocheck(self->held.further, target, json_integer(now_ms));
-}
-
-void replication_move_note(struct broker_subscription *source, struct rt_bytes target) {
-    if (!source->topic->settings.standby || !source->cursor || !target.size) return;
+// Returns false if the cursor has no room for it.
+static bool target_store(struct broker_subscription *source, struct rt_bytes target, size_t max) {
     const int64_t now_ms = now_ms_of(source->topic);
     struct rt_buf key = {0};
     int64_t noted_ms = 0;
     rt_buf_print(&key, TARGET_PREFIX "%.*s%c", (int)target.size, (const char *)target.data, 0);
     const char *name = (const char *)key.data;
     const bool is_stored = managed_cursor_number(source->cursor, name, &noted_ms);
-    if (is_stored ? noted_ms < now_ms - RENEWAL_MS
-                  : targets_count(source->cursor) < STORED_TARGETS_MAX)
+    const bool has_room = is_stored || targets_count(source->cursor) < max;
+    if (is_stored ? noted_ms < now_ms - RENEWAL_MS : has_room)
         managed_cursor_set_number(source->cursor, name, &now_ms);
-    else if (!is_stored && broker_subscription_is_queue(source) && positions_of(source->topic) &&
-             replication_position_travels(source))
-        further_target_note(traveller_get(source), name + strlen(TARGET_PREFIX), now_ms);
     rt_buf_fini(&key);
+    return has_room;
+}
+
+void replication_move_note(struct broker_subscription *source, struct rt_bytes target) {
+    struct broker_name name;
+    if (!source->topic->settings.standby || !source->cursor || !target.size) return;
+    if (!target_store(source, target, TOPIC_TARGETS_MAX) && !broker_name_parse(target, &name))
+        (void)target_store(source, broker_name_namespace(&name), TARGETS_MAX);
 }
 
 // A consumer must not make brokers load the topics of other tenants.
@@ -68,7 +114,11 @@ void moves_note_consumer(struct broker_consumer *consumer) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&consumer->party.metadata));
     struct proto_pulsar_property pair;
     replication_feed_note_consumer(source);
-    while (source->topic->settings.standby && broker_party_next(&r, &pair)) {
+    if (!source->topic->settings.standby || !source->cursor) return;
+    // The name of its queue did not fit into the properties.
+    if (!consumer->party.metadata.size && broker_subscription_feeds_queue(source))
+        (void)target_store(source, broker_name_namespace(&source->topic->name), TARGETS_MAX);
+    while (broker_party_next(&r, &pair)) {
         if (!rt_bytes_starts_with(pair.key, RT_BYTES_LITERAL(PROTO_PULSAR_MOVES_TO))) continue;
         struct rt_buf full = {0};
         struct broker_name target;
@@ -85,18 +135,22 @@ static void letters_note(struct broker_subscription *source, struct rt_bytes loc
     struct rt_buf full = {0};
     rt_buf_append(&full, RT_BYTES(name->full.data, name->full.size - name->local.size));
     rt_buf_append(&full, local);
-    rt_buf_print(&full, "-%s-DLQ", source->name);
+    rt_buf_print(&full, "-%s" REPLICATION_LETTERS_SUFFIX, source->name);
     replication_move_note(source, rt_buf_bytes(&full));
     rt_buf_fini(&full);
 }
 
-// Apache's libraries announce no target. They make a dead letter only of a redelivered message, and
-// by default name its topic after the partition or after the whole topic.
+static bool may_have_library(const struct broker_subscription *source) {
+    return source->topic->settings.standby && source->cursor &&
+           !broker_label_is_of_leases(rt_bytes_of(source->name)) &&
+           !broker_subscription_is_queue(source) && !broker_subscription_feeds_queue(source);
+}
+
+// Apache's libraries announce no target. Without a retry topic they make a dead letter only of a
+// redelivered message, and by default name its topic after the partition or after the whole topic.
 void moves_note_redeliveries(struct broker_subscription *source) {
     const struct broker_name *name = &source->topic->name;
-    if (!source->topic->settings.standby || broker_label_is_of_leases(rt_bytes_of(source->name)) ||
-        broker_subscription_is_queue(source) || broker_subscription_feeds_queue(source))
-        return;
+    if (!may_have_library(source)) return;
     // Once is enough for the messages that are redelivered together.
     struct traveller *traveller = traveller_find(source);
     const int64_t now_ms = now_ms_of(source->topic);
@@ -104,6 +158,11 @@ void moves_note_redeliveries(struct broker_subscription *source) {
     if (traveller) traveller->held.redelivered_ms = now_ms;
     letters_note(source, name->local);
     if (name->partition >= 0) letters_note(source, broker_partitions_local(name));
+}
+
+void replication_move_note_delivery(struct broker_consumer *consumer) {
+    if (may_have_library(consumer->subscription))
+        retry_topic_set(consumer->subscription, RETRY_TOPIC_POSSIBLE);
 }
 
 void moves_note_consumers(struct broker_subscription *source) {
@@ -116,12 +175,6 @@ void moves_note_consumers(struct broker_subscription *source) {
 static void targets_forget(struct traveller *self) {
     struct managed_cursor *cursor = self->subscription->cursor;
     const int64_t oldest_ms = self->held.asked_ms - TARGET_KEPT_MS;
-    const char *target;
-    json_t *noted_ms;
-    void *next;
-    json_object_foreach_safe(self->held.further, next, target, noted_ms) {
-        if (json_integer_value(noted_ms) < oldest_ms) json_object_del(self->held.further, target);
-    }
     size_t count, kept = 0;
     const struct proto_ml_number *former = managed_cursor_position_properties(cursor, &count);
     struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));
@@ -160,10 +213,7 @@ static void targets_list(const struct traveller *self, struct rt_buf *targets) {
         if (rt_bytes_strip(&name, TARGET_PREFIX))
             rt_buf_print(targets, "%.*s%c", (int)name.size, (const char *)name.data, 0);
     }
-    const char *target;
-    json_t *noted_ms;
-    json_object_foreach(self->held.further, target, noted_ms)
-        rt_buf_print(targets, "%s%c", target, 0);
+    if (retry_topic_of(source)) retry_topics_list(source, targets);
 }
 
 // ASKING
@@ -237,7 +287,10 @@ static void on_copies_arrived(struct replication_targets_wait *wait) {
     struct traveller *self = rt_container_of(wait, struct traveller, held.wait);
     struct positions *positions = positions_of(self->subscription->topic);
     const bool was_full = self->held.next.bytes.size >= REPORT_BYTES;
-    if (self->subscription->cursor) targets_forget(self);
+    if (self->subscription->cursor) {
+        targets_forget(self);
+        retry_search_end(self->subscription, wait->has_retries);
+    }
     asked_write(self);
     held_ask(self);
     positions->released(positions, was_full);
@@ -253,6 +306,7 @@ void held_ask(struct traveller *self) {
     self->held.asked_ms = now_ms_of(topic);
     self->held.wait.done = on_copies_arrived;
     moves_note_consumers(self->subscription);  // so the answer forgets none of their targets
+    retry_search_begin(self->subscription);
     targets_list(self, &targets);
     if (!wait_start(topic, &self->held.wait, rt_buf_bytes(&targets))) asked_write(self);
     rt_buf_fini(&targets);

@@ -14,20 +14,29 @@
 // full name. Groups of RocketMQ need no call, since their names give their targets.
 void replication_move_note(struct broker_subscription *source, struct rt_bytes target);
 
+// The consumer gets a message, which its library may copy to a retry topic.
+void replication_move_note_delivery(struct broker_consumer *consumer);
+
 // For a companion of half messages, which tells of moves by entries of its log: returns whether the
 // replicator with this cursor may send such an entry. If not, it is woken when it may.
 bool replication_move_may_be_told(const struct broker_subscription *cursor, uint64_t ordinal);
 
 // THE SERVICE asks the owners of the targets.
 
+// How Apache's libraries end the names of their retry and dead letter topics.
+#define REPLICATION_RETRIES_SUFFIX "-RETRY"
+#define REPLICATION_LETTERS_SUFFIX "-DLQ"
+
 struct replication_targets_wait {
     void (*done)(struct replication_targets_wait *wait);
-    void *job;  // of the service; NULL: the wait is not under way
+    void *job;         // of the service; NULL: the wait is not under way
+    bool has_retries;  // result: a target is a retry topic that exists
 };
 
 struct replication_targets_server {
     // `done` runs in a later turn, once the cluster has all that the topics have now. `targets` are
-    // full names, each followed by a 0. The arguments are copied.
+    // full names, or "tenant/namespace" for all its topics, each followed by a 0. A retry topic
+    // that exists also stands for its dead letter topic. The arguments are copied.
     void (*start)(void *context, struct replication_targets_wait *wait, const char *cluster,
                   struct rt_bytes targets);
     void (*abandon)(struct replication_targets_wait *wait);  // of one that is under way

@@ -40,7 +40,6 @@ static void positions_frees(struct broker_part *part, struct broker_subscription
     (void)part;
     if (!self) return;
     held_drop(self);
-    json_decref(self->held.further);
     broker_note_remove(&subscription->notes, &self->note);
     broker_acks_fini(&self->told);
     broker_ordinal_set_clear(&self->retries);
@@ -140,6 +139,7 @@ static void positions_attempts(struct broker_part *part, struct broker_consumer 
                                uint64_t ordinal, uint32_t *count) {
     (void)part;
     (void)ordinal;
+    if (!consumer->times.acked) replication_move_note_delivery(consumer);
     if (*count) moves_note_redeliveries(consumer->subscription);
 }
 // NOLINTEND(readability-non-const-parameter)
@@ -485,9 +485,17 @@ void replication_positions_add(struct broker_topic *topic,
     positions_tick_later(self);
 }
 
+static void deliveries_note(struct broker_subscription *subscription) {
+    rt_list_each (node, &subscription->consumers) {
+        struct broker_consumer *consumer = rt_container_of(node, struct broker_consumer, link);
+        if (consumer->times.sent) replication_move_note_delivery(consumer);
+    }
+}
+
 static void positions_configure(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
     if (!self || self->role == topic->settings.standby) return;
+    const bool was_off = self->role == BROKER_STANDBY_OFF;
     self->role = topic->settings.standby;
     self->handover = HANDOVER_NONE;
     self->has_noted_copies = false;
@@ -497,6 +505,7 @@ static void positions_configure(struct broker_topic *topic) {
         if (self->role == BROKER_STANDBY_FOLLOWS && traveller_find(at))
             traveller_find(at)->is_joined = false;
         moves_note_consumers(at);
+        if (was_off) deliveries_note(at);
     }
     positions_tick_later(self);
 }

@@ -48,8 +48,7 @@ struct traveller {
         struct report_writer asked, next;  // `wait` is for the first; the second is being filled
         struct replication_targets_wait wait;
         int64_t asked_ms, redelivered_ms;
-        json_t *further;  // targets that the cursor has no room for, with their times; or NULL
-        unsigned owed;    // so many of them are in front of the request of a handover
+        unsigned owed;  // so many of them are in front of the request of a handover
     } held;
 
     // Receiving.

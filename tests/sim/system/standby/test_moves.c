@@ -1,0 +1,210 @@
+// Scripts in which a consumer copies a message to a topic whose replication stands still, and then
+// acknowledges it, as reconsumeLater of Apache's libraries does.
+#include <criterion/criterion.h>
+
+#include "proto/pulsar/move_names.h"
+#include "tests/sim/system/library.h"
+#include "tests/sim/system/standby/script.h"
+
+enum { WITHOUT_JOBS = 7 };  // a seed
+enum { NAMES_EACH = 20, CROWD = 6, MESSAGES = 4 };
+
+static struct move {
+    const char *source, *target;
+    const char *retries;      // a further topic that exists; or NULL
+    const char *partitioned;  // a topic with two partitions; or NULL
+    bool is_crowded;          // the consumers announce the targets n0 to n119
+    bool unloads;             // the source, after the acknowledgement
+} move;
+
+// THE WORKER
+
+static struct inbox {
+    struct client_consumer *consumer;
+    struct client_consumer_owner owner;
+} inboxes[CROWD];
+static unsigned inbox_count;
+static struct rt_sim_node *worker;
+static struct rt_loop *worker_loop;
+
+static void on_consumer(struct client_consumer_owner *owner, client_result result,
+                        const char *why) {
+    (void)owner;
+    if (result) rule_broken("the script", "the consumer has ended: %s", why);
+}
+
+static void on_arrived(struct client_consumer_owner *owner) {
+    (void)owner;
+}
+
+static void inbox_open(struct rt_task *task) {
+    char topic[80], names[NAMES_EACH][40];
+    const char *topics[] = {topic};
+    struct proto_pulsar_property targets[NAMES_EACH];
+    (void)task;
+    snprintf(topic, sizeof(topic), "persistent://" SPACE "/%s", move.source);
+    for (unsigned i = 0; i < NAMES_EACH; i++) {
+        snprintf(names[i], sizeof(*names), SPACE "/n%u", inbox_count * NAMES_EACH + i);
+        targets[i].key = RT_BYTES_LITERAL(PROTO_PULSAR_MOVES_TO);
+        targets[i].value = rt_bytes_of(names[i]);
+    }
+    const struct client_consumer_options options = {.topics = topics,
+                                                    .topic_count = 1,
+                                                    .subscription = "s",
+                                                    .type = PROTO_PULSAR_SUB_SHARED,
+                                                    .properties = targets,
+                                                    .properties_count =
+                                                        move.is_crowded ? NAMES_EACH : 0,
+                                                    .ack_delay_ms = 1};
+    struct inbox *self = &inboxes[inbox_count++];
+    self->owner = (struct client_consumer_owner){
+        .opened = on_consumer, .arrived = on_arrived, .ended = on_consumer};
+    self->consumer =
+        client_consumer_open(application_client_open(worker_loop, EAST), &options, &self->owner);
+}
+
+static void inboxes_ack(struct rt_task *task) {
+    (void)task;
+    for (struct inbox *at = inboxes; at < inboxes + inbox_count; at++) {
+        for (const struct client_message *taken; (taken = client_consumer_take(at->consumer));)
+            client_consumer_ack(at->consumer, &taken->id);
+    }
+}
+
+static void worker_run(void (*work)(struct rt_task *task)) {
+    static struct rt_task task;
+    rt_task_init(&task, work, "test.moves");
+    rt_post(worker_loop, &task);
+    time_pass(SECONDS(3));
+}
+
+static void worker_boot(struct rt_sim_program *program, struct rt_machine *machine) {
+    (void)program;
+    worker_loop = rt_machine_loop(machine, 0);
+}
+
+static void worker_start(void) {
+    static struct rt_sim_program program = {.boot = worker_boot};
+    if (!worker) worker = rt_sim_node_add(run.sim, "mover", 1, &program);
+    inbox_count = 0;
+    rt_sim_start(worker);
+    time_pass(SECONDS(1));
+    while (inbox_count < (move.is_crowded ? CROWD : 1)) worker_run(inbox_open);
+}
+
+static struct sender {
+    struct client_producer *producer;
+    struct client_producer_owner owner;
+    struct client_send send;
+    char topic[80];
+    const char *text;  // NULL: it is stored
+} senders[MESSAGES], *sender = senders;
+
+static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
+    (void)id;
+    if (!result) rt_container_of(send, struct sender, send)->text = NULL;
+}
+
+static void on_producer(struct client_producer_owner *owner, client_result result,
+                        const char *why) {
+    struct sender *self = rt_container_of(owner, struct sender, owner);
+    if (result) rule_broken("the script", "the producer has ended: %s", why);
+    const struct client_payload payload = {.data = rt_bytes_of(self->text)};
+    CHECK(!client_producer_send(self->producer, &payload, &self->send, on_sent));
+}
+
+static void sender_open(struct rt_task *task) {
+    (void)task;
+    sender->owner = (struct client_producer_owner){.opened = on_producer, .ended = on_producer};
+    sender->producer = application_producer_open(application_client_open(worker_loop, EAST),
+                                                 sender->topic, NULL, NO_SCHEMA, &sender->owner);
+}
+
+static void publish(const char *topic, const char *text) {
+    snprintf(sender->topic, sizeof(sender->topic), "persistent://" SPACE "/%s", topic);
+    sender->text = text;
+    worker_run(sender_open);
+    CHECK(!sender->text);
+    sender++;
+}
+
+// THE SCRIPT
+
+static void topic_create(const char *topic) {
+    if (topic) (void)rest(EAST, "PUT", NULL, TOPIC_PATH, topic);
+}
+
+static bool is_owed(unsigned region) {
+    for (unsigned i = 1;; i++) {
+        const int status =
+            rest(region, "GET", NULL, SUBSCRIPTION_PATH "/position/%u", move.source, "s", i);
+        CHECK(status == 200 || status == 404);
+        if (status == 404 || strstr(rest_text(), "moved")) return status == 200;
+    }
+}
+
+// An earlier consumer makes no copies, and then its subscription has nothing to look for.
+static void source_prepare(void) {
+    if (move.partitioned) rest_insist(EAST, "PUT", "2", TOPIC_PATH "/partitions", move.partitioned);
+    topic_create(move.source);
+    worker_start();
+    publish(move.source, "plain");
+    worker_run(inboxes_ack);
+    rest_insist(EAST, "GET", NULL, TOPIC_PATH "/internalStats", move.source);
+    CHECK(strstr(move.source, "-RETRY") || !strstr(rest_text(), "geminga.retryTopic"));
+    rt_sim_crash(worker, RT_SIM_KILL);
+}
+
+// The consumer has the message in its queue before it has made the other topics.
+static void move_script(void) {
+    source_prepare();
+    worker_start();
+    publish(move.source, "moved");
+    topic_create(move.retries);
+    topic_create(move.target);
+    rest_insist(EAST, "POST", "{\"dispatchThrottlingRateInByte\":1,\"ratePeriodInSecond\":3600}",
+                TOPIC_PATH "/replicatorDispatchRate", move.target);
+    time_pass(SECONDS(2));
+    publish(move.target, "first");
+    publish(move.target, "copy");
+    CHECK(is_owed(EAST) && is_owed(WEST));
+    worker_run(inboxes_ack);
+    rt_sim_crash(worker, RT_SIM_KILL);
+    if (move.unloads) rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", move.source);
+    CHECK(!is_owed(EAST));
+    if (move.unloads) worker_start();
+    time_pass(SECONDS(5));
+    CHECK(is_owed(WEST));
+
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", move.target);
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", move.target);
+    switch_to(WEST);
+    CHECK(!is_owed(WEST));
+}
+
+static void move_check(struct move chosen) {
+    move = chosen;
+    script_check(move_script, WITHOUT_JOBS, 0);
+}
+
+Test(sim_system, moves_await_the_default_retry_topic) {
+    move_check((struct move){.source = "t", .target = "t-s-RETRY"});
+    move_check((struct move){.source = "t", .target = "s-RETRY", .unloads = true});
+}
+
+Test(sim_system, moves_await_the_retry_topics_of_a_partition) {
+    move_check((struct move){"t-partition-1", "t-s-RETRY", .partitioned = "t"});
+    move_check((struct move){"t-partition-1", "t-partition-1-s-RETRY", .partitioned = "t"});
+}
+
+Test(sim_system, moves_await_a_dead_letter_without_a_redelivery) {
+    move_check((struct move){"t", "t-s-DLQ", .retries = "t-s-RETRY"});
+}
+
+Test(sim_system, moves_await_a_dead_letter_from_the_retry_topic) {
+    move_check((struct move){"t-s-RETRY-partition-0", "t-s-DLQ", .partitioned = "t-s-RETRY"});
+}
+
+Test(sim_system, moves_await_more_targets_than_a_cursor_stores) {
+    move_check((struct move){"t", "n119", .is_crowded = true});
+}
