@@ -6,8 +6,8 @@
 // The active cluster may be a backup or a snapshot, too, and cannot always know. So it asks about
 // the transactions that it finds open when it loads a topic, but waits for the answer only briefly.
 //
-// So an abort may be wrong. The replicator passes no aborted message from before the load without
-// an answer, and a committed one becomes an unsent message (../standby). Its cursor keeps the
+// So an abort behind a load may be wrong. The replicator passes no message of it without an
+// answer, and a committed one becomes an unsent message (../standby). Its cursor keeps the
 // message, and the reports of positions lie behind it, so the doubt need not be stored.
 #include <inttypes.h>
 
@@ -220,10 +220,23 @@ static uint64_t last_proven(const struct broker_txn_buffer *self, const struct b
     return last;
 }
 
+// Whether a restore may lie between the message and its abort. No ledger is appended to after a
+// load. In a terminated topic the end of the log stands for the marker.
+static bool may_span_restore(const struct broker_txn_buffer *self, const struct broker_txn *txn,
+                             uint64_t ordinal) {
+    const struct managed_ledger *log = self->part.topic->log;
+    const struct broker_ledger_list *spans = managed_ledger_spans(log);
+    if (ordinal > self->loaded) return false;
+    return txn->end <= ordinal || managed_ledger_is_terminated(log) ||
+           broker_position_of(spans, txn->end).ledger != broker_position_of(spans, ordinal).ledger;
+}
+
 bool broker_txn_consult_aborted(struct broker_txn_buffer *self,
                                 const struct broker_subscription *cursor,
                                 const struct broker_txn *txn, uint64_t ordinal, uint64_t *last) {
-    if (ordinal > self->loaded || cursor != replication_partner_cursor(cursor->topic)) return true;
+    if (!may_span_restore(self, txn, ordinal) ||
+        cursor != replication_partner_cursor(cursor->topic))
+        return true;
     if (self->answered_first <= ordinal && ordinal <= self->answered_last) {
         *last = last_proven(self, txn, ordinal);
         return true;

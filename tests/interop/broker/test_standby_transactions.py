@@ -1,4 +1,4 @@
-"""A transaction is open in a snapshot of the active cluster, and has been committed since."""
+"""What a cluster of a standby namespace asks the other one about its transactions."""
 
 import http.server
 import shutil
@@ -27,7 +27,24 @@ class ProxyWithoutRoutes(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class SnapshotTest(unittest.TestCase):
+class ProxyWithoutCopies(ProxyWithoutRoutes):
+    """Stands for a cluster that cannot read its copies."""
+
+    def do_GET(self):
+        if "copiedTransactions" in self.path:
+            self.send_error(503)
+            return
+        self.send_response(307)
+        self.send_header("Location", self.server.target + self.path)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def do_PUT(self):
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.do_GET()
+
+
+class PairCase(unittest.TestCase):
     def setUp(self):
         self.east, self.west = regions = [
             self.enterContext(AllListeners(["transactionCoordinatorEnabled=true"], name)) for name in ("east", "west")]
@@ -36,17 +53,6 @@ class SnapshotTest(unittest.TestCase):
         self.east.ask("PUT", "persistent/public/default/t")
         self.east.ask("PUT", "persistent/public/default/t/subscription/s")
         self.east.ask("POST", f"{STANDBY}/enable?to=east")
-        data = f"{self.east.folder.name}/data"
-        self.first = self.begin("first", b"early")
-        self.east.process.send_signal(signal.SIGSTOP)
-        shutil.copytree(data, f"{data}.snapshot")
-        self.east.process.send_signal(signal.SIGCONT)
-        self.first.commit_transaction(PATIENCE_S)
-        self.begin("second", b"late").commit_transaction(PATIENCE_S)
-        self.assertEqual(self.read(self.west, "t", 2), [b"early", b"late"])
-        self.east.end(signal.SIGKILL)
-        shutil.rmtree(data)
-        shutil.move(f"{data}.snapshot", data)
 
     def producer(self, name):
         """Aborts the open transaction of this name."""
@@ -72,6 +78,46 @@ class SnapshotTest(unittest.TestCase):
         values = [reader.read_next(PATIENCE_MS).data() for _ in range(count)]
         reader.close()
         return values
+
+    def proxy(self, handler):
+        proxy = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler))
+        threading.Thread(target=proxy.serve_forever).start()
+        self.addCleanup(proxy.shutdown)
+        return proxy
+
+
+class ReloadTest(PairCase):
+    def test_abort_from_before_the_load_needs_no_answer(self):
+        self.west.end(signal.SIGTERM)
+        self.begin("first", b"aborted").abort_transaction(PATIENCE_S)
+        self.begin("first", b"committed").commit_transaction(PATIENCE_S)
+        self.assertEqual(self.read(self.east, "t", 1), [b"committed"])
+        west = self.east.ask("GET", "clusters/west")
+        proxy = self.proxy(ProxyWithoutCopies)
+        proxy.target = west["serviceUrl"].rstrip("/")
+        self.east.ask("POST", "clusters/west", west | {"serviceUrl": f"http://127.0.0.1:{proxy.server_port}"})
+        self.east.ask("PUT", "persistent/public/default/t/unload")
+        self.west.start()
+        self.east.ask("GET", "persistent/public/default/t/stats")
+        self.assertEqual(self.read(self.west, "t", 1), [b"committed"])
+
+
+class SnapshotTest(PairCase):
+    """A transaction is open in a snapshot of the active cluster, and has been committed since."""
+
+    def setUp(self):
+        super().setUp()
+        data = f"{self.east.folder.name}/data"
+        self.first = self.begin("first", b"early")
+        self.east.process.send_signal(signal.SIGSTOP)
+        shutil.copytree(data, f"{data}.snapshot")
+        self.east.process.send_signal(signal.SIGCONT)
+        self.first.commit_transaction(PATIENCE_S)
+        self.begin("second", b"late").commit_transaction(PATIENCE_S)
+        self.assertEqual(self.read(self.west, "t", 2), [b"early", b"late"])
+        self.east.end(signal.SIGKILL)
+        shutil.rmtree(data)
+        shutil.move(f"{data}.snapshot", data)
 
     def snapshot_goes_on(self):
         self.east.start()
@@ -116,10 +162,8 @@ class SnapshotTest(unittest.TestCase):
         self.assertEqual(self.read(self.east, "t-unsent", 2), [b"early", b"plain"])
 
     def test_404_of_a_proxy_is_no_answer(self):
-        proxy = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), ProxyWithoutRoutes))
+        proxy = self.proxy(ProxyWithoutRoutes)
         proxy.questions = threading.Semaphore(0)
-        threading.Thread(target=proxy.serve_forever).start()
-        self.addCleanup(proxy.shutdown)
         self.west.end(signal.SIGTERM)
         self.snapshot_goes_on()
         west = self.east.ask("GET", "clusters/west")
