@@ -558,6 +558,20 @@ Test(sim_system, no_metadata_server_is_elected_without_entries_that_a_running_on
     (void)text_judge(text);
 }
 
+// A quota in east keeps records from north, which then deletes later ones.
+Test(sim_system, a_deletion_of_records_spares_those_that_never_reached_its_region) {
+    char text[] =
+        "seed 9100100:\n"
+        "  features: a third region, replication, quotas, Kafka, deletion of records\n"
+        "   1. east: set a backlog quota (orders-eu, number 939)\n"
+        "   2. north: consume by Kafka (orders, number 667)\n"
+        "   3. east: consume by Kafka (orders, number 50)\n"
+        "   4. east: cut the regions apart (for 8000 ms, number 571)\n"
+        "   5. east: interrupt requests of Kafka by a fault (orders, number 95), wait 1200 ms\n"
+        "   6. east: publish (orders, number 492), wait 1200 ms\n";
+    (void)text_judge(text);
+}
+
 Test(sim_system, a_planted_bug_is_found_and_shrunk_to_a_few_steps) {
     struct verdict verdict = {.deliveries = 0};
     struct plan plan;

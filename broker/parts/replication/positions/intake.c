@@ -251,12 +251,25 @@ static void withheld_release(struct intake *self) {
                                         (struct proto_ml_position){-1, -1});
 }
 
+// Returns the last entry like those of the run that the sender may lack; 0: none.
+static uint64_t run_lacked(const struct intake *self, const struct origin_run *run,
+                           struct broker_taken gap) {
+    if (run->kind == ORIGIN_VOID) return 0;
+    const uint64_t lacked = replication_lacks_until(
+        self->subscription, self->section.arrival.cluster, run->origin.cluster);
+    const bool is_own =
+        rt_bytes_equal(run->origin.cluster, rt_bytes_of(topic_of(self)->topics->spaces.cluster));
+    return is_own && run->last > gap.before && gap.last > lacked ? gap.last : lacked;
+}
+
 static bool position_apply(struct intake *self, uint64_t position) {
     struct arrival *arrival = &self->section.arrival;
     struct broker_subscription *subscription = self->subscription;
     uint64_t *sifted = &self->traveller->sifted;
     if (position <= self->acks->done || self->traveller->lacks_start) return true;
     uint64_t doubtful = replication_lacks_until(subscription, arrival->cluster, RT_BYTES(NULL, 0));
+    const struct broker_taken gap = replication_lacks_gap(subscription, arrival->cluster);
+    if (gap.last > doubtful) doubtful = gap.last;
     if (doubtful <= self->acks->done) {
         arrival->has_moved |= range_ack(self, 1, position);
         return true;
@@ -264,9 +277,8 @@ static bool position_apply(struct intake *self, uint64_t position) {
     for (uint64_t at; (at = broker_acks_next_open(self->acks, *sifted + 1)) <= position;) {
         struct origin_run run = {.last = at + TURN_ENTRIES - 1, .kind = ORIGIN_VOID};
         if (at <= doubtful ? !run_find(self, at, &run) : !has_time(self)) return false;
-        uint64_t lacked = 0;
-        if (run.kind != ORIGIN_VOID)
-            lacked = replication_lacks_until(subscription, arrival->cluster, run.origin.cluster);
+        if (at <= gap.before && run.last > gap.before) run.last = gap.before;
+        const uint64_t lacked = run_lacked(self, &run, gap);
         if (run.last > position) run.last = position;
         if (lacked < run.last)
             arrival->has_moved |= range_ack(self, lacked < at ? at : lacked + 1, run.last);

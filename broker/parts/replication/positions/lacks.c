@@ -15,7 +15,6 @@
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/mirror.h"
-#include "broker/topic/refill_mark.h"
 #include "broker/topic/standby_record.h"
 #include "proto/decimal.h"
 #include "runtime/log.h"
@@ -238,15 +237,32 @@ struct proto_ml_position replication_lacks_older(const struct broker_subscriptio
                      : (struct proto_ml_position){-1, -1};
 }
 
-bool replication_refuses_position(const struct broker_topic *topic, struct rt_bytes cluster,
-                                  struct proto_ml_position position) {
+static const struct broker_subscription *cursor_to(const struct broker_topic *topic,
+                                                   struct rt_bytes cluster) {
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         const char *name = at->cursor ? broker_replication_cluster(at) : NULL;
-        if (!name || !rt_bytes_equal(cluster, rt_bytes_of(name))) continue;
-        const struct proto_ml_position end = replication_cursor_position(at->cursor, THEIR_REFILL);
-        return end.ledger >= 0 && broker_position_compare(position, end) <= 0;
+        if (name && rt_bytes_equal(cluster, rt_bytes_of(name))) return at;
     }
-    return false;
+    return NULL;
+}
+
+bool replication_refuses_position(const struct broker_topic *topic, struct rt_bytes cluster,
+                                  struct proto_ml_position position) {
+    const struct broker_subscription *cursor = cursor_to(topic, cluster);
+    if (!cursor) return false;
+    const struct proto_ml_position end = replication_cursor_position(cursor->cursor, THEIR_REFILL);
+    return end.ledger >= 0 && broker_position_compare(position, end) <= 0;
+}
+
+// In a standby namespace the offsets are equal, so a DeleteRecords names these records too.
+struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription,
+                                          struct rt_bytes sender) {
+    const struct broker_taken none = {0};
+    if (subscription->topic->settings.standby || !broker_mirror_is_of_log_start(subscription))
+        return none;
+    const struct broker_subscription *cursor = cursor_to(subscription->topic, sender);
+    const struct broker_taken taken = cursor ? broker_taken_load(cursor) : none;
+    return taken.before < taken.last ? taken : none;
 }
 
 bool replication_lacks_own(const struct broker_subscription *cursor) {

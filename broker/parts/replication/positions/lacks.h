@@ -13,13 +13,14 @@
 // or a promotion (starts.c).
 //
 // Messages that a time to live, a quota or an operator has TAKEN from the replicator
-// (broker/topic/refill_mark.h) only hold a switch up. Positions pass them, or each promotion would
-// bring them back.
+// (broker/topic/refill_mark.h) hold a switch up, and outside a standby namespace a DeleteRecords.
+// Other positions pass them, or each promotion would bring them back.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LACKS_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LACKS_H
 
+#include "broker/topic/refill_mark.h"
 #include "broker/topic/topic.h"
 
 struct proto_ml_position replication_log_end(const struct broker_topic *topic);
@@ -99,6 +100,9 @@ bool replication_lacks_own(const struct broker_subscription *cursor);
 // for this subscription; 0: none. `origin` empty: of any cluster.
 uint64_t replication_lacks_until(const struct broker_subscription *subscription,
                                  struct rt_bytes sender, struct rt_bytes origin);
+// Returns the taken range whose own messages a position of `sender` must not pass; last 0: none.
+struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription,
+                                          struct rt_bytes sender);
 // Returns the cursor of the other cluster of a standby namespace, or NULL.
 const struct broker_subscription *replication_partner_cursor(const struct broker_topic *topic);
 // Whether that cluster may have other Kafka offsets for messages that are older than the offsets.
