@@ -22,6 +22,8 @@ struct broker_taken broker_taken_load(const struct broker_subscription *cursor);
 // Call it in the turn that has moved the cursor from `before`, so that both are stored at once. It
 // ignores subscriptions, and a backward move.
 void broker_taken_add(const struct broker_subscription *cursor, uint64_t before);
+// The same for entries that a time to live or a quota takes, wherever the cursor is.
+void broker_taken_add_expired(const struct broker_subscription *cursor, struct broker_taken added);
 // The entries behind this one are sent again.
 void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal);
 

@@ -234,13 +234,16 @@ static bool is_of_replicator(const struct broker_subscription *cursor) {
            broker_topic_subscription(cursor->topic, rt_bytes_of(cursor->name)) != cursor;
 }
 
-void broker_taken_add(const struct broker_subscription *cursor, uint64_t before) {
-    const struct broker_taken added = {before, broker_subscription_acks(cursor)->done};
-    if (added.last <= before || !is_of_replicator(cursor)) return;
+static void taken_widen(const struct broker_subscription *cursor, struct broker_taken added) {
+    if (added.last <= added.before || !is_of_replicator(cursor)) return;
     const struct broker_taken taken = broker_taken_load(cursor);
     const bool is_empty = taken.last <= taken.before;
     if (is_empty || added.before < taken.before) bound_store(cursor, &lower, added.before);
     if (is_empty || added.last > taken.last) bound_store(cursor, &upper, added.last);
+}
+
+void broker_taken_add(const struct broker_subscription *cursor, uint64_t before) {
+    taken_widen(cursor, (struct broker_taken){before, broker_subscription_acks(cursor)->done});
 }
 
 void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal) {
@@ -249,13 +252,12 @@ void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal
 
 // EXPIRY
 
-static void expiry_mark(const struct broker_subscription *cursor, uint64_t before) {
+void broker_taken_add_expired(const struct broker_subscription *cursor, struct broker_taken added) {
     struct broker_topic *topic = cursor->topic;
-    const uint64_t done = broker_subscription_acks(cursor)->done;
-    broker_taken_add(cursor, before);
+    taken_widen(cursor, added);
     if (!topic->settings.standby || !is_of_replicator(cursor)) return;
     const struct proto_ml_position last =
-        broker_position_of(managed_ledger_spans(topic->log), done);
+        broker_position_of(managed_ledger_spans(topic->log), added.last);
     managed_cursor_set_number(cursor->cursor, BROKER_CURSOR_EXPIRED, &last.ledger);
 }
 
@@ -269,7 +271,8 @@ void broker_subscription_expire(struct broker_subscription *subscription, uint64
                     .subscription = subscription);
     uint64_t skipped = broker_subscription_pass(subscription, ordinal);
     if (skipped) broker_stats_expired(subscription, skipped);
-    if (skipped) expiry_mark(subscription, done);
+    const struct broker_taken passed = {done, broker_subscription_acks(subscription)->done};
+    if (skipped) broker_taken_add_expired(subscription, passed);
     if (skipped && (broker_label_is_own(name) || broker_subscription_feeds_queue(subscription)))
         rt_log_warn("broker", "a backlog has expired topic=%s entries=%llu subscription=%s",
                     subscription->topic->full, (unsigned long long)skipped, subscription->name);

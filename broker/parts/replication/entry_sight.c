@@ -13,6 +13,7 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/pulsar_form.h"
+#include "broker/topic/refill_mark.h"
 
 // A refill restores the log, whose expired messages readers and reset subscriptions still get.
 static bool is_expired(const struct broker_replicator *self,
@@ -20,6 +21,14 @@ static bool is_expired(const struct broker_replicator *self,
     uint64_t ttl_ms = self->topic->settings.ttl_s * UINT64_C(1000);
     return ttl_ms && self->refill.state == REFILL_OVER &&
            facts->publish_ms + ttl_ms < broker_stats_now_ms(self->topic->topics);
+}
+
+// The replicator may reach an expired message before the topic's check for them does.
+static void expiry_note(struct broker_replicator *self, const struct managed_entry *entry) {
+    if (!entry->ordinal || broker_position_compare(entry->position, self->confirmed) <= 0) return;
+    self->last_expired = entry->ordinal;
+    broker_taken_add_expired(self->cursor,
+                             (struct broker_taken){entry->ordinal - 1, entry->ordinal});
 }
 
 enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };
@@ -69,9 +78,12 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
         self->on_marker(self, entry, facts);
     bool is_addition = facts->marker == REPLICATION_REPORT || facts->marker == QUEUE_MARKER;
     bool is_understood = is_addition && broker_replicator_has_additions(self);
-    if ((is_foreign_marker(facts) && !is_understood) || is_expired(self, facts) ||
-        !is_addressed(self, entry, facts, schema))
+    if ((is_foreign_marker(facts) && !is_understood) || !is_addressed(self, entry, facts, schema))
         return BROKER_SIGHT_SKIPPED;
+    if (is_expired(self, facts)) {
+        if (!facts->is_marker) expiry_note(self, entry);
+        return BROKER_SIGHT_SKIPPED;
+    }
     for (; *kind && !sight; kind++) {
         if ((*kind)->sees && (entry->ordinal || (*kind)->sees_compacted))
             sight = (*kind)->sees(self->cursor, entry, facts);

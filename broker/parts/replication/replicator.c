@@ -258,8 +258,10 @@ static void expired_recall(struct broker_replicator *self) {
     uint64_t sent = broker_ordinal_upto(
         spans, self->confirmed.ledger < 0 ? replication_lacks_older(cursor) : self->confirmed);
     if (sent < broker_ledger_list_first(spans)) sent = broker_ledger_list_first(spans);
-    if (ledger < self->confirmed.ledger || sent >= done || self->compacted.is_open) return;
-    managed_cursor_reset(cursor->cursor, sent);
+    // The replicator also passes expired messages behind an entry that has no receipt.
+    const bool has_passed = sent < done || sent < broker_taken_load(cursor).last;
+    if (ledger < self->confirmed.ledger || !has_passed || self->compacted.is_open) return;
+    managed_cursor_reset(cursor->cursor, sent < done ? sent : done);
     broker_taken_cut(cursor, sent);
     if (self->passed < done) self->passed = done;
     self->refused = 0;
@@ -384,7 +386,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     self->state = REPLICATOR_STARTED;
     self->busy_ns = rt_loop_now(self->loop);
     self->connected_ms = broker_stats_now_ms(self->topic->topics);
-    self->next = 0;
+    self->next = self->last_expired = 0;
     self->compacted.read = self->compacted.confirmed;
     self->has_resumed = false;
     self->is_from_start = self->cursor && self->cursor->cursor &&

@@ -89,6 +89,7 @@ struct broker_replicator {
     uint64_t passed;   // markers up to this ordinal are over, though the cursor was reset
     struct replication_compacted_backlog compacted;
     bool leads;                          // the other cluster is this one's standby
+    uint64_t last_expired;               // the last message that was too old for this producer
     uint64_t unchecked_epoch;            // see replication_unchecked_epoch
     struct proto_ml_position doubted;    // the kept message for which it has claimed again
     int64_t run, partner_run;            // of this broker, and of the last producer from there

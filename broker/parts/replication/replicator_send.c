@@ -101,9 +101,9 @@ static void confirmed(struct broker_replicator *self, const struct replicated_se
 }
 
 // After a reset, the other cluster drops taken messages if it has a later one. Once it stores one
-// as its latest, the rest follows.
+// as its latest, the rest follows, unless some of it has expired meanwhile.
 static void taken_cut(const struct broker_replicator *self, const struct replicated_send *sent) {
-    if (!self->cursor || !sent->ordinal || sent->is_marker) return;
+    if (!self->cursor || sent->ordinal <= self->last_expired || sent->is_marker) return;
     if (sent->ordinal > broker_subscription_acks(self->cursor)->done &&
         broker_position_compare(sent->position, self->confirmed) > 0)
         broker_taken_cut(self->cursor, sent->ordinal - 1);

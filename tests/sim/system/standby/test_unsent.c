@@ -468,3 +468,22 @@ Test(sim_system, unsent_messages_are_kept_in_both_clusters_after_a_failed_write)
         "   4. east: switch the namespace (orders, number 692), faults for 3000 ms\n";
     (void)text_judge(text);
 }
+
+// East reconnects before it learns of the promotion, and before its next check for expired
+// messages.
+Test(sim_system, unsent_messages_include_those_that_the_replicator_found_expired) {
+    static char text[] =
+        "seed 8600493:\n"
+        "  features: a standby, retention, replication, replicated subscriptions, time to live\n"
+        "1. west: back up the standby, and restore it (orders, number 165), faults for 1000 ms\n"
+        "2. east: lose the active region, and restore it (orders, number 484), faults for 1000 ms\n"
+        "3. east: lose the active region, and restore it (orders, number 227), faults for 8000 ms\n"
+        "4. west: promote the standby during an outage (orders, number 114), faults for 100 ms\n"
+        "5. east: lose the active region, and restore it (orders, number 121), faults for 1000 ms, "
+        "wait 3500 ms\n"
+        "6. east: set a time to live (orders-eu, number 22)\n"
+        "7. west: publish, mostly in the active region (orders, number 985)\n"
+        "8. west: switch the namespace (orders, number 808), faults for 30000 ms\n"
+        "9. east: back up the standby, and restore it (orders, number 696), faults for 100 ms\n";
+    text_check(text);
+}
