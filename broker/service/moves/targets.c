@@ -217,6 +217,8 @@ static void job_run(struct rt_timer *pause) {
             continue;
         // It is never replicated, and a question would assign a bundle of any such name.
         if (broker_namespace_needs_no_record(self->target.space)) continue;
+        self->record.only_if_subscribed =
+            rt_bytes_ends_with(self->target.full, REPLICATION_RETRIES_SUFFIX);
         if (self->target.partition < 0)
             return broker_record_watch_start(&self->record, self->service, &self->target);
         log_add(self, self->target.full);
