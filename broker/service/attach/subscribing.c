@@ -6,6 +6,7 @@
 
 #include "broker/backlog_reader.h"
 #include "broker/config/config.h"
+#include "broker/forms/version.h"
 #include "broker/half_names.h"
 #include "broker/own_names.h"
 #include "broker/parts/compaction/compaction.h"
@@ -249,6 +250,13 @@ static size_t consumer_bytes(const struct service_consumer_options *options) {
            shares * sizeof(struct broker_share);
 }
 
+// The brokers' own readers of topic policies do that, whatever maxConsumerMetadataSize is.
+static bool asks_only_for_labels(const struct service_attachment *options) {
+    return options->property_count == 1 &&
+           rt_bytes_equal(options->properties->key, RT_BYTES_LITERAL(BROKER_LABELS_PROPERTY)) &&
+           rt_bytes_equal(options->properties->value, RT_BYTES_LITERAL("true"));
+}
+
 // A wrong filter is refused before it could leave a subscription behind. Clients repeat a request
 // after Pulsar's error for large metadata, so a filter that is too large gets a final one.
 static struct broker_refusal check_properties(struct attachment *attachment,
@@ -257,7 +265,7 @@ static struct broker_refusal check_properties(struct attachment *attachment,
     struct attachment_setup *setup = attachment->setup;
     struct rt_why why = {{0}};
     size_t max = (size_t)attachment->service->config->consumer_metadata_max;
-    bool is_large = attachment_properties_size(common) > max;
+    bool is_large = attachment_properties_size(common) > max && !asks_only_for_labels(common);
     if (is_large && !broker_filters_are_named(common->properties, common->property_count)) {
         snprintf(setup->why, sizeof(setup->why), "metadata has a max size of %zu bytes", max);
         return (struct broker_refusal){BROKER_REASON_CONSUMER_PROPERTIES, setup->why};

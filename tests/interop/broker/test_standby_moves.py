@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import subprocess
 import unittest
 import urllib.error
 
@@ -11,8 +12,8 @@ import websocket
 from tests.interop.support.amqp_wire import unique
 from tests.interop.support.listener_servers import ListenerStandalone
 from tests.interop.support.region_pair import PATIENCE_MS, QUIET
-from tests.interop.support.regions import STANDSTILL, introduce
-from tests.interop.support.servers import wait_until
+from tests.interop.support.regions import STANDSTILL, introduce, replicate
+from tests.interop.support.servers import program, wait_until
 
 CONFIG = ["replicatedSubscriptionsSnapshotFrequencyMillis=100", "webSocketServiceEnabled=true"]
 
@@ -138,6 +139,29 @@ class MovesTest(unittest.TestCase):
         self.assert_promotion_keeps_it("t-partition-0")
 
 
+class TransactionsTest(unittest.TestCase):
+    def test_an_acknowledgement_in_a_transaction_ends_the_search_for_a_retry_topic(self):
+        config = [*CONFIG, "transactionCoordinatorEnabled=true"]
+        east, _ = both = [self.enterContext(ListenerStandalone(name, config)) for name in ("east", "west")]
+        introduce(both)
+        replicate(both, "public/default")
+        path = "persistent/public/default/t"
+        east.ask("PUT", path)
+        east.ask("PUT", f"{path}/subscription/s")
+        east.ask("POST", "namespaces/public/default/standby/enable?to=east")
+        subprocess.run([program(), "produce", "t", "-m", "a", "--service-url", east.url],
+                       check=True, capture_output=True)
+        consumer = self.enterContext(subprocess.Popen(
+            [program(), "consume", "t", "-s", "s", "-n", "2", "--transaction-timeout", "1h", "--service-url", east.url],
+            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+        self.addCleanup(consumer.kill)
+        wait_until("it has acknowledged", lambda: any(
+            one["lastAckedTimestamp"] for one in east.ask("GET", f"{path}/stats")["subscriptions"]["s"]["consumers"]))
+        east.ask("POST", f"{path}/subscription/s/skip_all")  # makes a report; the command would leave after a commit
+        wait_until("the search has ended", lambda: "geminga.retryTopic" not in east.ask(
+            "GET", f"{path}/internalStats")["cursors"]["s"]["properties"])
+
+
 class SmallPropertiesTest(unittest.TestCase):
     def test_the_name_of_its_dead_letter_topic_keeps_no_consumer_out(self):
         server = self.enterContext(ListenerStandalone("east", [*CONFIG, "maxConsumerMetadataSize=20"]))
@@ -155,6 +179,13 @@ class SmallPropertiesTest(unittest.TestCase):
             self.assertEqual(subscribe("filtered", "&queue.tags=a"), {"queue.tags": "a"})
         with self.assertRaises(websocket.WebSocketBadStatusException):
             subscribe("large", "&queue.tags=" + "a" * 20)
+
+    def test_the_broker_reads_topic_policies(self):
+        server = self.enterContext(ListenerStandalone("east", [*CONFIG, "maxConsumerMetadataSize=20"]))
+        path = "persistent/public/default/t"
+        server.ask("PUT", path)
+        server.ask("POST", f"{path}/maxProducers", 7)
+        wait_until("the policy holds", lambda: server.ask("GET", f"{path}/maxProducers") == 7)
 
 
 if __name__ == "__main__":
