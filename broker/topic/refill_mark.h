@@ -19,6 +19,8 @@ struct broker_taken {
     uint64_t before, last;
 };
 struct broker_taken broker_taken_load(const struct broker_subscription *cursor);
+// Its front, up to the last entry that was taken while standby mode was off.
+struct broker_taken broker_taken_load_plain(const struct broker_subscription *cursor);
 // Call it in the turn that has moved the cursor from `before`, so that both are stored at once. It
 // ignores subscriptions, and a backward move.
 void broker_taken_add(const struct broker_subscription *cursor, uint64_t before);

@@ -209,6 +209,7 @@ struct bound {
 };
 static const struct bound lower = {"geminga.taken.before.ledger", "geminga.taken.before.entry"};
 static const struct bound upper = {"geminga.taken.last.ledger", "geminga.taken.last.entry"};
+static const struct bound plain = {"geminga.taken.plain.ledger", "geminga.taken.plain.entry"};
 
 static uint64_t bound_load(const struct broker_subscription *cursor, const struct bound *bound) {
     struct proto_ml_position position = {-1, -1};
@@ -229,6 +230,12 @@ struct broker_taken broker_taken_load(const struct broker_subscription *cursor) 
     return (struct broker_taken){bound_load(cursor, &lower), bound_load(cursor, &upper)};
 }
 
+struct broker_taken broker_taken_load_plain(const struct broker_subscription *cursor) {
+    const struct broker_taken taken = broker_taken_load(cursor);
+    const uint64_t last = bound_load(cursor, &plain);
+    return (struct broker_taken){taken.before, last < taken.last ? last : taken.last};
+}
+
 static bool is_of_replicator(const struct broker_subscription *cursor) {
     return cursor->cursor &&
            broker_topic_subscription(cursor->topic, rt_bytes_of(cursor->name)) != cursor;
@@ -240,6 +247,7 @@ static void taken_widen(const struct broker_subscription *cursor, struct broker_
     const bool is_empty = taken.last <= taken.before;
     if (is_empty || added.before < taken.before) bound_store(cursor, &lower, added.before);
     if (is_empty || added.last > taken.last) bound_store(cursor, &upper, added.last);
+    if (!cursor->topic->settings.standby) bound_store(cursor, &plain, bound_load(cursor, &upper));
 }
 
 void broker_taken_add(const struct broker_subscription *cursor, uint64_t before) {

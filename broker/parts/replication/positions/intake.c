@@ -268,7 +268,7 @@ static bool position_apply(struct intake *self, uint64_t position) {
     uint64_t *sifted = &self->traveller->sifted;
     if (position <= self->acks->done || self->traveller->lacks_start) return true;
     uint64_t doubtful = replication_lacks_until(subscription, arrival->cluster, RT_BYTES(NULL, 0));
-    const struct broker_taken gap = replication_lacks_gap(subscription, arrival->cluster);
+    const struct broker_taken gap = replication_lacks_gap(subscription);
     if (gap.last > doubtful) doubtful = gap.last;
     if (doubtful <= self->acks->done) {
         arrival->has_moved |= range_ack(self, 1, position);

@@ -254,15 +254,21 @@ bool replication_refuses_position(const struct broker_topic *topic, struct rt_by
     return end.ledger >= 0 && broker_position_compare(position, end) <= 0;
 }
 
-// In a standby namespace the offsets are equal, so a DeleteRecords names these records too.
-struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription,
-                                          struct rt_bytes sender) {
-    const struct broker_taken none = {0};
-    if (subscription->topic->settings.standby || !broker_mirror_is_of_log_start(subscription))
-        return none;
-    const struct broker_subscription *cursor = cursor_to(subscription->topic, sender);
-    const struct broker_taken taken = cursor ? broker_taken_load(cursor) : none;
-    return taken.before < taken.last ? taken : none;
+// The cursors of all clusters count, since a sender may only have followed the deletion of another.
+// In standby mode the offsets are equal, so a DeleteRecords names the records of that time too.
+struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    struct broker_taken gap = {0};
+    if (!broker_mirror_is_of_log_start(subscription)) return gap;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        if (!at->cursor || !broker_replication_cluster(at)) continue;
+        const struct broker_taken taken =
+            topic->settings.standby ? broker_taken_load_plain(at) : broker_taken_load(at);
+        if (taken.last <= taken.before) continue;
+        if (!gap.last || taken.before < gap.before) gap.before = taken.before;
+        if (taken.last > gap.last) gap.last = taken.last;
+    }
+    return gap;
 }
 
 bool replication_lacks_own(const struct broker_subscription *cursor) {

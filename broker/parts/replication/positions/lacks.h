@@ -13,7 +13,7 @@
 // or a promotion (starts.c).
 //
 // Messages that a time to live, a quota or an operator has TAKEN from the replicator
-// (broker/topic/refill_mark.h) hold a switch up, and outside a standby namespace a DeleteRecords.
+// (broker/topic/refill_mark.h) hold a switch up, and a DeleteRecords unless standby mode was on.
 // Other positions pass them, or each promotion would bring them back.
 //
 // Loop: the topic's.
@@ -100,9 +100,8 @@ bool replication_lacks_own(const struct broker_subscription *cursor);
 // for this subscription; 0: none. `origin` empty: of any cluster.
 uint64_t replication_lacks_until(const struct broker_subscription *subscription,
                                  struct rt_bytes sender, struct rt_bytes origin);
-// Returns the taken range whose own messages a position of `sender` must not pass; last 0: none.
-struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription,
-                                          struct rt_bytes sender);
+// Returns the taken range whose own messages a position must not pass; last 0: none.
+struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription);
 // Returns the cursor of the other cluster of a standby namespace, or NULL.
 const struct broker_subscription *replication_partner_cursor(const struct broker_topic *topic);
 // Whether that cluster may have other Kafka offsets for messages that are older than the offsets.
