@@ -226,12 +226,17 @@ static void topic_recreate(const struct step *step) {
     unsigned region = step->region, topic = step->topic;
     const char *name = topic_names[topic], *kind = run.partitions[topic] ? "/partitions" : "";
     bool forces = step->number % 2;
-    if (audience_exists((struct audience_place){region, topic, SHADOWING})) return;
+    const bool has_shadow = audience_exists((struct audience_place){region, topic, SHADOWING});
+    if (has_shadow && !has_trait(STANDBY)) return;
     if (has_guests() && region == EAST && topic == 0) return;
     faults_await_repair(region);
     clients_stop(region, topic);
     time_pass(MILLISECONDS(10));
     clients_disturb(region);
+    if (has_shadow) {
+        rest_insist(region, "DELETE", NULL, TOPIC_PATH "/shadowTopics", name);
+        rest_insist(region, "DELETE", NULL, TOPIC_PATH "%s?force=true", shadow_name, kind);
+    }
     if (!forces) {
         int status = rest(region, "DELETE", NULL, TOPIC_PATH "%s", name, kind);
         if (status / 100 == 4 && !run.partitions[topic]) return;

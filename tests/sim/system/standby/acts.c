@@ -230,6 +230,12 @@ ANYWHERE(companion_unload, "unload the half messages")
 ANYWHERE(compact, "compact")
 ANYWHERE(offload, "offload")
 
+// Operators delete the source of a shadow only when a refused switch asks for it.
+static void topic_delete(const struct step *step) {
+    if (audience_exists((struct audience_place){EAST, step->topic, SHADOWING})) return;
+    standby_topic_delete(step);
+}
+
 // THE PLAN
 
 static const struct act rows[] = {
@@ -258,7 +264,7 @@ static const struct act rows[] = {
     {"skip a backlog", skip, .weight = 1},
     {"reset the subscription that travels", roamer_reset, .traits = STANDBY, .weight = 2},
     {"skip the backlog that travels", roamer_skip, .traits = STANDBY, .weight = 1},
-    {"delete the topic in the standby, or in both regions", standby_topic_delete, .traits = STANDBY,
+    {"delete the topic in the standby, or in both regions", topic_delete, .traits = STANDBY,
      .weight = 2},
     {"add a partition in the active region", partitions_add, WITH(PARTITIONS), .weight = 2},
     {"unload", unload, .weight = 3},

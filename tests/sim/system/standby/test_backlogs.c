@@ -453,3 +453,30 @@ static void acks_before_unload(void) {
 Test(sim_system, backlogs_end_in_the_standby_if_a_topic_is_unloaded_before_its_report) {
     script_check(acks_before_unload, WITHOUT_DEVICES, WITH(REPLICATED_SUBSCRIPTIONS));
 }
+
+// The quota takes a committed message from the replicator, and Kafka's group is in front of it.
+Test(sim_system, backlogs_of_the_source_of_a_shadow_reach_the_standby_by_a_refill) {
+    static char text[] =
+        "seed 8630384:\n"
+        "  features: a standby, a distance, transactions, retention, replication, replicated "
+        "subscriptions, shadows, quotas, two brokers, fetches, Kafka, Kafka's transactions\n"
+        "   1. west: publish by Kafka, mostly in the active region (orders-eu, number 683), wait 1 "
+        "ms\n"
+        "   2. east: switch the namespace (orders, number 826), faults for 3000 ms, wait 1200 ms\n"
+        "   3. east: publish, mostly in the active region (orders-eu, number 507), wait 100 ms\n"
+        "   4. west: consume by Kafka (orders-eu, number 869)\n"
+        "   5. east: switch the namespace (orders, number 1), faults for 1000 ms, wait 1 ms\n"
+        "   6. east: back up the standby, and restore it (orders, number 834), faults for 30000 "
+        "ms, wait 30 ms\n"
+        "   7. east: transact by Kafka, mostly in the active region (orders, number 356)\n"
+        "   8. east: interrupt a switch by a fault (orders, number 213), faults for 1 ms\n"
+        "   9. east: cut the regions apart (for 30000 ms, number 970), wait 30 ms\n"
+        "  10. west: set a backlog quota (orders, number 687), wait 1200 ms\n"
+        "  11. west: transact by Kafka, mostly in the active region (orders, number 229)\n"
+        "  12. east: publish, mostly in the active region (orders, number 105), wait 300 ms\n"
+        "  13. east: transact, mostly in the active region (orders, number 346), wait 30 ms\n"
+        "  14. east: publish by Kafka, mostly in the active region (orders, number 98), wait 30 "
+        "ms\n"
+        "  15. east: transact, mostly in the active region (orders-eu, number 462), wait 300 ms\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_DELETION]);
+}

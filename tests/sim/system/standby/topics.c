@@ -153,7 +153,6 @@ void standby_topic_delete(const struct step *step) {
     struct step forced = *step;
     const unsigned standby = !standby_active(), count = step->number % 3 ? 1 : 2;
     if (!standby_is_passive_since(standby, now_ns()) || !is_active_for_certain()) return;
-    if (audience_exists((struct audience_place){EAST, step->topic, SHADOWING})) return;
     for (unsigned r = 0; r < 2; r++) faults_await_repair(r);
     if (count == 2 && step->number % 4) delete_by_kafka(step->topic);
     regions_separate(true);
