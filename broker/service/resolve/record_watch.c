@@ -19,6 +19,7 @@ struct record_reader {
     struct rt_arena arena;
     struct broker_namespace_wait space_wait;
     bool is_busy, reads_log, has_changed, is_expired;
+    bool has_watched;     // cancelling a watch looks at all open requests
     bool doubts_absence;  // the store with the partitioned topics is away
 };
 
@@ -28,7 +29,7 @@ static void reader_maybe_free(struct record_reader *self) {
     struct broker_service *service = self->service;
     const struct rt_list *registrations = &self->change.registrations;
     if (self->is_busy) return;
-    meta_records_unwatch(broker_service_records(service), &self->change);
+    if (self->has_watched) meta_records_unwatch(broker_service_records(service), &self->change);
     if (registrations->next && !rt_list_is_empty(registrations)) return;
     rt_free(self);
     broker_service_unref(service);
@@ -104,6 +105,7 @@ static void on_synced(struct meta_record_op *op, rt_err err) {
                                   on_first_partition);
     }
     if (err || !self->watch->changed) return on_record(op, err);
+    self->has_watched = true;
     meta_record_read(records, op,
                      rt_buf_bytes(self->reads_log ? &self->log_path : &self->whole_path),
                      &self->arena, &self->change, on_record);

@@ -72,6 +72,19 @@ class MovesTest(unittest.TestCase):
         self.publish(topic, b"later", self.west)
         self.assertEqual(self.subscribe(topic, region=self.west).receive(PATIENCE_MS).data(), b"moved")
 
+    def test_subscriptions_that_wait_for_targets_share_their_markers(self):
+        self.turn_on()
+        path = f"persistent/{self.space}/t"
+        consumers = [self.subscribe("t", f"s{number}") for number in range(200)]
+        self.publish("t", b"a")
+        before = self.east.ask("GET", f"{path}/internalStats")["entriesAddedCounter"]
+        for consumer in consumers:
+            consumer.acknowledge(consumer.receive(PATIENCE_MS))
+        for name in "s0", "s100", "s199":
+            self.await_ack(self.west, "t", name)
+        self.east.ask("POST", f"namespaces/{self.space}/standby/switch?to=west")
+        self.assertLess(self.east.ask("GET", f"{path}/internalStats")["entriesAddedCounter"] - before, len(consumers))
+
     def test_a_dead_letter_of_a_websocket_consumer(self):
         self.turn_on()
         self.stop_replication("letters")

@@ -276,9 +276,22 @@ bool held_is_needed(const struct traveller *self) {
     return has_targets && standby_of(source->topic);
 }
 
+void held_send(struct positions *self) {
+    if (!self->cleared.bytes.size) return;
+    replicated_subscriptions_report(self->snapshots, rt_buf_bytes(&self->cleared.bytes));
+    report_writer_fini(&self->cleared);
+}
+
+// Every subscription has to pass each marker, so those that wait together share one.
 static void asked_write(struct traveller *self) {
     struct positions *positions = positions_of(self->subscription->topic);
-    replicated_subscriptions_report(positions->snapshots, rt_buf_bytes(&self->held.asked.bytes));
+    if (positions->cleared.bytes.size + self->held.asked.bytes.size > REPORT_BYTES)
+        held_send(positions);
+    report_join(&positions->cleared, &self->held.asked);
+    if (positions->held_waits)
+        positions_tick_later(positions);
+    else
+        held_send(positions);
     report_writer_fini(&self->held.asked);
     if (self->held.owed) self->held.owed--;
 }
@@ -287,6 +300,7 @@ static void on_copies_arrived(struct replication_targets_wait *wait) {
     struct traveller *self = rt_container_of(wait, struct traveller, held.wait);
     struct positions *positions = positions_of(self->subscription->topic);
     const bool was_full = self->held.next.bytes.size >= REPORT_BYTES;
+    positions->held_waits--;
     if (self->subscription->cursor) {
         targets_forget(self);
         retry_search_end(self->subscription, wait->has_retries);
@@ -308,11 +322,15 @@ void held_ask(struct traveller *self) {
     moves_note_consumers(self->subscription);  // so the answer forgets none of their targets
     retry_search_begin(self->subscription);
     targets_list(self, &targets);
-    if (!wait_start(topic, &self->held.wait, rt_buf_bytes(&targets))) asked_write(self);
+    if (wait_start(topic, &self->held.wait, rt_buf_bytes(&targets)))
+        positions_of(topic)->held_waits++;
+    else
+        asked_write(self);
     rt_buf_fini(&targets);
 }
 
 void held_drop(struct traveller *self) {
+    if (self->held.wait.job) positions_of(self->subscription->topic)->held_waits--;
     wait_abandon(self->subscription->topic, &self->held.wait);
     report_writer_fini(&self->held.asked);
     report_writer_fini(&self->held.next);
@@ -352,6 +370,7 @@ void moves_forget(struct positions *self) {
     struct broker_topic *topic = self->part.topic;
     wait_abandon(topic, &self->commits.wait);
     self->commits.arrived = 0;
+    report_writer_fini(&self->cleared);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (traveller_find(at)) held_drop(traveller_find(at));
     }

@@ -60,6 +60,13 @@ void report_add(struct report_writer *writer, const struct report_item *item) {
     for (unsigned i = 0; i < shapes[item->kind].numbers; i++) rt_write_varint(&w, item->numbers[i]);
 }
 
+// The first origin of `other` names its ledger, and so will the first one behind it.
+void report_join(struct report_writer *writer, const struct report_writer *other) {
+    const size_t version_size = writer->bytes.size ? 1 : 0;
+    rt_buf_append(&writer->bytes, rt_bytes_skip(rt_buf_bytes(&other->bytes), version_size));
+    writer->last = (struct entry_origin){0};
+}
+
 void report_writer_fini(struct report_writer *writer) {
     rt_buf_fini(&writer->bytes);
     rt_buf_fini(&writer->cluster);

@@ -77,6 +77,8 @@ struct report_writer {  // zero: empty
     struct entry_origin last;
 };
 void report_add(struct report_writer *writer, const struct report_item *item);
+// Adds all items of `other`, which has some.
+void report_join(struct report_writer *writer, const struct report_writer *other);
 void report_writer_fini(struct report_writer *writer);  // it is empty afterwards
 
 struct report_reader {

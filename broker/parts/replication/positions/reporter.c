@@ -45,6 +45,7 @@ static uint64_t consumed_of(const struct broker_subscription *subscription) {
 // WRITING
 
 void reporter_send(struct positions *self) {
+    held_send(self);
     if (!self->report.bytes.size) return;
     replicated_subscriptions_report(self->snapshots, rt_buf_bytes(&self->report.bytes));
     report_writer_fini(&self->report);

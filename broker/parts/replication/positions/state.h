@@ -103,7 +103,10 @@ struct positions {
 
     struct report_writer report;
     uint64_t read_turns;
-    // A report that was kept back is written. `was_full`: its traveller had no room for more news.
+    size_t held_waits;  // travellers that wait for their targets
+    struct report_writer
+        cleared;  // reports whose wait has ended, until the others or a tick follow
+    // A report that was kept back is released. `was_full`: its traveller had no room for more news.
     void (*released)(struct positions *self, bool was_full);
 
     // Of a companion of half messages: ordinals up to which the standby has the copies of the moves
@@ -204,6 +207,7 @@ void moves_note_consumers(struct broker_subscription *source);  // both, for all
 bool held_is_needed(const struct traveller *self);  // whether its news belong into `held.next`
 void held_ask(struct traveller *self);              // after news were added there
 void held_drop(struct traveller *self);
+void held_send(struct positions *self);     // the cleared reports, which precede all later ones
 void moves_forget(struct positions *self);  // drops all that waits, and what has arrived
 
 // roll_call.c
