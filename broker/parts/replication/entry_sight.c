@@ -20,6 +20,7 @@ static bool is_expired(const struct broker_replicator *self,
                        const struct broker_entry_facts *facts) {
     uint64_t ttl_ms = self->topic->settings.ttl_s * UINT64_C(1000);
     return ttl_ms && self->refill.state == REFILL_OVER &&
+           rt_loop_now(self->loop) >= self->taken.grace_ns &&
            facts->publish_ms + ttl_ms < broker_stats_now_ms(self->topic->topics);
 }
 

@@ -33,7 +33,7 @@ enum {
 
 void replicator_maybe_free(struct broker_replicator *self) {
     if (!self->is_closing || self->state != REPLICATOR_WAITING || self->is_reading ||
-        self->counted.is_asking)
+        self->counted.is_asking || self->taken.is_storing)
         return;
     rt_timer_cancel(&self->timer);
     rt_flush_forget(self->loop, &self->flush);
@@ -131,8 +131,10 @@ static void patience_fire(struct rt_timer *timer) {
     struct broker_replicator *self = rt_container_of(timer, struct broker_replicator, patience);
     uint64_t end_ns = self->progress_ns + PATIENCE_S * RT_NS_PER_S;
     bool waits = self->in_flight || replication_schemas_are_busy(&self->schemas);
-    if (self->is_idle || (self->state == REPLICATOR_STARTED && !waits)) return;
+    const bool is_answered = self->state == REPLICATOR_STARTED && !waits;
+    if (self->is_idle || (is_answered && !self->taken.is_storing)) return;
     if (rt_loop_now(self->loop) < end_ns) return rt_timer_at(timer, end_ns);
+    if (is_answered) return replicator_stand(self, REPLICATION_LOCAL, REPLICATOR_UNSTORED);
     replicator_unanswered_note(self);
     const char *why = broker_replicator_trouble(self);
     bool has_no_client = self->state == REPLICATOR_WAITING && !self->standstill.failures;
@@ -218,7 +220,7 @@ static void refill_begin(struct broker_replicator *self,
     }
     broker_subscription_reset(cursor, broker_ledger_list_first(spans));
     (void)managed_cursor_ack_upto(cursor->cursor, held < done ? held : done);
-    broker_taken_cut(cursor, held);
+    replicator_taken_cut(self, held);
     replication_compacted_confirm(&self->compacted, cursor, self->confirmed);
     replication_doubt_store(cursor->cursor, self->doubts_copies, self->confirmed);
     replicator_stand_in_offer(self);
@@ -262,7 +264,7 @@ static void expired_recall(struct broker_replicator *self) {
     const bool has_passed = sent < done || sent < broker_taken_load(cursor).last;
     if (ledger < self->confirmed.ledger || !has_passed || self->compacted.is_open) return;
     managed_cursor_reset(cursor->cursor, sent < done ? sent : done);
-    broker_taken_cut(cursor, sent);
+    replicator_taken_cut(self, sent);
     if (self->passed < done) self->passed = done;
     self->refused = 0;
 }

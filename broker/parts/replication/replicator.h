@@ -28,6 +28,7 @@
 #include "broker/parts/replication/remote_topic.h"
 #include "broker/parts/replication/schema_versions.h"
 #include "broker/parts/replication/standstill.h"
+#include "broker/topic/refill_mark.h"
 
 enum replicator_state {
     REPLICATOR_WAITING,
@@ -103,6 +104,12 @@ struct broker_replicator {
         bool is_asking;
         void (*done)(struct broker_replicator *self, rt_err err);
     } counted;
+    struct {                        // entries that were taken from its backlog
+        struct broker_taken range;  // is stored with the cursor, unless `is_storing`
+        struct managed_op op;
+        bool is_storing;
+        uint64_t grace_ns;  // until this time the replicator itself lets no message expire
+    } taken;
 
     uint64_t next;             // the first ordinal that was not read yet
     struct managed_read read;  // entries that were read and are to be sent

@@ -9,6 +9,8 @@ enum {
     WAIT_MS = 1000      // before a look at an entry that has to wait
 };
 
+#define REPLICATOR_UNSTORED "its cursor cannot be stored"
+
 struct replicated_offsets {
     int64_t first, end;
 };
@@ -45,6 +47,7 @@ void replicator_patience_begin(struct broker_replicator *self);
 void replicator_unanswered_note(struct broker_replicator *self);
 void replicator_unanswered_recover(struct broker_replicator *self);  // those of a former owner
 void replicator_date_raise(struct broker_replicator *self, uint64_t date_ms);  // `confirmed_ms`
+void replicator_taken_cut(struct broker_replicator *self, uint64_t ordinal);   // broker_taken_cut
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal);
 bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry);
 client_result replicator_subscriptions_send(struct broker_replicator *self);

@@ -22,6 +22,7 @@
 // More entries than queue_size are sent while they need less memory than this together. Otherwise a
 // link of 100 ms would carry no more than 10,000 entries a second.
 enum { SMALL_BYTES = 16 << 20 };
+enum { GRACE_MS = 1000 };
 
 static void doubt_set(struct broker_replicator *self, bool doubts) {
     if (self->doubts_copies == doubts || !self->cursor) return;
@@ -100,13 +101,45 @@ static void confirmed(struct broker_replicator *self, const struct replicated_se
         rt_flush_later(self->loop, &self->flush);
 }
 
+// More messages become too old during the write. If they widened the gap, a replicator that lags by
+// the time to live would only store its cursor, and never catch up.
+static void on_taken_stored(struct managed_op *op, rt_err err) {
+    struct broker_replicator *self = rt_container_of(op, struct broker_replicator, taken.op);
+    self->taken.is_storing = false;
+    self->taken.grace_ns = rt_loop_now(self->loop) + GRACE_MS * RT_NS_PER_MS;
+    if (err) self->taken.range = (struct broker_taken){0};
+    if (self->state != REPLICATOR_STARTED) return replicator_maybe_free(self);
+    if (err) return replicator_stand(self, REPLICATION_LOCAL, REPLICATOR_UNSTORED);
+    replicator_go_on(self);
+}
+
+// Behind a later message the other cluster confirms the taken ones as copies, so after a crash only
+// the stored cursor knows of the gap. Returns false if on_taken_stored follows.
+static bool taken_store(struct broker_replicator *self) {
+    if (self->taken.is_storing) return false;
+    const struct broker_taken range = broker_taken_load(self->cursor), stored = self->taken.range;
+    if (range.last <= range.before || (stored.before <= range.before && range.last <= stored.last))
+        return true;
+    self->taken.range = range;
+    self->taken.is_storing = true;
+    self->taken.grace_ns = UINT64_MAX;
+    if (!self->in_flight) replicator_patience_begin(self);
+    managed_cursor_flush(self->cursor->cursor, &self->taken.op, on_taken_stored);
+    return false;
+}
+
+void replicator_taken_cut(struct broker_replicator *self, uint64_t ordinal) {
+    broker_taken_cut(self->cursor, ordinal);
+    if (ordinal < self->taken.range.last) self->taken.range.last = ordinal;
+}
+
 // After a reset, the other cluster drops taken messages if it has a later one. Once it stores one
 // as its latest, the rest follows, unless some of it has expired meanwhile.
-static void taken_cut(const struct broker_replicator *self, const struct replicated_send *sent) {
+static void taken_cut(struct broker_replicator *self, const struct replicated_send *sent) {
     if (!self->cursor || sent->ordinal <= self->last_expired || sent->is_marker) return;
     if (sent->ordinal > broker_subscription_acks(self->cursor)->done &&
         broker_position_compare(sent->position, self->confirmed) > 0)
-        broker_taken_cut(self->cursor, sent->ordinal - 1);
+        replicator_taken_cut(self, sent->ordinal - 1);
 }
 
 static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
@@ -333,6 +366,7 @@ bool replicator_stand_in_send(struct broker_replicator *self) {
         return false;
     if (self->state != REPLICATOR_STARTED || has_message_in_flight(self)) return true;
     if (!has_standby(self)) return false;
+    if (!taken_store(self)) return true;
     broker_marker_entry_encode(BROKER_STAND_IN_MARKER, RT_BYTES(NULL, 0), RT_BYTES(NULL, 0),
                                broker_stats_now_ms(self->topic->topics), &bytes);
     const client_result result = marker_send(self, &bytes, had.position, had.ledger_ms);
@@ -389,6 +423,7 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
         return false;
     }
     bool keeps_form = facts.needs_conversion && broker_replicator_has_additions(self);
+    if (!facts.is_marker && !taken_store(self)) return false;
     if (is_throttled(self, facts.needs_conversion && !keeps_form)) return false;
     const struct client_entry labels = {
         .schema_version = remote,

@@ -324,6 +324,55 @@ Test(sim_system, refusals_name_no_expired_markers_or_messages_that_had_arrived) 
     script_check(replicated_expire, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
 }
 
+static void replicator_throttle(void) {
+    rest_insist(EAST, "POST",
+                "{\"dispatchThrottlingRateInMsg\":1,\"dispatchThrottlingRateInByte\":-1,"
+                "\"ratePeriodInSecond\":1000}",
+                TOPIC_PATH "/replicatorDispatchRate", "orders");
+}
+
+static json_int_t replication_backlog(void) {
+    CHECK(rest(EAST, "GET", NULL, TOPIC_PATH "/stats", "orders") == 200);
+    return json_integer_value(rest_json("replication", "west", "replicationBacklog", NULL));
+}
+
+static void single_publish(void) {
+    enum { DRAWS_ONE = 9 };
+    const unsigned count = message_count;
+    producer_publish(EAST, 0, DRAWS_ONE, false);
+    standby_note_messages();
+    time_pass(MILLISECONDS(200));
+    CHECK(message_count == count + 1 && messages[count].state == CONFIRMED);
+}
+
+static unsigned earlier_count;
+
+// The kill comes before the cursor's periodic write.
+static void killed_behind_gap(void) {
+    for (unsigned i = 0; i < earlier_count; i++) single_publish();
+    replicator_throttle();
+    time_pass(SECONDS(1));
+    for (unsigned i = 0; i < 3; i++) single_publish();
+    time_pass(SECONDS(10));
+    const json_int_t backlog = replication_backlog();
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=3", "orders");
+    for (unsigned i = 0; i < 3000 && replication_backlog() >= backlog; i++)
+        time_pass(MILLISECONDS(10));
+    CHECK(replication_backlog() < backlog);
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/messageTTL", "orders");
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", "orders");
+    single_publish();
+    snapshot_take(EAST);
+    subscribe(EAST, "idle", "");
+    refill_brings_all();
+}
+
+// The first send from a ledger stores the cursor too, so the gap is tried at several places.
+Test(sim_system, refusals_name_expired_messages_after_a_kill_behind_the_next_message) {
+    for (earlier_count = 0; earlier_count < 3; earlier_count++)
+        script_check(killed_behind_gap, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+}
+
 // AN OPERATOR MOVES THE REPLICATOR
 
 #define REPLICATOR_PATH "/admin/v2/persistent/" SPACE "/orders/subscription/pulsar.repl.west"
@@ -416,10 +465,7 @@ static void refill_is_skipped(void) {
     move_path = REPLICATOR_PATH "/skip_all";
     replicator_move();
     refusal_expect();
-    rest_insist(EAST, "POST",
-                "{\"dispatchThrottlingRateInMsg\":1,\"dispatchThrottlingRateInByte\":-1,"
-                "\"ratePeriodInSecond\":1000}",
-                TOPIC_PATH "/replicatorDispatchRate", "orders");
+    replicator_throttle();
     snapshot_start(WEST);
     rest_insist(EAST, "POST", NULL, REPLICATOR_PATH "/skip/3");
     rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", "orders");
