@@ -29,4 +29,10 @@ void broker_taken_add_expired(const struct broker_subscription *cursor, struct b
 // The entries behind this one are sent again.
 void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal);
 
+// One range around the entries that the cursor was moved over in standby mode, also by a refill,
+// and that broker/parts/standby/review.h has not read yet.
+struct broker_taken broker_unreviewed_load(const struct broker_subscription *cursor);
+void broker_unreviewed_add(const struct broker_subscription *cursor, struct broker_taken added);
+void broker_unreviewed_pass(const struct broker_subscription *cursor, uint64_t ordinal);
+
 #endif

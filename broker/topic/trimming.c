@@ -210,6 +210,9 @@ struct bound {
 static const struct bound lower = {"geminga.taken.before.ledger", "geminga.taken.before.entry"};
 static const struct bound upper = {"geminga.taken.last.ledger", "geminga.taken.last.entry"};
 static const struct bound plain = {"geminga.taken.plain.ledger", "geminga.taken.plain.entry"};
+static const struct bound unreviewed[] = {
+    {"geminga.unreviewed.before.ledger", "geminga.unreviewed.before.entry"},
+    {"geminga.unreviewed.last.ledger", "geminga.unreviewed.last.entry"}};
 
 static uint64_t bound_load(const struct broker_subscription *cursor, const struct bound *bound) {
     struct proto_ml_position position = {-1, -1};
@@ -241,12 +244,37 @@ static bool is_of_replicator(const struct broker_subscription *cursor) {
            broker_topic_subscription(cursor->topic, rt_bytes_of(cursor->name)) != cursor;
 }
 
+static void range_widen(const struct broker_subscription *cursor, const struct bound *before,
+                        const struct bound *last, struct broker_taken added) {
+    const struct broker_taken range = {bound_load(cursor, before), bound_load(cursor, last)};
+    const bool is_empty = range.last <= range.before;
+    if (is_empty || added.before < range.before) bound_store(cursor, before, added.before);
+    if (is_empty || added.last > range.last) bound_store(cursor, last, added.last);
+}
+
+struct broker_taken broker_unreviewed_load(const struct broker_subscription *cursor) {
+    return (struct broker_taken){bound_load(cursor, &unreviewed[0]),
+                                 bound_load(cursor, &unreviewed[1])};
+}
+
+void broker_unreviewed_add(const struct broker_subscription *cursor, struct broker_taken added) {
+    if (added.before < added.last && cursor->topic->settings.standby)
+        range_widen(cursor, &unreviewed[0], &unreviewed[1], added);
+}
+
+void broker_unreviewed_pass(const struct broker_subscription *cursor, uint64_t ordinal) {
+    if (ordinal < bound_load(cursor, &unreviewed[1]))
+        return bound_store(cursor, &unreviewed[0], ordinal);
+    for (size_t i = 0; i < 2; i++) {
+        managed_cursor_set_number(cursor->cursor, unreviewed[i].ledger, NULL);
+        managed_cursor_set_number(cursor->cursor, unreviewed[i].entry, NULL);
+    }
+}
+
 static void taken_widen(const struct broker_subscription *cursor, struct broker_taken added) {
     if (added.last <= added.before || !is_of_replicator(cursor)) return;
-    const struct broker_taken taken = broker_taken_load(cursor);
-    const bool is_empty = taken.last <= taken.before;
-    if (is_empty || added.before < taken.before) bound_store(cursor, &lower, added.before);
-    if (is_empty || added.last > taken.last) bound_store(cursor, &upper, added.last);
+    range_widen(cursor, &lower, &upper, added);
+    broker_unreviewed_add(cursor, added);
     if (!cursor->topic->settings.standby) bound_store(cursor, &plain, bound_load(cursor, &upper));
 }
 

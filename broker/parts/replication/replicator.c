@@ -210,7 +210,9 @@ static void refill_begin(struct broker_replicator *self,
     // A restore has made this cluster forget that it has passed these entries. A refill has then
     // sent the adopted ones among them, unless they were gone.
     if (holdings->ours_ms && broker_position_compare(last, self->confirmed) > 0) {
-        held = done = broker_ordinal_upto(spans, last);
+        held = broker_ordinal_upto(spans, last);
+        broker_unreviewed_add(cursor, (struct broker_taken){done, held});
+        done = held;
         const struct proto_ml_position passed = broker_position_of(spans, held);
         if (held > broker_ledger_list_first(spans) &&
             broker_position_compare(passed, self->confirmed) > 0) {

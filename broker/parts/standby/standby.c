@@ -16,6 +16,7 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/settling.h"
 #include "broker/parts/standby/chunk_check.h"
+#include "broker/parts/standby/review.h"
 #include "broker/parts/standby/unsent.h"
 #include "broker/parts/standby/unsent_keeper.h"
 #include "broker/parts/standby/unsent_record.h"
@@ -37,6 +38,7 @@ struct standby {
     struct rt_buf refusal;  // why producers are refused; ends with a 0
     struct unsent *unsent;  // NULL: the topic never had a tail
     struct unsent_keeper keeper;
+    struct standby_review review;
     struct chunk_check *chunks;  // NULL: no client has published a chunk
     // Of a shadow topic: the tails of its source, and the property that they were read from.
     struct unsent_record source;
@@ -239,10 +241,15 @@ struct rt_bytes broker_standby_end(const struct broker_topic *topic) {
 
 // SETTINGS
 
+static enum broker_sight reviewed_sight(const struct broker_subscription *subscription,
+                                        const struct managed_entry *entry,
+                                        const struct broker_entry_facts *facts);
+
 static struct standby *standby_new(struct broker_topic *topic) {
     struct standby *self = RT_NEW(struct standby);
     self->active = rt_strdup("");
     rt_timer_init(&self->closing, topic->loop, closing_fire, "broker.standby");
+    standby_review_init(&self->review, topic, reviewed_sight);
     broker_part_add(topic, &self->part, &broker_part_standby);
     return self;
 }
@@ -298,6 +305,7 @@ static void standby_configure(struct broker_topic *topic) {
         promotion_note(self, record->leap_epoch);
     if (!is_passive(self) && !self->is_noting) broker_dedup_torn_forget(topic);
     if (self->unsent) unsent_run(self->unsent);
+    (void)standby_review_run(&self->review);
     broker_topic_admit(topic);
 }
 
@@ -326,12 +334,18 @@ static enum broker_sight abort_review(const struct broker_subscription *cursor,
     return BROKER_SIGHT_WAITS;
 }
 
-static enum broker_sight standby_sees(struct broker_subscription *subscription,
-                                      const struct managed_entry *entry,
-                                      const struct broker_entry_facts *facts) {
+static enum broker_sight reviewed_sight(const struct broker_subscription *subscription,
+                                        const struct managed_entry *entry,
+                                        const struct broker_entry_facts *facts) {
     const enum broker_sight sight = broker_standby_sight(subscription->topic, entry, facts);
     if (sight != BROKER_SIGHT_SENT || !facts->has_txn || facts->is_marker) return sight;
     return abort_review(subscription, entry, facts);
+}
+
+static enum broker_sight standby_sees(struct broker_subscription *subscription,
+                                      const struct managed_entry *entry,
+                                      const struct broker_entry_facts *facts) {
+    return reviewed_sight(subscription, entry, facts);
 }
 
 // Positions come to rest during a switch.
@@ -389,7 +403,10 @@ bool broker_standby_has_uncopied(const struct proto_ml_info *stored) {
 
 // The fronts of chunked messages lie anywhere before a tail.
 static bool standby_trims(struct broker_part *part, uint64_t *consumed) {
-    if (first_needed(standby_of_part(part))) *consumed = 0;
+    struct standby *self = standby_of_part(part);
+    const uint64_t reviewed = standby_review_run(&self->review);
+    if (reviewed < *consumed) *consumed = reviewed;
+    if (first_needed(self)) *consumed = 0;
     return true;
 }
 
@@ -488,6 +505,7 @@ static void standby_close(struct broker_part *part, bool deletes) {
     struct standby *self = standby_of_part(part);
     (void)deletes;
     rt_timer_cancel(&self->closing);
+    standby_review_close(&self->review);
     if (self->unsent) unsent_close(self->unsent);
 }
 

@@ -48,6 +48,11 @@ struct broker_txn {
     struct rt_list link;  // in `open`, once a message was stored
 };
 
+struct broker_txn_pause {
+    unsigned refusals;  // in a row
+    uint64_t again_ns;  // no question before this time
+};
+
 struct broker_txn_buffer {
     struct broker_part part;
     struct broker_txn *items;  // uthash by id
@@ -74,9 +79,9 @@ struct broker_txn_buffer {
     uint64_t role_ns;               // since when
     uint64_t consulted;  // the other cluster has answered for the messages up to this ordinal
     uint64_t loaded;     // ordinal; later entries are not from a backup
-    uint64_t answered_first, answered_last;        // the ordinals that the latest answer covers
-    unsigned refusals;                             // in a row
-    uint64_t again_ns;                             // no question before this time
+    uint64_t answered_first, answered_last;  // the ordinals that the latest answer covers
+    // A search of passed entries may fail for good, which must not delay other questions.
+    struct broker_txn_pause pause, review_pause;
     bool has_consulted_in_vain;                    // which was logged
     struct broker_txn_consultation *consultation;  // is under way; NULL: none
     // PREPARATION (preparation.c)

@@ -8,7 +8,8 @@
 //
 // So an abort behind a load may be wrong. The replicator passes no message of it without an
 // answer, and a committed one becomes an unsent message (../standby). Its cursor keeps the
-// message, and the reports of positions lie behind it, so the doubt need not be stored.
+// message, and the reports of positions lie behind it, so the doubt need not be stored. If the
+// cursor is moved over the message, ../standby/review.h asks instead.
 #include <inttypes.h>
 
 #include "broker/json.h"
@@ -28,6 +29,7 @@ struct broker_txn_consultation {
     struct replication_web_request request;
     struct rt_buf path;    // without the place at which the search goes on
     uint64_t first, last;  // ordinals of the entries that are asked about
+    struct broker_txn_pause *pause;
     bool is_cancelled;
 };
 
@@ -72,10 +74,10 @@ static void result_note(const struct broker_txn_consultation *self, bool is_answ
     if (is_answered) {
         buffer->consulted = buffer->answered_last = self->last;
         buffer->answered_first = self->first;
-        buffer->refusals = 0;
+        self->pause->refusals = 0;
     } else if (self->request.status) {
-        buffer->again_ns = rt_loop_now(buffer->part.topic->loop) +
-                           replication_pause_ms(++buffer->refusals) * RT_NS_PER_MS;
+        self->pause->again_ns = rt_loop_now(buffer->part.topic->loop) +
+                                replication_pause_ms(++self->pause->refusals) * RT_NS_PER_MS;
     }
 }
 
@@ -176,7 +178,8 @@ static void role_follow(struct broker_txn_buffer *self) {
     if (role == self->role) return;
     self->role = role;
     self->role_ns = rt_loop_now(topic->loop);
-    self->consulted = self->again_ns = self->refusals = 0;
+    self->consulted = 0;
+    self->pause = self->review_pause = (struct broker_txn_pause){0};
     self->has_consulted_in_vain = false;
     if (!self->consultation || self->consultation->is_cancelled) return;
     self->consultation->is_cancelled = true;
@@ -184,16 +187,21 @@ static void role_follow(struct broker_txn_buffer *self) {
 }
 
 // No open transaction begins before `first`.
-static void consultation_begin(struct broker_txn_buffer *self, uint64_t first, uint64_t last) {
+static void consultation_begin(struct broker_txn_buffer *self, struct broker_txn_pause *pause,
+                               uint64_t first, uint64_t last) {
     struct broker_topic *topic = self->part.topic;
-    if (self->consultation || rt_loop_now(topic->loop) < self->again_ns) return;
+    if (self->consultation || rt_loop_now(topic->loop) < pause->again_ns) return;
     const struct broker_subscription *cursor = replication_partner_cursor(topic);
     struct replication_peer *peer = cursor ? replication_cursor_peer_hold(cursor) : NULL;
     if (!peer) return;
     if (!peer->data.web_url) return replication_peer_drop(peer);
     self->consultation = RT_NEW(struct broker_txn_consultation);
-    *self->consultation = (struct broker_txn_consultation){
-        .buffer = self, .peer = peer, .request.done = on_answer, .first = first, .last = last};
+    *self->consultation = (struct broker_txn_consultation){.buffer = self,
+                                                           .peer = peer,
+                                                           .request.done = on_answer,
+                                                           .first = first,
+                                                           .last = last,
+                                                           .pause = pause};
     path_print(self->consultation, &self->consultation->path);
     broker_topic_hold(topic);
     ask(self->consultation, INT64_MAX, -1);
@@ -202,7 +210,7 @@ static void consultation_begin(struct broker_txn_buffer *self, uint64_t first, u
 void broker_txn_consult(struct broker_txn_buffer *self) {
     role_follow(self);
     if (has_question(self))
-        consultation_begin(self, self->part.topic->held_from, self->last_message);
+        consultation_begin(self, &self->pause, self->part.topic->held_from, self->last_message);
 }
 
 // Returns the end of the ledgers from this entry on in which the messages of the transaction were
@@ -242,8 +250,11 @@ bool broker_txn_consult_aborted(struct broker_txn_buffer *self,
         return true;
     }
     role_follow(self);
-    if (self->role) consultation_begin(self, ordinal, self->loaded);
-    if (self->has_consulted_in_vain || !self->consultation)
+    const bool is_passed = broker_acks_has(broker_subscription_acks(cursor), ordinal);
+    if (self->role)
+        consultation_begin(self, is_passed ? &self->review_pause : &self->pause, ordinal,
+                           self->loaded);
+    if (!is_passed && (self->has_consulted_in_vain || !self->consultation))
         replication_cursor_stand(cursor,
                                  "the admin API of the other cluster does not say whether it has "
                                  "the messages of a transaction that was aborted here");

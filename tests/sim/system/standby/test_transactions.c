@@ -95,10 +95,13 @@ Test(sim_system, restored_transactions_end_as_they_did_if_the_restored_cluster_i
     }
 }
 
+static void (*replicator_move)(void);  // NULL: it stays in front of the transaction
+
 // A copy cannot ask, and after the restart only its log knows of the transaction.
 static void aborted_without_asking(void) {
     open_transaction_restore();
     CHECK(roles_request(EAST, "promote") == 200);
+    if (replicator_move) replicator_move();
     CHECK(takes_message(EAST));
     time_pass(SECONDS(2 * RECOVERY_S));
     CHECK(shows(EAST, "/admin/v2/persistent/" SPACE "/orders/stats", "\"ongoingTxnCount\":0"));
@@ -112,13 +115,102 @@ static void aborted_without_asking(void) {
     topics_check();
 }
 
-Test(sim_system, restored_transactions_that_were_aborted_are_unsent_if_they_had_been_committed) {
+static void aborts_check(uint64_t features) {
     is_cut_off = true;
     for (unsigned i = 0; i < 3; i++) {
         ending = i < 2 ? COMMITS : ABORTS;
         is_deposed = i == 1;
-        script_check(aborted_without_asking, WITHOUT_DEVICES, WITH(TRANSACTIONS));
+        script_check(aborted_without_asking, WITHOUT_DEVICES, WITH(TRANSACTIONS) | features);
     }
+}
+
+Test(sim_system, restored_transactions_that_were_aborted_are_unsent_if_they_had_been_committed) {
+    aborts_check(0);
+}
+
+static void backlog_expire(void) {
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=3", "orders");
+    time_pass(SECONDS(RECOVERY_S));
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/messageTTL", "orders");
+}
+
+Test(sim_system, restored_transactions_are_unsent_although_they_have_expired) {
+    replicator_move = backlog_expire;
+    aborts_check(WITH(TIME_TO_LIVE));
+}
+
+static void backlog_evict(void) {
+    rest_insist(EAST, "POST", "{\"limitSize\":1,\"policy\":\"consumer_backlog_eviction\"}",
+                TOPIC_PATH "/backlogQuota", "orders");
+    time_pass(SECONDS(RECOVERY_S));
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/backlogQuota", "orders");
+}
+
+Test(sim_system, restored_transactions_are_unsent_although_they_were_evicted) {
+    replicator_move = backlog_evict;
+    aborts_check(WITH(QUOTAS));
+}
+
+// The backlogs of the subscriptions would hold the switch up.
+static void backlog_skip(void) {
+    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/skip_all", "orders", "pulsar.repl.west");
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/all_subscription/expireMessages/1", "orders");
+}
+
+Test(sim_system, restored_transactions_are_unsent_although_they_were_skipped) {
+    replicator_move = backlog_skip;
+    aborts_check(0);
+}
+
+// A refill begins if the standby has lost a message of its own. It passes what that has of east's.
+static void refill_passes_transaction(void) {
+    switch_to(WEST);
+    snapshot_take(WEST);
+    CHECK(takes_message(WEST));
+    switch_to(EAST);
+    worker_transact(EAST, 0, KEEPS);
+    time_pass(MILLISECONDS(500));
+    CHECK(backup_take(EAST));
+    backed_up = message_count;
+    worker_transact(EAST, 0, COMMITS);
+    time_pass(SECONDS(3));
+    snapshot_start(WEST);
+    backup_start(EAST);
+    CHECK(roles_request(EAST, "promote") == 200);
+    time_pass(SECONDS(2 * RECOVERY_S));
+    adopt(EAST);
+    time_pass(SECONDS(2 * RECOVERY_S));
+    unsent_count_in();
+    time_pass(SECONDS(5));
+    for (unsigned i = 0; i < message_count; i++) CHECK(!messages[i].txn || counts[EAST][i] == 1);
+}
+
+Test(sim_system, restored_transactions_are_unsent_although_a_refill_has_passed_them) {
+    ending = COMMITS;
+    script_check(refill_passes_transaction, WITHOUT_DEVICES, WITH(TRANSACTIONS));
+}
+
+static json_int_t entry_count(void) {
+    CHECK(rest(EAST, "GET", NULL, TOPIC_PATH "/internalStats", "orders") == 200);
+    return json_integer_value(rest_json("numberOfEntries", NULL));
+}
+
+static void doubt_expires_in_outage(void) {
+    regions_separate(true);
+    worker_transact(EAST, 0, KEEPS);
+    time_pass(MILLISECONDS(500));
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", "orders");
+    for (unsigned i = 0; i < 4; i++) CHECK(takes_message(EAST));
+    time_pass(SECONDS(2 * RECOVERY_S));
+    const json_int_t count = entry_count();
+    backlog_expire();
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(entry_count() < count / 2);
+}
+
+Test(sim_system, restored_transactions_in_doubt_keep_no_expired_backlog_during_an_outage) {
+    script_check_without_retention(doubt_expires_in_outage, WITHOUT_DEVICES,
+                                   WITH(TRANSACTIONS) | WITH(TIME_TO_LIVE));
 }
 
 Test(sim_system, restored_transactions_of_kafka_are_not_aborted_by_a_switch) {
