@@ -3,6 +3,7 @@
 #include "broker/own_names.h"
 #include "broker/parts/queues/shared/holders.h"
 #include "broker/parts/queues/shared/mover.h"
+#include "broker/parts/replication/positions/moves.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/share_names.h"
 #include "broker/topic/log_rules.h"
@@ -139,6 +140,7 @@ static void subscriptions_expire(struct broker_topic *topic, uint64_t now_ns) {
         bool is_unused = max_s && !subscription->is_fenced && !subscription->consumer_count &&
                          !(subscription->cursor && queue_holder_is_needed(subscription));
         if (!has_been(is_unused, &subscription->unused_since_ns, now_ns, max_s)) continue;
+        if (!replication_moves_have_arrived(subscription, true)) continue;
         rt_log_info("broker", "unused subscription deleted topic=%s subscription=%s", topic->full,
                     subscription->name);
         broker_topic_unsubscribe(subscription, NULL);

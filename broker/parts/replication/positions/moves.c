@@ -9,6 +9,7 @@
 #include "broker/partitions.h"
 #include "broker/parts/replication/positions/feeds.h"
 #include "broker/parts/replication/positions/state.h"
+#include "broker/parts/replication/refill.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
@@ -104,6 +105,7 @@ static bool target_store(struct broker_subscription *source, struct rt_bytes tar
 void replication_move_note(struct broker_subscription *source, struct rt_bytes target) {
     struct broker_name name;
     if (!source->topic->settings.standby || !source->cursor || !target.size) return;
+    if (traveller_find(source)) traveller_find(source)->deletion.is_asked = false;
     if (!target_store(source, target, TOPIC_TARGETS_MAX) && !broker_name_parse(target, &name))
         (void)target_store(source, broker_name_namespace(&name), TARGETS_MAX);
 }
@@ -335,6 +337,35 @@ void held_drop(struct traveller *self) {
     report_writer_fini(&self->held.asked);
     report_writer_fini(&self->held.next);
     self->held.owed = 0;
+    wait_abandon(self->subscription->topic, &self->deletion.wait);
+    self->deletion.is_asked = false;
+}
+
+// DELETIONS
+
+static void on_last_copies_arrived(struct replication_targets_wait *wait) {
+    (void)wait;  // it is polled
+}
+
+// Short-lived queues must not pile up while the standby is away.
+static bool standby_may_have_originals(const struct broker_topic *topic) {
+    const struct broker_subscription *standby = standby_of(topic);
+    struct broker_replication_view view;
+    return !standby || !broker_replication_view(standby, &view) || view.is_connected ||
+           view.has_confirmed || replication_last_copy_of(standby).position.ledger >= 0 ||
+           broker_replication_last_exposed(topic) >
+               broker_ledger_list_first(managed_ledger_spans(topic->log));
+}
+
+void moves_ask_for_deletion(struct traveller *self) {
+    struct broker_topic *topic = self->subscription->topic;
+    struct rt_buf targets = {0};
+    if (self->deletion.is_asked) return;
+    wait_abandon(topic, &self->deletion.wait);
+    if (standby_may_have_originals(topic)) targets_list(self, &targets);
+    self->deletion.wait.done = on_last_copies_arrived;
+    self->deletion.is_asked = wait_start(topic, &self->deletion.wait, rt_buf_bytes(&targets));
+    rt_buf_fini(&targets);
 }
 
 // RECORDS OF HALF MESSAGES

@@ -17,6 +17,11 @@ void replication_move_note(struct broker_subscription *source, struct rt_bytes t
 // The consumer gets a message, which its library may copy to a retry topic.
 void replication_move_note_delivery(struct broker_consumer *consumer);
 
+// The deletion of a source travels at once, and takes the standby's originals along. So its caller
+// polls until this is true: the standby has the copies. Without `asks` the answer covers only the
+// moves before the last call with it.
+bool replication_moves_have_arrived(struct broker_subscription *source, bool asks);
+
 // For a companion of half messages, which tells of moves by entries of its log: returns whether the
 // replicator with this cursor may send such an entry. If not, it is woken when it may.
 bool replication_move_may_be_told(const struct broker_subscription *cursor, uint64_t ordinal);

@@ -104,6 +104,15 @@ static void deletion_tell(struct broker_subscription *subscription) {
     reporter_send(self);
 }
 
+bool replication_moves_have_arrived(struct broker_subscription *source, bool asks) {
+    if (!source->topic->settings.standby || !source->cursor || source->is_mirror) return true;
+    if (source->topic->state != BROKER_TOPIC_READY) return false;
+    if (!positions_lead(source->topic) || !ready_of(source)) return true;
+    struct traveller *traveller = traveller_get(source);
+    if (asks) moves_ask_for_deletion(traveller);
+    return !traveller->deletion.wait.job;
+}
+
 static void positions_moved(struct broker_subscription *subscription) {
     struct traveller *self = traveller_find(subscription);
     if (self) traveller_moved(self);
@@ -131,6 +140,8 @@ void broker_subscription_note_consumed(struct broker_subscription *subscription)
 // A consumer may come and go between two ticks, and pass only markers. The standby needs that
 // position: it may have entries that this cluster had consumed and trimmed while it was cut off.
 static void positions_departs(struct broker_part *part, struct broker_consumer *consumer) {
+    struct traveller *traveller = traveller_find(consumer->subscription);
+    if (traveller) traveller->deletion.is_asked = false;
     if (positions_lead(part->topic)) broker_subscription_note_consumed(consumer->subscription);
 }
 

@@ -51,6 +51,11 @@ struct traveller {
         unsigned owed;  // so many of them are in front of the request of a handover
     } held;
 
+    struct {
+        struct replication_targets_wait wait;
+        bool is_asked;  // since its last move, and since its last consumer has left
+    } deletion;
+
     // Receiving.
     uint64_t sifted;  // positions were applied up to here, except to what the sender lacks
     // No open entry up to `passed` is lacked by the other cluster of a standby namespace, while
@@ -206,6 +211,7 @@ void moves_note_redeliveries(struct broker_subscription *source);
 void moves_note_consumers(struct broker_subscription *source);  // both, for all its consumers
 bool held_is_needed(const struct traveller *self);  // whether its news belong into `held.next`
 void held_ask(struct traveller *self);              // after news were added there
+void moves_ask_for_deletion(struct traveller *self);
 void held_drop(struct traveller *self);
 void held_send(struct positions *self);     // the cleared reports, which precede all later ones
 void moves_forget(struct positions *self);  // drops all that waits, and what has arrived

@@ -156,7 +156,7 @@ static void source_prepare(void) {
 }
 
 // The consumer has the message in its queue before it has made the other topics.
-static void move_script(void) {
+static void move_make(void) {
     source_prepare();
     worker_start();
     publish(move.source, "moved");
@@ -175,9 +175,16 @@ static void move_script(void) {
     if (move.unloads) worker_start();
     time_pass(SECONDS(5));
     CHECK(is_owed(WEST));
+}
 
+static void target_release(void) {
     rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", move.target);
     rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", move.target);
+}
+
+static void move_script(void) {
+    move_make();
+    target_release();
     switch_to(WEST);
     CHECK(!is_owed(WEST));
 }
@@ -207,4 +214,51 @@ Test(sim_system, moves_await_a_dead_letter_from_the_retry_topic) {
 
 Test(sim_system, moves_await_more_targets_than_a_cursor_stores) {
     move_check((struct move){"t", "n119", .is_crowded = true});
+}
+
+// DELETIONS OF THE SOURCE
+
+static bool has_source(unsigned region) {
+    rest_insist(region, "GET", NULL, TOPIC_PATH "/subscriptions", "t");
+    return strstr(rest_text(), "\"s\"");
+}
+
+static void deletion_script(void) {
+    move_make();
+    CHECK(rest(EAST, "DELETE", NULL, SUBSCRIPTION_PATH, "t", "s") == 412);
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", "t");
+    CHECK(rest(EAST, "DELETE", NULL, SUBSCRIPTION_PATH, "t", "s") == 412);
+    CHECK(strstr(rest_text(), "The standby may lack") && is_owed(WEST));
+    target_release();
+    CHECK(rest(EAST, "DELETE", NULL, SUBSCRIPTION_PATH, "t", "s") == 204);
+    time_pass(SECONDS(5));
+    CHECK(!has_source(WEST));
+}
+
+static void force_script(void) {
+    move_make();
+    CHECK(rest(EAST, "DELETE", NULL, SUBSCRIPTION_PATH, "t", "s") == 412);
+    CHECK(rest(EAST, "DELETE", NULL, SUBSCRIPTION_PATH "?force=true", "t", "s") == 204);
+    target_release();
+}
+
+static void expiry_script(void) {
+    move_make();
+    rest_insist(EAST, "POST", "1", "/admin/v2/namespaces/" SPACE "/subscriptionExpirationTime");
+    time_pass(SECONDS(200));
+    CHECK(has_source(EAST) && is_owed(WEST));
+    target_release();
+    time_pass(SECONDS(130));
+    CHECK(!has_source(EAST) && !has_source(WEST));
+}
+
+Test(sim_system, moves_hold_the_deletion_of_their_source_up) {
+    move = (struct move){.source = "t", .target = "t-s-RETRY"};
+    script_check(deletion_script, WITHOUT_JOBS, 0);
+    script_check(force_script, WITHOUT_JOBS, 0);
+}
+
+Test(sim_system, moves_hold_the_expiry_of_their_source_up) {
+    move = (struct move){.source = "t", .target = "t-s-RETRY"};
+    script_check(expiry_script, WITHOUT_JOBS, 0);
 }
