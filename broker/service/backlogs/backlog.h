@@ -186,8 +186,9 @@ enum broker_standby_role broker_backlog_role(const struct broker_backlog *backlo
 void broker_backlog_note_client(struct broker_backlog *backlog);
 bool broker_backlog_is_judged_elsewhere(const struct broker_backlog *backlog,
                                         const struct broker_backlog_message *message);
-// As replication_move_note (broker/parts/replication/positions/moves.h).
+// As their namesakes in broker/parts/replication/positions/moves.h.
 void broker_backlog_note_move(struct broker_backlog *backlog, struct rt_bytes target);
+bool broker_backlog_moves_have_arrived(struct broker_backlog *backlog, bool asks);
 // As queue_copies_check_sender (broker/parts/replication/queue_copies.h).
 RT_CHECK
 rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_bytes cluster,

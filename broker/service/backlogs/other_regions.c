@@ -25,6 +25,11 @@ void broker_backlog_note_move(struct broker_backlog *backlog, struct rt_bytes ta
         replication_move_note(backlog->subscription, target);
 }
 
+bool broker_backlog_moves_have_arrived(struct broker_backlog *backlog, bool asks) {
+    return backlog->topic &&
+           (!backlog->subscription || replication_moves_have_arrived(backlog->subscription, asks));
+}
+
 rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_bytes cluster,
                                    const char *partition, struct rt_bytes entry) {
     return backlog->topic ? queue_copies_check_sender(backlog->topic, cluster, partition, entry)

@@ -277,6 +277,56 @@ class Regions(RegionsCase):
         wait_until("it is in a queue", lambda: b"dies" in self.bodies(self.west) or (
             self.count(self.west, dead) and b"dies" in self.bodies(self.west, dead)))
 
+    def make_unreplicated_dead_letter(self, arguments, **flags):
+        """Then the queue's only consumer leaves. Returns the path of the target's topic."""
+        space, dead = self.new_vhost(), unique()
+        replicate(self.both, space)
+        self.east.ask("POST", f"namespaces/{space}/standby/enable?to=east")
+        east, target = self.channel(self.east), f"persistent/{space}/amqp.{dead}"
+        east.declare(dead)
+        east.declare(self.queue, {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead, **arguments},
+                     **flags)
+        consumer = east.consume(self.queue)
+        self.east.ask("POST", f"{target}/replicatorDispatchRate", STANDSTILL)
+        self.publish(east, [b"first"], key=dead)
+        self.publish(east, [b"dies"])
+        self.await_count(self.west, 1)
+        east.reject(east.receive().tag, requeue=False)
+        self.await_count(self.east, 2, dead)
+        east.cancel(consumer)
+        return target
+
+    def has_queue(self, region, queue):
+        """Unlike a passive declare, this does not count as a use."""
+        return any(row["name"] == queue for row in region.manage("GET", f"queues/{self.vhost}"))
+
+    def test_a_queue_expires_only_after_the_standby_has_its_dead_letters(self):
+        self.make_unreplicated_dead_letter({"x-expires": 2000})
+        self.channel(self.east).declare("witness", {"x-expires": 4000})
+        wait_until("a later queue expires", lambda: not self.has_queue(self.east, "witness"))
+        self.assertTrue(self.has_queue(self.east, self.queue))
+        self.assertEqual(self.bodies(self.west), [b"dies"])
+        self.channel(self.east).call("queue.delete", queue=self.queue)
+        self.await_count(self.west, None)
+
+    def test_an_auto_delete_follows_when_the_standby_has_the_dead_letters(self):
+        target = self.make_unreplicated_dead_letter({}, auto_delete=True)
+        self.assertTrue(self.has_queue(self.east, self.queue))
+        self.east.ask("DELETE", f"{target}/replicatorDispatchRate")
+        self.east.ask("PUT", f"{target}/unload")
+        wait_until("it is deleted", lambda: not any(self.has_queue(region, self.queue) for region in self.both))
+
+    def test_a_queue_that_the_standby_has_never_seen_expires_while_that_is_away(self):
+        self.make_unreplicated_dead_letter({})
+        self.west.end(signal.SIGKILL)
+        self.addCleanup(self.west.start)
+        east = self.channel(self.east)
+        east.declare("delay", {"x-expires": 2000, "x-message-ttl": 1, "x-dead-letter-exchange": "",
+                               "x-dead-letter-routing-key": self.queue})
+        self.publish(east, [b"due"], key="delay")
+        self.await_count(self.east, 1)
+        wait_until("it expires", lambda: not self.has_queue(self.east, "delay"))
+
     def test_a_standby_refuses_publishes_and_acts_only_when_it_is_active(self):
         space, dead = self.new_vhost(), unique()
         replicate(self.both, space)

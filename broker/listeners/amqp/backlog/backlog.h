@@ -113,7 +113,8 @@ struct amqp_backlog_kind {
     void (*note_client)(struct amqp_backlog *backlog);  // an application uses the queue here
     // A dead letter is about to be copied to the queue with this topic. May be NULL.
     void (*note_move)(struct amqp_backlog *backlog, struct rt_bytes topic);
-    // As broker_backlog_note_unused (broker/service/backlogs/backlog.h).
+    // As their namesakes in broker/service/backlogs/backlog.h.
+    bool (*moves_have_arrived)(struct amqp_backlog *backlog, bool asks);
     bool (*note_unused)(struct amqp_backlog *backlog, bool is_unused, bool asks);
     // A policy has changed the terms, which are borrowed during the call.
     void (*set_terms)(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms);

@@ -206,6 +206,10 @@ static void topic_note_move(struct amqp_backlog *backlog, struct rt_bytes topic)
     broker_backlog_note_move(inner_of(backlog), topic);
 }
 
+static bool topic_moves_have_arrived(struct amqp_backlog *backlog, bool asks) {
+    return broker_backlog_moves_have_arrived(inner_of(backlog), asks);
+}
+
 static bool topic_note_unused(struct amqp_backlog *backlog, bool is_unused, bool asks) {
     return broker_backlog_note_unused(inner_of(backlog), is_unused, asks);
 }
@@ -412,6 +416,7 @@ static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .role = topic_role,
                                                     .note_client = topic_note_client,
                                                     .note_move = topic_note_move,
+                                                    .moves_have_arrived = topic_moves_have_arrived,
                                                     .note_unused = topic_note_unused,
                                                     .set_terms = topic_set_terms,
                                                     .flush = topic_flush,

@@ -125,6 +125,7 @@ struct amqp_queue {
     uint64_t spared_until_ns;                // The queue does not delete itself before.
     // `taken.unsent_total` when dead letters last prevented an auto-delete; 0: none is postponed.
     uint64_t postponed_total;
+    bool awaits_standby;  // It has not deleted itself, since the standby lacked its dead letters.
 };
 
 static inline uint64_t amqp_queue_now_ns(const struct amqp_queue *queue) {
