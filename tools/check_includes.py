@@ -51,7 +51,7 @@ ORDER = {
                                   "pull", "pop", "admin", "."),
     "broker/listeners/pulsar": (".", "front"),
     "broker/listeners/registry": ("formats", "."),
-    "broker/http": ("call", "topics", "trace", "search", "namespaces", "standby", "stats", "transactions", "cluster",
+    "broker/http": ("call", "topics", "trace", "search", "standby", "namespaces", "stats", "transactions", "cluster",
                     "region", "metrics", "console", "functions", "."),
     "broker": (".", "forms", "storage", "config", "auth", "cluster", "catalog", "topic", "balancer", "parts",
                "coordinators", "service", "backup", "listeners", "http", "node", "proxy", "mqtt_front"),

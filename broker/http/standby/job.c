@@ -42,8 +42,9 @@ static void on_record(struct broker_steps *steps, rt_err err) {
 
 static void on_policies(struct broker_steps *steps, rt_err err) {
     struct standby_job *job = job_of(steps);
-    if (err) return broker_steps_refuse_err(steps, err, "Namespace does not exist");
-    json_t *policies = broker_steps_record(steps);
+    const bool is_planned = err == RT_ENOTFOUND && job->planned;
+    if (err && !is_planned) return broker_steps_refuse_err(steps, err, "Namespace does not exist");
+    json_t *policies = is_planned ? json_incref(job->planned) : broker_steps_record(steps);
     if (!policies) return;
     const json_t *clusters = json_object_get(policies, "replication_clusters");
     job->is_inherited = broker_sharing_of(policies).is_inherited;
@@ -372,6 +373,19 @@ void standby_tell(struct standby_job *job, standby_step *next) {
         return standby_exchange(job, next);
     job->exchanged = next;
     record_send(job);
+}
+
+static void on_fetched(struct standby_job *job) {
+    struct broker_standby theirs;
+    if (their_record(job, &theirs) && theirs.active[0] &&
+        broker_standby_is_ahead(&theirs, &job->record))
+        return standby_adopt(job, &theirs, job->answer, on_fetched);
+    job->exchanged(job);
+}
+
+void standby_fetch(struct standby_job *job, standby_step *next) {
+    job->exchanged = next;
+    standby_ask(job, "GET", "", "", STANDBY_PATIENCE_MS, on_fetched);
 }
 
 // LIFE

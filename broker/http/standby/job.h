@@ -23,6 +23,7 @@ struct standby_job {
     const char *space;  // "tenant/namespace"; borrowed
     // The metadata service has failed, the namespace is missing, or the broker stops.
     void (*failed)(struct standby_job *job, int status, const char *why);
+    json_t *planned;  // policies that count while the namespace is missing; borrowed, or NULL
 
     // Results of standby_load.
     char peer[BROKER_STANDBY_NAME_MAX + 1];  // "": the namespace has not this cluster and one more
@@ -79,6 +80,8 @@ void standby_ask(struct standby_job *job, const char *method, const char *suffix
 void standby_exchange(struct standby_job *job, standby_step *next);
 // The same in one request instead of two, for a record that has just been stored in a new epoch.
 void standby_tell(struct standby_job *job, standby_step *next);
+// After standby_load: only takes the other cluster's record, and only if the mode is on there.
+void standby_fetch(struct standby_job *job, standby_step *next);
 void standby_pause(struct standby_job *job, uint64_t pause_ms, standby_step *next);
 int64_t standby_now_ms(const struct standby_job *job);  // by the wall clock
 
@@ -99,6 +102,7 @@ struct standby_call {
     struct standby_job job;
     struct admin_forward forward;
     standby_step *checked, *opened;
+    admin_handler *learned;  // of standby_learn; NULL: that has not been called
     standby_step *compared;  // of standby_check_sessions, like the next
     bool is_final;
     uint64_t barrier;       // for the definitions of a check (definitions.h); 0: none
@@ -115,6 +119,9 @@ uint64_t standby_timeout_of(struct admin_call *call);
 void standby_call_begin(struct admin_call *call, standby_step *next);
 void standby_reply(struct standby_job *job, json_t *answer);  // takes it
 void standby_refuse(struct standby_job *job, int status, const char *format, ...) RT_PRINTF(3, 4);
+// For a call that gives a namespace two clusters, once: this cluster may be a new installation, so
+// it fetches the record. `next` also runs without an answer, but not if the own metadata fails.
+void standby_learn(struct admin_call *call, json_t *planned, admin_handler *next);
 // Returns false after refusing the call, unless the namespace has this cluster and one other.
 bool standby_has_peer(struct standby_job *job);
 // Asks all topics of the namespace, in this cluster or the other one. `check` is a word of check.c.

@@ -5,6 +5,7 @@
 
 #include "broker/http/call/http_server.h"
 #include "broker/http/standby/job.h"
+#include "runtime/log.h"
 
 // CALLS
 
@@ -48,10 +49,15 @@ uint64_t standby_timeout_of(struct admin_call *call) {
     return 0;
 }
 
+static bool has_standby_name(struct admin_call *call) {
+    return admin_name_is_valid(admin_param(call, "tenant")) &&
+           admin_name_is_valid(admin_param(call, "namespace"));
+}
+
 void standby_call_begin(struct admin_call *call, standby_step *next) {
     struct standby_job *job = &rt_container_of(call, struct standby_call, call)->job;
     const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
-    if (!admin_name_is_valid(tenant) || !admin_name_is_valid(space))
+    if (!has_standby_name(call))
         return admin_refuse(call, 412, "A standby namespace is named TENANT/NAMESPACE");
     job->space = rt_arena_print(call->arena, "%s/%s", tenant, space);
     job->failed = on_failed;
@@ -67,6 +73,37 @@ bool standby_has_peer(struct standby_job *job) {
                    "one: see 'namespaces set-clusters'",
                    job->site->cluster);
     return false;
+}
+
+// THE SETUP OF A NAMESPACE
+
+static void learn_end(struct standby_job *job) {
+    struct standby_call *self = standby_call_of(job);
+    call_end(job);
+    self->learned(&self->call);
+}
+
+// 404 and 405 come from a cluster that lacks the namespace, or has no standby mode.
+static void on_fetched(struct standby_job *job) {
+    if (job->status != 200 && job->status != 404 && job->status != 405)
+        rt_log_warn("broker",
+                    "if this is a standby namespace, it accepts producers until the other cluster "
+                    "says so namespace=%s why=%s",
+                    job->space, job->trouble);
+    learn_end(job);
+}
+
+static void learn_loaded(struct standby_job *job) {
+    if (!job->peer[0] || job->record.active[0]) return learn_end(job);
+    standby_fetch(job, on_fetched);
+}
+
+void standby_learn(struct admin_call *call, json_t *planned, admin_handler *next) {
+    struct standby_call *self = rt_container_of(call, struct standby_call, call);
+    self->learned = next;
+    self->job.planned = planned;
+    if (!has_standby_name(call)) return next(call);
+    standby_call_begin(call, learn_loaded);
 }
 
 // ROUTES

@@ -425,6 +425,18 @@ void restore(const struct step *step) {
     restore_adopt(step->region);
 }
 
+// Without a serviceUrl the question for the standby record fails at once. Fixed plans depend on the
+// time that an installation takes.
+static void space_prepare_apart(unsigned region) {
+    const unsigned other = region_next(region);
+    char body[200];
+    snprintf(body, sizeof(body), "{\"brokerServiceUrl\":\"%s\"}", region_service_url(other));
+    rest_insist(region, "PUT", body, "/admin/v2/clusters/%s", region_names[other]);
+    space_prepare(region);
+    snprintf(body, sizeof(body), "{\"serviceUrl\":\"http://x1.%s:8080\"}", region_names[other]);
+    rest_insist(region, "POST", body, "/admin/v2/clusters/%s", region_names[other]);
+}
+
 void region_reinstall(unsigned region) {
     region_halt(region, DISKS_ERASE);
     for (unsigned t = 0; t < TOPICS; t++) oracle_log_replaced(region, t, true);
@@ -435,7 +447,7 @@ void region_reinstall(unsigned region) {
     has_backup[region] = false;
     regions_separate(true);
     region_found(region);
-    space_prepare(region);
+    space_prepare_apart(region);
     for (unsigned t = 0; t < TOPICS; t++) topic_prepare(region, t);
     if (uses(MQTT)) mqtt_data_topic_create(region);
     regions_separate(false);

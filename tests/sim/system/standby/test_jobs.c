@@ -51,6 +51,63 @@ Test(sim_system, jobs_are_refused_as_soon_as_a_new_standby_names_the_active_regi
                      (i & 1 ? WITH(TWO_LOOPS) : 0) | (i & 2 ? WITH(TWO_BROKERS) : 0));
 }
 
+#define BOTH "[\"east\",\"west\"]"
+
+// All but the namespace. The other region cannot tell it the record.
+static void install_up_to_tenant(unsigned region) {
+    time_pass(SECONDS(10));
+    way_block(!region, true);
+    halt(region, DISKS_ERASE);
+    store_disown();
+    region_found(region);
+    cluster_name(region, !region);
+    rest_insist(region, "PUT", "{\"allowedClusters\":" BOTH "}", "/admin/v2/tenants/shop");
+}
+
+static void refusal_check(void) {
+    jobs_publish(&(struct step){.region = WEST});
+    time_pass(SECONDS(1));
+    CHECK(!job_identify(rt_bytes_of("0"))->is_confirmed);
+    CHECK(shows(WEST, STANDBY_PATH, "\"active\":\"east\""));
+}
+
+static void publish_behind_creation(void) {
+    install_up_to_tenant(WEST);
+    CHECK(rest(WEST, "PUT", "{\"replication_clusters\":" BOTH "}", SPACE_PATH) == 204);
+    refusal_check();
+    CHECK(rest(WEST, "PUT", "{\"replication_clusters\":" BOTH "}", SPACE_PATH) == 409);
+}
+
+static void publish_behind_list(void) {
+    install_up_to_tenant(WEST);
+    rest_insist(WEST, "PUT", NULL, SPACE_PATH);
+    jobs_connect_publisher(WEST);
+    time_pass(SECONDS(1));
+    CHECK(rest(WEST, "POST", BOTH, SPACE_PATH "/replication") == 204);
+    refusal_check();
+}
+
+Test(sim_system, jobs_are_refused_from_the_setup_of_a_new_standby_on) {
+    for (unsigned i = 0; i < 8; i++)
+        script_check(i & 4 ? publish_behind_creation : publish_behind_list, WITH_AMQP + 9 * i,
+                     (i & 1 ? WITH(TWO_LOOPS) : 0) | (i & 2 ? WITH(TWO_BROKERS) : 0));
+}
+
+static void set_up_during_outage(void) {
+    install_up_to_tenant(EAST);
+    regions_separate(true);
+    log_await("accepts producers until the other cluster");
+    CHECK(rest(EAST, "PUT", "{\"replication_clusters\":" BOTH "}", SPACE_PATH) == 204);
+    CHECK(log_has_awaited());
+    regions_separate(false);
+    CHECK(rest(EAST, "POST", BOTH, SPACE_PATH "/replication") == 204);
+    CHECK(shows(EAST, STANDBY_PATH, "\"isRestored\":true"));
+}
+
+Test(sim_system, a_setup_without_the_other_region_warns_and_asks_again_when_it_is_repeated) {
+    script_check(set_up_during_outage, WITHOUT_JOBS, 0);
+}
+
 Test(sim_system, jobs_are_not_returned_while_a_new_standby_reads_its_role) {
     char text[] =
         "seed 8500285:\n"
