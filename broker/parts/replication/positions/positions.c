@@ -271,7 +271,8 @@ static void on_read(struct origins *origins, rt_err err) {
 }
 
 static void on_released(struct positions *self, bool was_full) {
-    handover_request_if_told(self);
+    // It looks at all subscriptions. If later reports keep waiting, the next poll calls it.
+    if (!self->held_waits) handover_request_if_told(self);
     if (was_full && positions_have_partner(self)) (void)reporter_run(self);
 }
 
