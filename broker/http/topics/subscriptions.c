@@ -17,7 +17,7 @@
 struct subscription_call {
     struct topic_call topic;
     struct proto_ml_position start;
-    bool has_made;
+    bool has_made, has_removed, has_missed;  // in some partition
 };
 
 static struct subscription_call *own_of(struct topic_call *self) {
@@ -209,17 +209,37 @@ static void put_subscription(struct admin_call *call) {
 
 // DELETING
 
+// A deletion that one partition has refused is repeated, so the earlier ones may be done.
 static void each_remove(struct topic_call *self) {
+    if (self->partitions && self->topic->state == BROKER_TOPIC_READY &&
+        !broker_topic_subscription(self->topic, admin_subscription(&self->call))) {
+        own_of(self)->has_missed = true;
+        return topic_next(self);
+    }
     struct broker_subscription *subscription = topic_subscription(self);
     if (!subscription) return;
     if (subscription->consumer_count && !admin_query_is_true(&self->call, "force", false))
         return topic_refuse(self, 412, "Subscription has active connected consumers");
     broker_subscription_disconnect(subscription);
+    own_of(self)->has_removed = true;
     topic_unsubscribe(self, subscription);
 }
 
+static void removed_merge(struct topic_call *self, json_t *answer) {
+    (void)answer;
+    own_of(self)->has_removed = true;
+}
+
+static void removed(struct topic_call *self) {
+    const struct rt_bytes name = admin_subscription(&self->call), topic = self->name.full;
+    if (own_of(self)->has_removed || !own_of(self)->has_missed) return change_reply(self);
+    admin_refuse(&self->call, 404, "Subscription %.*s not found for topic %.*s", (int)name.size,
+                 (const char *)name.data, (int)topic.size, (const char *)topic.data);
+}
+
 static void delete_subscription(struct admin_call *call) {
-    topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_remove, change_reply);
+    topic_call_of(call)->merge = removed_merge;
+    topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_remove, removed);
 }
 
 // PROPERTIES
