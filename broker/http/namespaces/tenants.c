@@ -152,6 +152,28 @@ static void tenant_swept(struct admin_call *call, rt_err err) {
     admin_finish(call, err);
 }
 
+// A creation that has failed may have left a standby record without a namespace.
+static void standbys_listed(struct admin_call *call, rt_err err) {
+    if (err && err != RT_ENOTFOUND) return tenant_swept(call, err);
+    const size_t count = err ? 0 : call->steps.record.name_count;
+    char **paths = rt_arena_zero(call->arena, count + 2, sizeof(*paths));
+    paths[count] = rt_arena_text(call->arena, rt_bytes_of(call->steps.path));
+    paths[count + 1] =
+        rt_arena_print(call->arena, "/admin/policies/%s", admin_param(call, "tenant"));
+    for (size_t i = 0; i < count; i++) {
+        const struct rt_bytes name = call->steps.record.names[i];
+        paths[i] = rt_arena_print(call->arena, "%s/%.*s", paths[count], (int)name.size,
+                                  (const char *)name.data);
+    }
+    admin_delete_all(call, paths, count + 2, tenant_swept);
+}
+
+static void roots_deleted(struct admin_call *call, rt_err err) {
+    if (err) return tenant_swept(call, err);
+    if (admin_path(call, BROKER_STANDBY_PATH "/%s", admin_param(call, "tenant")))
+        admin_list(call, standbys_listed);
+}
+
 static void deletes(struct admin_call *call) {
     static const char *const roots[] = {"/managed-ledgers",
                                         "/admin/partitioned-topics",
@@ -162,14 +184,12 @@ static void deletes(struct admin_call *call) {
                                         "/schemas",
                                         "/side-logs",
                                         "/admin/listener-documents",
-                                        "/admin/listener-records",
-                                        BROKER_STANDBY_PATH,
-                                        "/admin/policies"};
+                                        "/admin/listener-records"};
     enum { ROOTS = sizeof(roots) / sizeof(roots[0]) };
     char **paths = rt_arena_zero(call->arena, ROOTS, sizeof(*paths));
     for (size_t i = 0; i < ROOTS; i++)
         paths[i] = rt_arena_print(call->arena, "%s/%s", roots[i], admin_param(call, "tenant"));
-    admin_delete_all(call, paths, ROOTS, tenant_swept);
+    admin_delete_all(call, paths, ROOTS, roots_deleted);
 }
 
 static void space_removed(struct admin_call *call, rt_err err) {

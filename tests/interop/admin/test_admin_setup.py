@@ -2,7 +2,9 @@
 REST."""
 
 import http.client
+import http.server
 import json
+import threading
 import unittest
 
 import pulsar
@@ -49,7 +51,7 @@ class Setup(AdminCase):
         self.check(412, "POST", f"{space}/resourcegroup/none")
 
     def test_namespaces_are_replicated_to_clusters_of_their_tenant_only(self):
-        self.check(204, "PUT", "clusters/far", {"serviceUrl": "http://far:8080"})
+        self.check(204, "PUT", "clusters/far", {"serviceUrl": "http://127.0.0.1:1"})
         self.check(204, "PUT", "tenants/wide", {"allowedClusters": ["standalone", "far"]})
         self.check(204, "PUT", "tenants/near", {"allowedClusters": ["standalone"]})
         both = ["standalone", "far"]
@@ -58,6 +60,29 @@ class Setup(AdminCase):
         self.check(403, "POST", "namespaces/near/both/replication", both)
         self.check(204, "PUT", "namespaces/wide/both", {"replication_clusters": both})
         self.assertCountEqual(self.check(200, "GET", "namespaces/wide/both/replication"), both)
+
+    def test_the_standby_record_of_a_refused_namespace_does_not_keep_its_tenant(self):
+        both, check = ["standalone", "active"], self.check
+
+        class Partner(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                check(204, "DELETE", "tenants/brief")
+                body = json.dumps({"cluster": "active", "peer": "standalone", "active": "active", "epoch": 1,
+                                   "forcedEpoch": 0, "deposedEpoch": 0, "leapEpoch": 0}).encode()
+                self.send_response_only(200)
+                self.send_header("Content-Length", str(len(body)))
+                self.end_headers()
+                self.wfile.write(body)
+
+        partner = http.server.HTTPServer(("127.0.0.1", 0), Partner)
+        self.addCleanup(partner.server_close)
+        threading.Thread(target=partner.handle_request, daemon=True).start()
+        address = f"127.0.0.1:{partner.server_port}"
+        check(204, "PUT", "clusters/active", {"serviceUrl": f"http://{address}", "brokerServiceUrl": self.server.url})
+        check(204, "PUT", "tenants/brief", {"allowedClusters": both})
+        check(404, "PUT", "namespaces/brief/n", {"replication_clusters": both})
+        check(204, "PUT", "tenants/brief", {"allowedClusters": both})
+        check(204, "DELETE", "tenants/brief")
 
 
 class Placing(AdminCase):
@@ -82,6 +107,17 @@ class Placing(AdminCase):
         self.check(204, "POST", f"{path}/subscription/last/resetcursor", "earliest")
         self.check(204, "POST", f"{path}/subscription/hold/resetcursor", "latest")
         self.assertEqual(self.backlogs(path), {"hold": 0, "first": 3, "last": 3})
+
+    def test_a_deletion_that_one_partition_has_refused_can_be_repeated(self):
+        path = "persistent/public/default/parts"
+        self.check(204, "PUT", f"{path}/partitions", 3)
+        self.check(204, "PUT", f"{path}/subscription/s")
+        consumer = self.client.subscribe("parts-partition-1", "s")
+        self.check(412, "DELETE", f"{path}/subscription/s")
+        consumer.close()
+        self.check(204, "DELETE", f"{path}/subscription/s")
+        self.assertEqual(self.check(200, "GET", f"{path}/subscriptions"), [])
+        self.check(404, "DELETE", f"{path}/subscription/s")
 
     def test_reset_into_a_batch(self):
         consumer = self.client.subscribe("batch", "s")
