@@ -16,10 +16,11 @@
 #include "broker/topic/refill_mark.h"
 
 // A refill restores the log, whose expired messages readers and reset subscriptions still get.
+// A standby needs what subscriptions still have, so there the topic's check moves all together.
 static bool is_expired(const struct broker_replicator *self,
                        const struct broker_entry_facts *facts) {
     uint64_t ttl_ms = self->topic->settings.ttl_s * UINT64_C(1000);
-    return ttl_ms && self->refill.state == REFILL_OVER &&
+    return ttl_ms && !self->leads && self->refill.state == REFILL_OVER &&
            rt_loop_now(self->loop) >= self->taken.grace_ns &&
            facts->publish_ms + ttl_ms < broker_stats_now_ms(self->topic->topics);
 }

@@ -324,6 +324,35 @@ Test(sim_system, refusals_name_no_expired_markers_or_messages_that_had_arrived) 
     script_check(replicated_expire, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
 }
 
+// The producer's clock is a minute behind. The reset undoes the topic's check, if that has run.
+static void old_on_arrival(void) {
+    subscribe(EAST, "idle", "");
+    CHECK(takes_message(EAST));
+    rt_sim_clock_jump(region_broker(EAST, 0), (int64_t)SECONDS(60));
+    time_pass(SECONDS(2 * RECOVERY_S));  // until the topics use that time
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=30", "orders");
+    CHECK(takes_message(EAST));
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/messageTTL", "orders");
+    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/resetcursor/1", "orders", "idle");
+    switch_brings_all();
+}
+
+Test(sim_system, refusals_name_no_messages_that_were_too_old_on_arrival) {
+    script_check(old_on_arrival, WITHOUT_DEVICES, WITH(TIME_TO_LIVE));
+}
+
+// The end of the run brings the bookie back, and removes the time to live before the topic's check.
+Test(sim_system, refusals_name_no_messages_that_grew_too_old_while_they_were_stored) {
+    static char text[] =
+        "seed 7:\n"
+        "  features: a standby, retention, replication, replicated subscriptions, time to live\n"
+        "   1. east: publish, mostly in the active region (orders, number 983), wait 1200 ms\n"
+        "   2. east: set a time to live (orders, number 652)\n"
+        "   3. east: a bookie loses power (for 8000 ms, number 749), wait 10 ms\n"
+        "   4. east: publish, mostly in the active region (orders, number 199), wait 3500 ms\n";
+    cr_expect_not(text_judge(text).standby_reached[STANDBY_DELETION]);
+}
+
 static void replicator_throttle(void) {
     rest_insist(EAST, "POST",
                 "{\"dispatchThrottlingRateInMsg\":1,\"dispatchThrottlingRateInByte\":-1,"
