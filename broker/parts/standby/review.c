@@ -7,8 +7,9 @@
 #include "broker/parts/replication/replication.h"
 
 enum { READ_COUNT = 500, READ_BYTES = 1 << 20 };
-// After so many stalls, about 25 s, trimming goes on: a quota must free disks during an outage.
-enum { PATIENT_STALLS = 8 };
+// After so long without progress trimming goes on: a quota must free disks during an outage.
+enum { PATIENCE_S = 25 };
+enum { STALLS_MAX = 8 };  // further ones do not lengthen the pause
 
 static const struct broker_subscription *cursor_of(const struct standby_review *self) {
     const struct broker_topic *topic = self->topic;
@@ -33,12 +34,13 @@ static void read_take(struct standby_review *self, const struct broker_subscript
                       rt_err err) {
     const struct managed_read *read = &self->read;
     uint64_t passed = err == RT_ENOTFOUND ? read->gone : 0;
+    if (err == RT_ECORRUPT) passed = read->first;  // broker/storage/log/absence.h
     for (unsigned i = 0; !err && i < read->count && entry_review(self, cursor, &read->entries[i]);
          i++)
         passed = read->entries[i].ordinal;
     if (passed < read->first) {
-        const unsigned stalls = ++self->stalls < PATIENT_STALLS ? self->stalls : PATIENT_STALLS;
-        return rt_timer_after(&self->again, replication_pause_ms(stalls) * RT_NS_PER_MS);
+        self->stalls += self->stalls < STALLS_MAX;
+        return rt_timer_after(&self->again, replication_pause_ms(self->stalls) * RT_NS_PER_MS);
     }
     self->stalls = 0;
     // The range may have got another front during the read.
@@ -62,6 +64,7 @@ static void read_begin(struct standby_review *self, struct broker_taken range) {
         (struct managed_read){.first = range.before + 1,
                               .count_max = count < READ_COUNT ? (unsigned)count : READ_COUNT,
                               .size_max = READ_BYTES};
+    if (!self->stalls) self->progress_ns = rt_loop_now(self->topic->loop);
     self->is_reading = true;
     broker_topic_hold(self->topic);
     managed_ledger_read(self->topic->log, &self->read, on_read);
@@ -75,10 +78,12 @@ uint64_t standby_review_run(struct standby_review *self) {
     if (range.last <= range.before || !broker_part_of(self->topic, &broker_part_transactions)) {
         broker_unreviewed_pass(cursor, UINT64_MAX);
         self->stalls = 0;
+        rt_timer_cancel(&self->again);
         return UINT64_MAX;
     }
     if (!self->is_reading && !rt_timer_is_armed(&self->again)) read_begin(self, range);
-    return self->stalls <= PATIENT_STALLS ? range.before : UINT64_MAX;
+    const uint64_t stood_ns = rt_loop_now(self->topic->loop) - self->progress_ns;
+    return stood_ns < PATIENCE_S * RT_NS_PER_S ? range.before : UINT64_MAX;
 }
 
 static void again_fire(struct rt_timer *timer) {

@@ -21,6 +21,7 @@ struct standby_review {
     struct managed_read read;
     bool is_reading;
     unsigned stalls;  // reads in a row that have passed no entry
+    uint64_t progress_ns;
     struct rt_timer again;
 };
 

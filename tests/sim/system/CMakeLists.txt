@@ -44,7 +44,7 @@ if(TARGET sim_system)
         target_link_options(sim_system PRIVATE -Wl,--wrap=amqp_message_${name})
     endforeach()
     foreach(name broker_spill_read proto_amqp_method_decode search_payload_matches trend_table_add
-            ledger_client_fullest managed_draft_delete)
+            ledger_client_fullest managed_draft_delete managed_absence_judge)
         target_link_options(sim_system PRIVATE -Wl,--wrap=${name})
     endforeach()
 endif()

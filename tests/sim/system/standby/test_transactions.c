@@ -1,6 +1,9 @@
 // Transactions that are open in a backup of the active cluster, and have ended since.
 #include <criterion/criterion.h>
+#include <string.h>
 
+#include "broker/forms/entry_facts.h"
+#include "broker/storage/log/managed_internal.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/standby/script.h"
 
@@ -211,6 +214,72 @@ static void doubt_expires_in_outage(void) {
 Test(sim_system, restored_transactions_in_doubt_keep_no_expired_backlog_during_an_outage) {
     script_check_without_retention(doubt_expires_in_outage, WITHOUT_DEVICES,
                                    WITH(TRANSACTIONS) | WITH(TIME_TO_LIVE));
+}
+
+static void backlog_is_skipped_beside_a_hanging_store(void) {
+    regions_separate(true);
+    worker_transact(EAST, 0, COMMITS);
+    for (unsigned i = 0; i < 12; i++) CHECK(takes_message(EAST));
+    time_pass(SECONDS(RECOVERY_S));
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", "orders");
+    const json_int_t count = entry_count();
+    time_pass(SECONDS(5));
+    store_set(STORE_HANGS);
+    rest_insist(EAST, "POST", NULL, SPACE_PATH "/clearBacklog");
+    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/skip_all", "orders", "pulsar.repl.west");
+    time_pass(SECONDS(10));
+    CHECK(entry_count() >= count);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(entry_count() < count / 2);
+}
+
+Test(sim_system, restored_transactions_hold_trimming_only_briefly_if_the_store_hangs) {
+    script_check_without_retention(backlog_is_skipped_beside_a_hanging_store, WITHOUT_DEVICES,
+                                   WITH(TRANSACTIONS) | WITH(OFFLOAD));
+}
+
+static uint64_t damaged_upto;  // ordinal; of messages in "orders" where they were published
+
+static bool is_damaged(const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    return entry->ordinal <= damaged_upto &&
+           !broker_entry_facts(rt_slice_bytes(entry->payload), &facts) && !facts.is_marker &&
+           !facts.is_replicated;
+}
+
+// A read ends in front of a damaged entry, or fails if that is its first.
+WRAPPED(managed_absence_judge);
+rt_err wrap_managed_absence_judge(struct managed_read *read, rt_err err) {
+    if (err || !damaged_upto || !read->count ||
+        strcmp(read->ledger->name, SPACE "/persistent/orders") != 0)
+        return real_managed_absence_judge(read, err);
+    unsigned whole = 0;
+    while (whole < read->count && !is_damaged(&read->entries[whole])) whole++;
+    while (read->count > whole) rt_slice_drop(&read->entries[--read->count].payload);
+    if (!whole) managed_read_fini(read);
+    return real_managed_absence_judge(read, whole ? RT_OK : RT_ECORRUPT);
+}
+
+static void damage_is_skipped(void) {
+    CHECK(takes_message(EAST));
+    const json_int_t count = entry_count();
+    open_transaction_restore();
+    CHECK(roles_request(EAST, "promote") == 200);
+    time_pass(SECONDS(3 * RECOVERY_S));
+    rest_insist(EAST, "POST", "{\"ledgerId\":-1,\"entryId\":-1}", SUBSCRIPTION_PATH "/resetcursor",
+                "orders", "pulsar.repl.west");
+    damaged_upto = (uint64_t)count;
+    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/skip_all", "orders", "pulsar.repl.west");
+    adopt(EAST);
+    time_pass(SECONDS(2 * RECOVERY_S));
+    unsent_count_in();
+    time_pass(SECONDS(5));
+    for (unsigned i = 0; i < message_count; i++) CHECK(!messages[i].txn || counts[EAST][i] == 1);
+}
+
+Test(sim_system, restored_transactions_are_unsent_although_they_lie_behind_a_damaged_entry) {
+    ending = COMMITS;
+    script_check(damage_is_skipped, WITHOUT_DEVICES, WITH(TRANSACTIONS));
 }
 
 Test(sim_system, restored_transactions_of_kafka_are_not_aborted_by_a_switch) {
