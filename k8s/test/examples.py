@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 import tempfile
@@ -16,7 +17,7 @@ sys.path.insert(0, str(HERE.parent.parent))
 from tests.interop.support.certificates import Certificates  # noqa: E402
 
 EXAMPLES = HERE.parent / "examples"
-PROGRAM = HERE.parent.parent / "build/geminga"
+PROGRAM = Path(os.environ.get("GEMINGA") or HERE.parent.parent / "build/geminga").resolve()
 MONITORING, CERTIFICATES = "monitoring.coreos.com", "cert-manager.io"
 # Go modules with the definitions of kinds that the chart makes objects of.
 KINDS = {
