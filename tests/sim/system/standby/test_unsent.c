@@ -471,7 +471,7 @@ Test(sim_system, unsent_messages_are_kept_in_both_clusters_after_a_failed_write)
 
 // East reconnects before it learns of the promotion, and before its next check for expired
 // messages.
-Test(sim_system, unsent_messages_include_those_that_the_replicator_found_expired) {
+Test(sim_system, unsent_messages_include_those_older_than_the_time_to_live) {
     static char text[] =
         "seed 8600493:\n"
         "  features: a standby, retention, replication, replicated subscriptions, time to live\n"
