@@ -193,11 +193,11 @@ const struct broker_message *broker_entry_next_message(struct broker_entry_decod
     return NULL;
 }
 
-struct proto_ml_position broker_entry_source_of(struct rt_slice entry) {
+struct proto_ml_position broker_entry_source_of(struct rt_slice entry, uint64_t *ledger_ms) {
     struct broker_entry_facts facts;
     struct proto_ml_position source;
     if (broker_entry_facts(rt_slice_bytes(entry), &facts) || !facts.is_replicated ||
-        !broker_entry_source(facts.parts.metadata, &source))
+        !broker_entry_dated_source(facts.parts.metadata, &source, ledger_ms))
         return (struct proto_ml_position){-1, -1};
     return source;
 }

@@ -109,6 +109,7 @@ const struct broker_message *broker_entry_next_message(struct broker_entry_decod
                                                        rt_err *err);
 
 // Returns the position that an entry has in the cluster that it came from; -1:-1: it is from here.
-struct proto_ml_position broker_entry_source_of(struct rt_slice entry);
+// Otherwise it sets the date of that ledger; 0: none is named.
+struct proto_ml_position broker_entry_source_of(struct rt_slice entry, uint64_t *ledger_ms);
 
 #endif

@@ -247,20 +247,32 @@ void mqtt_positions_extend(struct rt_buf *positions, uint64_t source,
 
 // THE GATE
 
-// Returns the position that all lists have passed in the tap's partition.
-static struct mqtt_position lowest_of(const struct mqtt_tap *tap, const struct rt_buf *lists) {
+enum { DATE_SOURCE = 0 };  // stands for no partition, and has a time as its ledger
+
+void mqtt_positions_date(struct rt_buf *positions, uint64_t ms) {
+    position_append(positions, DATE_SOURCE, (struct mqtt_position){(int64_t)ms, 0, 0});
+}
+
+// Returns the position that all lists have passed in a partition.
+static struct mqtt_position lowest_of(const struct mqtt_feed *feed, uint64_t wanted,
+                                      const struct rt_buf *lists) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(lists));
     struct mqtt_position position, lowest = {-1, -1, 0};
     uint32_t found = 0;
     for (uint64_t source; position_next(&r, &source, &position);) {
-        if (source != tap->source) continue;
+        if (source != wanted) continue;
         if (!found++ || mqtt_position_compare(position, lowest) < 0) lowest = position;
     }
-    return found == tap->feed->gate_lists ? lowest : (struct mqtt_position){-1, -1, 0};
+    return found == feed->gate_lists ? lowest : (struct mqtt_position){-1, -1, 0};
+}
+
+static struct mqtt_passed passed_of(const struct mqtt_tap *tap, const struct rt_buf *lists) {
+    return (struct mqtt_passed){lowest_of(tap->feed, tap->source, lists),
+                                lowest_of(tap->feed, DATE_SOURCE, lists).ledger};
 }
 
 void mqtt_tap_find_routed(struct mqtt_tap *tap) {
-    tap->routed = lowest_of(tap, &tap->feed->gate_positions);
-    tap->mirrored = lowest_of(tap, &tap->feed->mirrored_positions);
+    tap->routed = passed_of(tap, &tap->feed->gate_positions);
+    tap->mirrored = passed_of(tap, &tap->feed->mirrored_positions);
     tap->gate_version = tap->feed->gate_version;
 }

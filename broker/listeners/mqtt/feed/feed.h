@@ -107,6 +107,8 @@ void mqtt_feed_wait_abandon(struct mqtt_feed_wait *wait);
 void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes filter,
                                 struct rt_buf *out);
 void mqtt_feed_all_positions_encode(const struct mqtt_feed *feed, struct rt_buf *out);
+// Appends the time at which the positions were taken, for the gate of the other cluster.
+void mqtt_positions_date(struct rt_buf *positions, uint64_t ms);
 // Completes when this shard was offered all that the other one was. The bytes may be invalid.
 void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions,
                                struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done);

@@ -113,6 +113,23 @@ static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
     return true;
 }
 
+// A replicator that doubts its copies names the present as the date of a ledger.
+static void sources_add(struct mqtt_page *page, size_t first,
+                        const struct broker_fetched_entry *entry, bool is_local) {
+    struct proto_ml_position source = {-1, -1};
+    struct proto_pulsar_entry parts;
+    uint64_t ledger_ms = 0, stored_ms = 0;
+    if (!is_local && !proto_pulsar_entry_decode(rt_slice_bytes(entry->bytes), &parts)) {
+        source = broker_entry_source_of(entry->bytes, &ledger_ms);
+        stored_ms = broker_original_read(parts.metadata).time_us / 1000;
+    }
+    for (size_t i = first; i < page->count; i++) {
+        page->items[i].source = source;
+        page->items[i].source_ms = ledger_ms < stored_ms ? ledger_ms : stored_ms;
+        page->items[i].is_adopted = page->fetch.fetched.has_adopted;
+    }
+}
+
 // The first reader decodes a page, since the rules may have changed while its fetch waited.
 static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules) {
     struct mqtt_shards *shards = page->source->shards;
@@ -130,9 +147,7 @@ static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules) 
         const size_t first = page->count;
         bool is_local = false;
         is_whole = entry_decode(page, decoder, entry, rules, 2 * bytes_max, &is_local);
-        const struct proto_ml_position source =
-            is_local ? (struct proto_ml_position){-1, -1} : broker_entry_source_of(entry->bytes);
-        for (size_t i = first; i < page->count; i++) page->items[i].source = source;
+        sources_add(page, first, entry, is_local);
     }
     if (is_whole && done < fetched->count)
         page->last = mqtt_position_behind(fetched->entries[done - 1].position);

@@ -20,6 +20,8 @@ enum mqtt_item_kind {
 struct mqtt_item {
     struct mqtt_position position;
     struct proto_ml_position source;  // of its entry in the cluster that it came from; -1: none
+    uint64_t source_ms;               // that ledger was not created earlier
+    bool is_adopted;                  // that cluster has lost the original
     enum mqtt_item_kind kind;
     struct broker_version version;  // of a chunk, and of a message with RETAIN
     union {

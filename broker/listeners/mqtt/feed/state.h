@@ -100,6 +100,12 @@ struct mqtt_tap_goal {
     uint64_t stored_round;  // in which it was found; 0: it is unknown
 };
 
+// What all shards of the other cluster had passed at a time of its clock.
+struct mqtt_passed {
+    struct mqtt_position position;
+    int64_t ms;  // -1: they have named none
+};
+
 struct mqtt_tap {
     UT_hash_handle hh, sourced;
     struct mqtt_feed *feed;
@@ -129,9 +135,10 @@ struct mqtt_tap {
     struct mqtt_position inherited;       // an earlier owner may have been offered all up to here
     bool lacks_inherited;
     // In the other cluster's log, as of this version of the gate.
-    struct mqtt_position routed, mirrored;
+    struct mqtt_passed routed, mirrored;
     uint64_t gate_version;
-    uint64_t held_version;  // of the gate when it held the next item; 0: it has not
+    uint64_t held_version;   // of the gate when it held the next item; 0: it has not
+    uint64_t held_since_ns;  // 0: the gate has held none since the last offer
     struct mqtt_tap_goal goal;
     uint64_t round;            // the last one whose goal it has reached
     uint64_t behind_since_ns;  // 0: it was at the end

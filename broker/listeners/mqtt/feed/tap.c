@@ -13,6 +13,8 @@ enum {
     MEMORY_WAIT_MS = 10,
     MEMORY_WAITS_MAX = 100,
     BEHIND_MS = 1000,
+    SKEW_MS = 1000,          // between the brokers of a cluster
+    HELD_MS = 2000,          // several rounds of a leader
     MISSES_MAX = 6,          // a former owner of the partition also finds a position behind its end
     CHUNKS_PATIENCE_S = 300  // for the rest of a message whose producer may have died
 };
@@ -37,20 +39,35 @@ static struct mqtt_position original_of(const struct mqtt_item *item) {
     return (struct mqtt_position){item->source.ledger, item->source.entry, item->position.index};
 }
 
+// The original of an adopted copy has no position in the other cluster's present log. Like a
+// message of this cluster, it was sent there in an earlier epoch, or is unsent.
+static bool counts_as_own(const struct mqtt_feed *feed, const struct mqtt_item *item) {
+    return item->source.ledger < 0 || (item->is_adopted && feed->expects_tails);
+}
+
+// A restored cluster uses ledger ids again, so a position covers no ledger that is younger than it.
+// A switch waits for the messages of earlier epochs, which a wrong clock must not hold up.
+static bool has_passed(const struct mqtt_feed *feed, struct mqtt_passed passed,
+                       const struct mqtt_item *item) {
+    if (!feed->expects_tails && passed.ms >= 0 && item->source_ms > (uint64_t)passed.ms + SKEW_MS)
+        return false;
+    return !is_after(original_of(item), passed.position);
+}
+
 // Whether the other cluster of a standby namespace has given the message to its sessions.
 static bool was_routed(struct mqtt_tap *tap, const struct mqtt_item *item) {
     const struct mqtt_feed *feed = tap->feed;
     if (!feed->gate_lists) return false;
-    if (item->source.ledger < 0)
+    if (counts_as_own(feed, item))
         return feed->gate == MQTT_GATE_FOLLOWS || feed->gate == MQTT_GATE_MIRRORS;
     if (tap->gate_version != feed->gate_version) mqtt_tap_find_routed(tap);
-    return !is_after(original_of(item), tap->routed);
+    return has_passed(feed, tap->routed, item);
 }
 
 // Whether the retained messages were copied from that cluster after it had passed the message.
 static bool is_mirrored(struct mqtt_tap *tap, const struct mqtt_item *item) {
-    if (item->source.ledger < 0) return tap->feed->gate == MQTT_GATE_MIRRORS;
-    return was_routed(tap, item) && !is_after(original_of(item), tap->mirrored);
+    if (counts_as_own(tap->feed, item)) return tap->feed->gate == MQTT_GATE_MIRRORS;
+    return was_routed(tap, item) && has_passed(tap->feed, tap->mirrored, item);
 }
 
 static bool gate_holds(struct mqtt_tap *tap, const struct mqtt_item *item) {
@@ -104,6 +121,7 @@ static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool 
 static void item_take(struct mqtt_tap *tap, const struct mqtt_item *item) {
     bool is_new = is_after(item->position, tap->position);
     if (is_new) tap->position = item->position;
+    if (is_new) tap->held_since_ns = 0;
     if (item->kind == MQTT_ITEM_MESSAGE && is_new) return message_offer(tap, item, &item->message);
     if (item->kind == MQTT_ITEM_SKIPPED && is_new) return skipped_count(tap);
     if (item->kind == MQTT_ITEM_CHUNK && is_after(item->position, tap->reader.after))
@@ -159,6 +177,7 @@ static void turn_await(struct mqtt_tap *tap) {
 static bool items_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
     for (size_t taken = 0; tap->next_item < page->count; taken++) {
         const bool is_held = gate_holds(tap, &page->items[tap->next_item]);
+        if (is_held && !tap->held_since_ns) tap->held_since_ns = now_ns(tap);
         tap->held_version = is_held ? tap->feed->gate_version : 0;
         if (is_held || is_stalled(tap->feed)) {
             stall(tap, taken > 0);
@@ -329,11 +348,15 @@ static void page_renew(struct mqtt_tap *tap) {
     mqtt_tap_step_later(tap);
 }
 
+// A restored cluster can go on in the same epoch, so a tail may also come unexpected.
+static bool page_may_be_stale(const struct mqtt_tap *tap) {
+    return tap->held_version && tap->held_version != tap->feed->gate_version &&
+           (tap->feed->expects_tails || now_ns(tap) - tap->held_since_ns > HELD_MS * RT_NS_PER_MS);
+}
+
 static void page_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
     const struct mqtt_position position = tap->position, floor = tap->floor;
-    if (tap->feed->expects_tails && tap->held_version &&
-        tap->held_version != tap->feed->gate_version)
-        return page_renew(tap);
+    if (page_may_be_stale(tap)) return page_renew(tap);
     bool is_finished = items_take(tap, page);
     if (is_finished) page_finish(tap, page);
     if (is_after(tap->position, position) || is_after(tap->floor, floor)) mqtt_tap_note_move(tap);

@@ -396,7 +396,11 @@ static const char *follower_objection(const struct mqtt_role *self, bool is_fina
         return "it has not yet heard whether its sessions are current";
     if (!is_final && mqtt_standing_lacks_retained(standing))
         return "it is still copying the retained messages";
-    if (!standing->has_passed_own) return "it has not yet read the earlier messages of its topics";
+    if (!standing->has_passed_own) {
+        // The topics may have learned of a loss only after the last round of an idle leader.
+        mqtt_standing_gate_set(standing, self->space->served->feed);
+        return "it has not yet read the earlier messages of its topics";
+    }
     if (is_final && !mqtt_standing_has_finals(standing))
         return "it has not yet got the last changes of the sessions";
     view->period = mqtt_shards_period(standing->shards, self->engine->shard->count);

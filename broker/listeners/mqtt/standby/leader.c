@@ -2,6 +2,7 @@
 // caught up, and ends with these positions. A message that a device acknowledges between two rounds
 // is never sent, and a session without a change costs nothing.
 #include "broker/listeners/mqtt/standby/leader.h"
+#include "broker/listeners/mqtt/feed/access.h"
 
 #include "broker/listeners/mqtt/feed/feed.h"
 #include "broker/listeners/mqtt/retained/copying.h"
@@ -51,6 +52,7 @@ struct mqtt_leader {
 
     struct rt_buf changed, due;  // slots as uint32_t: for the next round, and of this one
     size_t visited;              // of `due`
+    uint64_t round_ms;           // when the round began
     uint64_t broadcast;          // the payload that was being routed when the round began
     struct rt_buf positions;
     uint8_t flags;  // of the entry that ends the round; 0: none is due
@@ -231,6 +233,7 @@ static void round_begin(struct mqtt_leader *self) {
         !rt_bytes_equal(rt_buf_bytes(&positions), rt_buf_bytes(&self->positions));
     rt_buf_fini(&self->positions);
     self->positions = positions;
+    self->round_ms = mqtt_shard_wall_ms(self->shard);
     self->is_final_round = self->wants_final;
     self->flags = (uint8_t)((self->is_first_round ? MQTT_JOURNAL_ENDS_FIRST : 0) |
                             (self->is_final_round ? MQTT_JOURNAL_IS_FINAL : 0));
@@ -267,20 +270,25 @@ static bool visits_run(struct mqtt_leader *self) {
     return true;
 }
 
+// Final positions have no date, so that a planned switch depends on no clock.
 static void entry_write(struct mqtt_leader *self, uint8_t flags) {
-    const struct mqtt_journal_entry entry = {
-        .flags = flags,
-        .epoch = self->options.epoch,
-        .shard = self->shard->index,
-        .shards = self->shard->count,
-        .series = self->series,
-        .sequence = self->sequence++,
-        .positions = flags ? rt_buf_bytes(&self->positions) : RT_BYTES(NULL, 0),
-        .operations = rt_buf_bytes(&self->operations),
-        .retained_ms = self->retained.size ? self->retained_ms : 0,
-        .retained = rt_buf_bytes(&self->retained)};
+    struct rt_buf positions = {0};
+    if (flags) rt_buf_append(&positions, rt_buf_bytes(&self->positions));
+    if (flags && !self->is_final_round) mqtt_positions_date(&positions, self->round_ms);
+    const struct mqtt_journal_entry entry = {.flags = flags,
+                                             .epoch = self->options.epoch,
+                                             .shard = self->shard->index,
+                                             .shards = self->shard->count,
+                                             .series = self->series,
+                                             .sequence = self->sequence++,
+                                             .positions = rt_buf_bytes(&positions),
+                                             .operations = rt_buf_bytes(&self->operations),
+                                             .retained_ms =
+                                                 self->retained.size ? self->retained_ms : 0,
+                                             .retained = rt_buf_bytes(&self->retained)};
     mqtt_journal_write(&self->writer, self->shard, self->options.space->name, &entry);
     self->owes_answer = false;
+    rt_buf_fini(&positions);
     rt_buf_fini(&self->operations);
     rt_buf_fini(&self->retained);
     messages_forget(self);

@@ -341,3 +341,94 @@ static void rover_stays_silent(void) {
 Test(sim_system, devices_are_told_after_a_promotion_that_an_unused_session_is_new) {
     script_check(rover_stays_silent, WITH_DEVICES, 0);
 }
+
+// LEDGER IDS THAT ARE USED AGAIN
+
+Test(sim_system, devices_move_to_a_standby_with_messages_of_an_erased_log) {
+    char text[] =
+        "seed 15:\n"
+        "  features: a standby, retention, replication, replicated subscriptions\n"
+        "1. east: publish, mostly in the active region (orders, number 535)\n"
+        "2. west: back up the running region (orders-eu, number 697), wait 1 ms\n"
+        "3. east: switch the namespace (orders-eu, number 749), faults for 1 ms, wait 10 ms\n"
+        "4. east: install the standby anew (orders-eu, number 304), faults for 30000 ms, "
+        "wait 500 ms\n"
+        "5. west: cut the regions apart (for 30000 ms, number 599), wait 100 ms\n"
+        "6. east: lose the active region, and restore it (orders, number 920), faults for 100 ms\n";
+    text_check(text);
+}
+
+static void rover_publish(const char *text) {
+    const struct device_request *request;
+    struct device_message message = {.topic = "readings", .qos = 1};
+    snprintf(message.text, sizeof(message.text), "%s", text);
+    request = device_publish(&rover, &message);
+    time_pass(SECONDS(3));
+    CHECK(request->is_finished && !request->code);
+}
+
+// Leaves the session "rover" offline, and east with higher ledger ids than its snapshot will use.
+static void east_outruns_snapshot(void) {
+    rover_start();
+    rover_visit(EAST, (struct proto_mqtt_packet){.id = 0});
+    device_subscribe(&rover, "readings", 1);
+    time_pass(SECONDS(3));
+    rover_rename("publisher");
+    snapshot_take(EAST);
+    rover_visit(EAST, (struct proto_mqtt_packet){.id = 0});
+    for (unsigned i = 0; i < 40; i++) {
+        rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", "mqtt-partition-0");
+        device_publish(&rover, &(struct device_message){.topic = "other", .text = "0", .qos = 1});
+        time_pass(SECONDS(2));
+    }
+}
+
+#define RATE(bytes, seconds)                                                       \
+    "{\"dispatchThrottlingRateInMsg\":-1,\"dispatchThrottlingRateInByte\":" #bytes \
+    ",\"ratePeriodInSecond\":" #seconds "}"
+
+// The namespace's rate lets one more entry of the journal pass. The data topic has its own.
+static void journal_block(void) {
+    rest_insist(EAST, "POST", RATE(1000000, 1), TOPIC_PATH "/replicatorDispatchRate", "mqtt");
+    rest_insist(EAST, "POST", RATE(1, 3600), SPACE_PATH "/replicatorDispatchRate");
+    time_pass(SECONDS(3));
+}
+
+// The epoch stays, and so do the positions that west has.
+static void east_goes_on(void) {
+    CHECK(roles_request(EAST, "promote") == 200);
+    time_pass(SECONDS(RECOVERY_S));
+    rover_visit(EAST, (struct proto_mqtt_packet){.id = 0});
+    rover_publish("new");
+    rover_rename("rover");
+}
+
+static void message_overtakes_positions(void) {
+    east_outruns_snapshot();
+    snapshot_start(EAST);
+    journal_block();
+    east_goes_on();
+    regions_separate(true);
+    promote_alone(WEST);
+    CHECK(rover_finds_session(WEST));
+    CHECK(receptions == 1);
+}
+
+Test(sim_system, devices_miss_no_message_before_the_positions_of_an_erased_log) {
+    script_check(message_overtakes_positions, WITH_DEVICES, 0);
+}
+
+static void waiting_message_is_lost(void) {
+    east_outruns_snapshot();
+    journal_block();
+    for (unsigned i = 0; i < 3; i++) rover_publish("unsent");
+    snapshot_start(EAST);
+    east_goes_on();
+    switch_to(WEST);
+    CHECK(rover_finds_session(WEST));
+    CHECK(receptions == 1);
+}
+
+Test(sim_system, devices_get_no_unsent_message_of_an_erased_log) {
+    script_check(waiting_message_is_lost, WITH_DEVICES, 0);
+}
