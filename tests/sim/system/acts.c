@@ -437,7 +437,13 @@ static void space_prepare_apart(unsigned region) {
     rest_insist(region, "POST", body, "/admin/v2/clusters/%s", region_names[other]);
 }
 
-void region_reinstall(unsigned region) {
+static void space_prepare_in_reach(unsigned region) {
+    regions_separate(false);
+    space_prepare(region);
+    regions_separate(true);
+}
+
+void region_reinstall(unsigned region, bool asks) {
     region_halt(region, DISKS_ERASE);
     for (unsigned t = 0; t < TOPICS; t++) oracle_log_replaced(region, t, true);
     oracle_limit(region, (struct limits){.ttl_s = 0});
@@ -447,7 +453,7 @@ void region_reinstall(unsigned region) {
     has_backup[region] = false;
     regions_separate(true);
     region_found(region);
-    space_prepare_apart(region);
+    (asks ? space_prepare_in_reach : space_prepare_apart)(region);
     for (unsigned t = 0; t < TOPICS; t++) topic_prepare(region, t);
     if (uses(MQTT)) mqtt_data_topic_create(region);
     regions_separate(false);
@@ -455,7 +461,7 @@ void region_reinstall(unsigned region) {
 
 static void reinstall(const struct step *step) {
     if (region_may_lose_data(step->region) && !(uses(TOGETHER) && step->region == EAST))
-        region_reinstall(step->region);
+        region_reinstall(step->region, false);
 }
 
 const struct act act_rows[] = {

@@ -119,7 +119,8 @@ void restore(const struct step *step);  // or makes a backup, if there is none
 void restore_disks(unsigned region, unsigned number);
 void restore_start(unsigned region);
 void restore_adopt(unsigned region);
-void region_reinstall(unsigned region);
+// `asks`: it reaches the other region while its namespace is set up.
+void region_reinstall(unsigned region, bool asks);
 // Clients of the region may be disconnected, but the broker has the time to store what it knows.
 void clients_disturb(unsigned region);
 const struct act *fault_draw_local(struct rt_random *random, uint64_t features);

@@ -276,6 +276,7 @@ static const struct act rows[] = {
      .is_usual = true},
     {"lose the active region, and restore it", active_restore, .traits = STANDBY, .weight = 2},
     {"install the standby anew", standby_reinstall, .traits = STANDBY, .weight = 2},
+    {REINSTALL_IN_REACH, standby_reinstall, .traits = STANDBY},  // replaces half of the former
     {"write a last value, mostly in the active region", value_write, WITH(COMPACTION), .weight = 6,
      .is_usual = true},
     {"compact the last values", last_values_compact, WITH(COMPACTION), .weight = 2},
@@ -325,6 +326,10 @@ void standby_plan_draw(struct plan *plan, uint64_t seed) {
     plan->traits |= STANDBY;
     plan_draw_distance(plan);
     plan_draw_steps(plan, rows, COUNT_OF(rows));
+    for (struct step *step = plan->steps; step < plan->steps + plan->step_count; step++) {
+        if (step->act->run == standby_reinstall && step->number % 2)
+            step->act = standby_act_find(REINSTALL_IN_REACH);
+    }
 }
 
 // THE BEGINNING AND THE END

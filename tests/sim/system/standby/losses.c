@@ -105,7 +105,7 @@ void standby_reinstall(const struct step *step) {
     jobs_stop_in(lost);
     devices_avoid(lost);
     last_values_stop(lost);
-    region_reinstall(lost);
+    region_reinstall(lost, strcmp(step->act->name, REINSTALL_IN_REACH) == 0);
     loss_note(false);
     run.verdict->standby_reached[STANDBY_NEW]++;
     time_pass_until(regions_outage_end());

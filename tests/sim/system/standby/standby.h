@@ -69,6 +69,7 @@ void neighbour_delete(void);
 // losses.c
 void standby_restore(const struct step *step);
 void active_restore(const struct step *step);
+#define REINSTALL_IN_REACH "install the standby anew, in reach of the active region"
 void standby_reinstall(const struct step *step);
 
 // devices.c: in each third seed. The other functions do nothing in the rest.

@@ -34,7 +34,7 @@ Test(sim_system, jobs_get_their_queue_in_a_new_standby_that_is_promoted_at_once)
 static void publish_behind_first_record(void) {
     char record[1000];
     way_block(EAST, true);
-    region_reinstall(WEST);
+    region_reinstall(WEST, false);
     jobs_connect_publisher(WEST);
     time_pass(SECONDS(1));
     CHECK(rest(EAST, "GET", NULL, STANDBY_PATH) == 200);
@@ -91,6 +91,16 @@ Test(sim_system, jobs_are_refused_from_the_setup_of_a_new_standby_on) {
     for (unsigned i = 0; i < 8; i++)
         script_check(i & 4 ? publish_behind_creation : publish_behind_list, WITH_AMQP + 9 * i,
                      (i & 1 ? WITH(TWO_LOOPS) : 0) | (i & 2 ? WITH(TWO_BROKERS) : 0));
+}
+
+static void install_in_reach(void) {
+    way_block(EAST, true);
+    region_reinstall(WEST, true);
+    CHECK(shows(WEST, STANDBY_PATH, "\"active\":\"east\""));
+}
+
+Test(sim_system, the_models_installation_in_reach_fetches_the_record) {
+    script_check(install_in_reach, WITHOUT_JOBS, 0);
 }
 
 static void set_up_during_outage(void) {
