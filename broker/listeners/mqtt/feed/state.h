@@ -139,6 +139,7 @@ struct mqtt_tap {
     uint64_t gate_version;
     uint64_t held_version;   // of the gate when it held the next item; 0: it has not
     uint64_t held_since_ns;  // 0: the gate has held none since the last offer
+    uint64_t renewal_ns;     // from then on, a page that stays held may be fetched again
     struct mqtt_tap_goal goal;
     uint64_t round;            // the last one whose goal it has reached
     uint64_t behind_since_ns;  // 0: it was at the end

@@ -15,6 +15,7 @@ enum {
     BEHIND_MS = 1000,
     SKEW_MS = 1000,          // between the brokers of a cluster
     HELD_MS = 2000,          // several rounds of a leader
+    RENEWAL_MS = 10000,      // between the fetches of a page that stays held
     MISSES_MAX = 6,          // a former owner of the partition also finds a position behind its end
     CHUNKS_PATIENCE_S = 300  // for the rest of a message whose producer may have died
 };
@@ -343,20 +344,23 @@ static void page_renew(struct mqtt_tap *tap) {
     mqtt_page_outdate(&tap->reader);
     mqtt_page_release(&tap->reader);
     tap->reader.after = tap->floor;
+    tap->renewal_ns = now_ns(tap) + RENEWAL_MS * RT_NS_PER_MS;
     tap->next_item = tap->held_version = 0;
     chunks_drop(tap);
     mqtt_tap_step_later(tap);
 }
 
 // A restored cluster can go on in the same epoch, so a tail may also come unexpected.
-static bool page_may_be_stale(const struct mqtt_tap *tap) {
-    return tap->held_version && tap->held_version != tap->feed->gate_version &&
-           (tap->feed->expects_tails || now_ns(tap) - tap->held_since_ns > HELD_MS * RT_NS_PER_MS);
+static bool page_may_be_stale(struct mqtt_tap *tap, const struct mqtt_page *page) {
+    if (!tap->held_version || tap->held_version == tap->feed->gate_version) return false;
+    if (tap->feed->expects_tails) return true;
+    return now_ns(tap) - tap->held_since_ns > HELD_MS * RT_NS_PER_MS &&
+           (now_ns(tap) >= tap->renewal_ns || !gate_holds(tap, &page->items[tap->next_item]));
 }
 
 static void page_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
     const struct mqtt_position position = tap->position, floor = tap->floor;
-    if (page_may_be_stale(tap)) return page_renew(tap);
+    if (page_may_be_stale(tap, page)) return page_renew(tap);
     bool is_finished = items_take(tap, page);
     if (is_finished) page_finish(tap, page);
     if (is_after(tap->position, position) || is_after(tap->floor, floor)) mqtt_tap_note_move(tap);

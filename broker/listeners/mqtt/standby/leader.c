@@ -2,8 +2,8 @@
 // caught up, and ends with these positions. A message that a device acknowledges between two rounds
 // is never sent, and a session without a change costs nothing.
 #include "broker/listeners/mqtt/standby/leader.h"
-#include "broker/listeners/mqtt/feed/access.h"
 
+#include "broker/listeners/mqtt/feed/access.h"
 #include "broker/listeners/mqtt/feed/feed.h"
 #include "broker/listeners/mqtt/retained/copying.h"
 #include "broker/listeners/mqtt/sessions/copying.h"
@@ -14,6 +14,9 @@ enum {
     ROUND_MS = 500,
     BROADCAST_CHECK_MS = 5,
     RETRY_MS = 1000,
+    // Positions that rest are sent once more, with a date that covers the ledgers of a broker whose
+    // clock is ahead by less than this.
+    REDATE_MS = 120000,
     SERIES_MIN_MS = 3000,  // the other cluster's shards all ask at about the same time
     ENTRY_BYTES = 256 << 10,
     // Sessions take turns, so that one entry has a message once for many of them.
@@ -53,6 +56,7 @@ struct mqtt_leader {
     struct rt_buf changed, due;  // slots as uint32_t: for the next round, and of this one
     size_t visited;              // of `due`
     uint64_t round_ms;           // when the round began
+    uint64_t redate_ns;          // when the positions are due again; 0: never
     uint64_t broadcast;          // the payload that was being routed when the round began
     struct rt_buf positions;
     uint8_t flags;  // of the entry that ends the round; 0: none is due
@@ -231,13 +235,16 @@ static void round_begin(struct mqtt_leader *self) {
                                    &positions);
     const bool has_moved =
         !rt_bytes_equal(rt_buf_bytes(&positions), rt_buf_bytes(&self->positions));
+    const uint64_t now_ns = rt_loop_now(self->shard->loop);
+    const bool redates = self->redate_ns && now_ns >= self->redate_ns;
+    if (has_moved || redates) self->redate_ns = has_moved ? now_ns + REDATE_MS * RT_NS_PER_MS : 0;
     rt_buf_fini(&self->positions);
     self->positions = positions;
     self->round_ms = mqtt_shard_wall_ms(self->shard);
     self->is_final_round = self->wants_final;
     self->flags = (uint8_t)((self->is_first_round ? MQTT_JOURNAL_ENDS_FIRST : 0) |
                             (self->is_final_round ? MQTT_JOURNAL_IS_FINAL : 0));
-    if (self->flags || has_moved) self->flags |= MQTT_JOURNAL_ENDS_ROUND;
+    if (self->flags || has_moved || redates) self->flags |= MQTT_JOURNAL_ENDS_ROUND;
     self->broadcast = broadcast_now(self);
     self->phase = PHASE_AWAITS_BROADCAST;
 }

@@ -432,3 +432,51 @@ static void waiting_message_is_lost(void) {
 Test(sim_system, devices_get_no_unsent_message_of_an_erased_log) {
     script_check(waiting_message_is_lost, WITH_DEVICES, 0);
 }
+
+// As if the owner of the data topic were a minute ahead of the owners of the shards.
+static void ledger_date_ahead(void) {
+    rover_start();
+    rover_visit(EAST, (struct proto_mqtt_packet){.id = 0});
+    device_subscribe(&rover, "readings", 1);
+    time_pass(SECONDS(RECOVERY_S));
+    rt_sim_clock_jump(region_broker(EAST, 0), (int64_t)SECONDS(60));
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", "mqtt-partition-0");
+    rover_publish("first");
+    device_publish(&rover, &(struct device_message){.topic = "readings", .text = "2", .qos = 1});
+    for (unsigned i = 0; i < 1000 && receptions < 2; i++) time_pass(MILLISECONDS(1));
+    CHECK(receptions == 2);
+    rt_sim_clock_jump(region_broker(EAST, 0), -(int64_t)SECONDS(60));
+}
+
+static void promote_after_silence(void) {
+    ledger_date_ahead();
+    time_pass(SECONDS(150));
+    regions_separate(true);
+    promote_alone(WEST);
+    CHECK(rover_finds_session(WEST));
+    CHECK(receptions < 3);
+}
+
+Test(sim_system, devices_repeat_no_old_message_of_a_ledger_that_is_dated_ahead) {
+    script_check(promote_after_silence, WITH_DEVICES, 0);
+}
+
+static int64_t west_fetched(void) {
+    rest_insist(WEST, "GET", NULL, TOPIC_PATH "/stats", "mqtt-partition-0");
+    return json_integer_value(rest_json("msgOutCounter", NULL));
+}
+
+static void publish_behind_gate(void) {
+    enum { MESSAGES = 40 };
+    ledger_date_ahead();
+    const int64_t before = west_fetched();
+    for (unsigned i = 0; i < MESSAGES; i++) {
+        device_publish(&rover, &(struct device_message){.topic = "other", .text = "0", .qos = 1});
+        time_pass(MILLISECONDS(500));
+    }
+    CHECK(before > 0 && west_fetched() - before < 3 * MESSAGES);
+}
+
+Test(sim_system, devices_cost_no_fetch_for_each_round_behind_a_ledger_that_is_dated_ahead) {
+    script_check(publish_behind_gate, WITH_DEVICES, 0);
+}
