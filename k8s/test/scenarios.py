@@ -9,9 +9,11 @@ from __future__ import annotations
 
 import argparse
 import json
+import queue
 import re
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -49,13 +51,24 @@ class Load:
     def __init__(self, topics: int, rate: int, url: str = PULSAR) -> None:
         command = [CLUSTER, "exec", sys.executable, str(HERE / "load.py"), url, str(topics), str(rate)]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.answers: queue.SimpleQueue[str] = queue.SimpleQueue()  # an empty one marks the end
+        threading.Thread(target=self.watch, daemon=True).start()
         self.read()
 
-    def read(self) -> dict[str, Any]:
+    def watch(self) -> None:
+        """Pulsar's client logs to stdout from its only I/O thread, so a full pipe would stop all its topics."""
         assert self.process.stdout
-        for line in self.process.stdout:
-            if line.startswith("{"):  # others are errors that the client logs
-                return json.loads(line)
+        try:
+            for line in self.process.stdout:
+                if line.startswith("{"):  # others are errors that the client logs
+                    self.answers.put(line)
+        finally:
+            self.answers.put("")
+
+    def read(self) -> dict[str, Any]:
+        if line := self.answers.get():
+            return json.loads(line)
+        self.answers.put("")  # for the next call
         raise RuntimeError("load.py has ended")
 
     def end_phase(self) -> dict[str, Any]:
