@@ -160,9 +160,6 @@ void rt_config_print_changes(const struct rt_option_table *table, const void *co
 void rt_config_reload(const struct rt_option_table *table, void *config, const void *fresh,
                       struct rt_config_report *report);
 
-// Prints all keys of the table as rows of a Markdown table: support, default, unit, meaning.
-void rt_config_print_reference(const struct rt_option_table *table, struct rt_buf *out);
-
 // Returns the nearest of `count` names by edit distance, or NULL when none is near enough to
 // suggest.
 const char *rt_nearest_name(const char *name, const char *const *names, size_t count);

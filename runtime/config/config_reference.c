@@ -146,7 +146,3 @@ void rt_config_print_subjects(const struct rt_option_table *table,
     print_fate(table, RT_FOREIGN_WARNED, out);
     print_fate(table, RT_FOREIGN_HARMLESS, out);
 }
-
-void rt_config_print_reference(const struct rt_option_table *table, struct rt_buf *out) {
-    rt_config_print_subjects(table, NULL, out);
-}

@@ -11,7 +11,7 @@ struct rt_config_subject {
     const char *words;
 };
 
-// Like rt_config_print_reference(), with a section for each subject that has options. Options of
+// Prints all keys as Markdown tables, with a section for each subject that has options. Options of
 // no subject come first. `subjects` may be NULL.
 void rt_config_print_subjects(const struct rt_option_table *table,
                               const struct rt_config_subject *subjects, struct rt_buf *out);

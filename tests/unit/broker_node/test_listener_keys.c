@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/node/listener_table.h"
+#include "runtime/config/config_reference.h"
 
 struct first_settings {
     bool is_on;
@@ -88,7 +89,7 @@ Test(broker_listener_keys, they_are_checked_and_documented_like_other_keys) {
     cr_expect_eq(load(&keys, &config, 1, flags), RT_EINVAL);
     cr_expect(rt_config_is_near_miss(&keys, "secondMaxClient", &why));
     cr_expect(rt_config_is_near_miss(&keys, "authenticationEnable", &why));
-    rt_config_print_reference(&keys, &page);
+    rt_config_print_subjects(&keys, NULL, &page);
     cr_expect(memmem(page.data, page.size, "secondUrl", strlen("secondUrl")));
     rt_buf_fini(&page);
     rt_config_fini(&keys, &config);

@@ -175,7 +175,7 @@ Test(runtime_config_foreign, numbers_with_a_unit_accept_sizes_and_durations) {
 
 Test(runtime_config_foreign, the_reference_page_lists_every_key_once) {
     struct rt_buf page = {0};
-    rt_config_print_reference(&table, &page);
+    rt_config_print_subjects(&table, NULL, &page);
     rt_buf_append(&page, RT_BYTES("", 1));
     const char *text = (const char *)page.data;
     cr_expect(strstr(text, "| `retentionSizeInMB` | `0` | MiB: -1 to 1048576 | Size that is"));
