@@ -284,7 +284,7 @@ void held_send(struct positions *self) {
     report_writer_fini(&self->cleared);
 }
 
-// Every subscription has to pass each marker, so those that wait together share one.
+// Every subscription has to pass each marker, so reports that wait together share one.
 static void asked_write(struct traveller *self) {
     struct positions *positions = positions_of(self->subscription->topic);
     if (positions->cleared.bytes.size + self->held.asked.bytes.size > REPORT_BYTES)
