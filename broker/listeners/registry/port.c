@@ -255,8 +255,12 @@ static rt_err server_open(struct registry_port *port, bool has_tls, const char *
     struct registry_server *server = port->server;
     const int64_t number = has_tls ? server->settings->port_tls : server->settings->port;
     const char *host = server->listener->bind_address, *scheme = has_tls ? "https" : "http";
+    const struct broker_config *config = server->service->config;
     const struct rt_http_options options = {.owner = &port->owner,
                                             .tls = has_tls ? server->listener->tls : NULL,
+                                            .proxies = {config->web_reads_proxy_header,
+                                                        config->web_reads_forwarded_for,
+                                                        config->trusted_proxies},
                                             .body_size_max = BODY_BYTES_MAX};
     char address[RT_ADDRESS_SIZE];
     if (number < 0) return RT_OK;

@@ -44,12 +44,14 @@ class OneLoop(unittest.TestCase):
         folder = tempfile.TemporaryDirectory(prefix="certificates-")
         cls.addClassCleanup(folder.cleanup)
         cls.certificates = Certificates(folder.name)
-        cls.tls_port, cls.https_port = free_ports(2)
+        cls.tls_port, cls.https_port, cls.registry_port, cls.management_port = free_ports(4)
         cls.server = Standalone([
             f"numIOThreads={cls.loops}", "haProxyProtocolEnabled=true", "webServiceHaProxyProtocolEnabled=true",
             "webServiceTrustXForwardedFor=true", f"geminga.trustedProxyNetworks={BALANCER},10.9.0.0/16",
             f"brokerMaxConnectionsPerIp={PER_ADDRESS_MAX}", f"brokerServicePortTls={cls.tls_port}",
             f"webServicePortTls={cls.https_port}", f"tlsKeyFilePath={cls.certificates.path('server.key')}",
+            "kafkaListeners=PLAINTEXT://127.0.0.1:0", f"geminga.schemaRegistryPort={cls.registry_port}",
+            "amqpListeners=amqp://127.0.0.1:0", f"amqpAdminPort={cls.management_port}",
             f"tlsCertificateFilePath={cls.certificates.path('server.pem')}"])
         cls.addClassCleanup(cls.server.folder.cleanup)
         cls.server.start()
@@ -149,6 +151,14 @@ class OneLoop(unittest.TestCase):
                      self.dial_tls(binary_header("192.0.2.1"), port=self.https_port)):
             self.assertEqual(self.http_status(peer, request), 200)
         self.assertEqual(self.http_status(self.dial(text_header("192.0.2.1"), port, STRANGER), request), 0)
+
+    def test_the_http_ports_of_other_protocols_read_the_header(self):
+        for path, port in (("/subjects", self.registry_port), ("/api/overview", self.management_port)):
+            with self.subTest(path):
+                request, header = f"GET {path} HTTP/1.1", text_header("192.0.2.1")
+                self.assertEqual(self.http_status(self.dial(port=port), request), 200)
+                self.assertEqual(self.http_status(self.dial(header, port), request), 200)
+                self.assertEqual(self.http_status(self.dial(header, port, STRANGER), request), 0)
 
     def test_a_header_never_makes_a_request_local(self):
         """Only programs on the bookie's computer may change it."""

@@ -232,8 +232,12 @@ static rt_err port_open(struct amqp_api *api, int64_t port, bool has_tls, struct
     const struct amqp_server *server = api->calls->server;
     const char *key = has_tls ? "geminga.amqpAdminPortTls" : "amqpAdminPort";
     const char *host = server->listener->bind_address;
+    const struct broker_config *config = server->service->config;
     const struct rt_http_options options = {.owner = &api->owner,
                                             .tls = has_tls ? server->listener->tls : NULL,
+                                            .proxies = {config->web_reads_proxy_header,
+                                                        config->web_reads_forwarded_for,
+                                                        config->trusted_proxies},
                                             .body_size_max = AMQP_CALL_BODY_BYTES_MAX};
     char address[RT_ADDRESS_SIZE];
     if (port < 0) return RT_OK;
