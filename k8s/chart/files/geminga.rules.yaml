@@ -114,7 +114,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The backlog of {{ $labels.topic }} has nearly reached its quota"}
       - alert: GemingaReplicationDisconnected
-        expr: pulsar_replication_connected_count == 0
+        expr: pulsar_replication_connected_count == 0 and max_over_time(pulsar_replication_backlog[10m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.topic }} is not replicated to {{ $labels.remote_cluster }}"}

@@ -4,6 +4,7 @@ import contextlib
 import json
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -192,6 +193,29 @@ class Prometheus(unittest.TestCase):
         east.ask("POST", "namespaces/public/default/standby/switch?to=west")
         wait_until("the alerts have moved", lambda: "GemingaAmqpNoConsumer" in alerts(west) and not alerts(east),
                    2 * START_TIMEOUT_S)
+
+    @in_own_network
+    def test_a_disconnected_replicator_raises_an_alert_only_if_messages_wait(self):
+        idles = ("brokerReplicationInactiveThresholdSeconds=3", "brokerDeleteInactiveTopicsFrequencySeconds=1",
+                 "backlogQuotaCheckIntervalInSeconds=1", "retentionCheckIntervalInSeconds=1")
+        east, west = both = [self.enterContext(AllListeners(idles, name)) for name in ("east", "west")]
+        introduce(both)
+        replicate(both)
+        for topic in ("public/default/idle", TOPIC):
+            east.ask("PUT", f"persistent/{topic}")
+            east.ask("PUT", f"persistent/{topic}/subscription/billing")
+        self.start_prometheus(Path(self.enterContext(tempfile.TemporaryDirectory())), [east])
+
+        def topics(expression):
+            with contextlib.suppress(OSError):
+                return {one["metric"]["topic"].split("/")[-1] for one in ask("query", query=expression)["result"]}
+            return set()
+        wait_until("the idle replicator closes", lambda: "idle" in topics("pulsar_replication_connected_count == 0"))
+        west.end(signal.SIGTERM)
+        east.ask("POST", f"/topics/persistent/{TOPIC}", {"messages": [{"payload": "book"}]})
+        alerts = 'ALERTS{alertname="GemingaReplicationDisconnected"}'
+        wait_until("the alert is pending", lambda: "orders" in topics(alerts))
+        self.assertNotIn("idle", topics(alerts))
 
 
 if __name__ == "__main__":
