@@ -170,8 +170,7 @@ static const struct rt_option options[] = {
     TEXT("superUser", sasl_super_user, "",
          "SASL name of the super user. ACLs do not restrict this user."),
     BOOL("sessionRequireClientSASLAuth", require_sasl, "false",
-         "Refuse requests of clients that have not authenticated by SASL. Brokers and bookies "
-         "cannot authenticate here."),
+         "Refuse requests of clients that have not authenticated by SASL."),
     BOOL("allowSaslFailedClients", allow_failed_sasl, "false",
          "Serve clients whose SASL authentication failed, without its rights."),
     PROPERTY(BOOL, "admin.enableServer", admin_enabled, "true",
