@@ -1,0 +1,250 @@
+"""Upgrades a cluster from the last release and downgrades it, one server at a time as docs/upgrade.md says, under
+clients of Pulsar, Kafka, MQTT and AMQP with TLS, tokens and grants:
+
+    unshare --map-root-user --net build/venv/bin/python -m tests.interop.upgrade_drill [--brokers 3]
+
+The clients and the count of their messages are those of k8s/test/day.py. Each release reads a backlog that the other
+has written. The drill fails if a confirmed message is lost, damaged, stored twice or out of order, if a send fails, or
+if a role without a grant can publish. Only the AMQP publish whose connection ends may stay unconfirmed.
+
+All clients share this process. More --burst or --hold needs an idle machine, or the backlogs are read too slowly.
+"""
+
+import argparse
+import contextlib
+import importlib.util
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from dataclasses import asdict
+from functools import partial
+from itertools import chain, product
+from pathlib import Path
+from threading import Thread
+
+from k8s.test import day_journal as journal
+from tests.interop.listeners.test_pulsar_access import token
+from tests.interop.support import teams
+from tests.interop.support.all_listeners import RunningListeners
+from tests.interop.support.balancer import Balancer
+from tests.interop.support.kafka_servers import QUICK
+from tests.interop.support.own_network import start_loopback
+from tests.interop.support.protocol_clients import CLIENTS, AmqpClient, Message, Refused
+from tests.interop.support.servers import ROOT, free_ports, program
+from tests.interop.support.tiers import Tiers
+
+FORMER = "292d6dc4"
+PORTS = {"pulsar": 6651, "kafka": 9092, "mqtt": 8883, "amqp": 5671}  # of the balancers, where day_clients.py connects
+SPACE, PROBE = "public/default", "public/default/probe"
+ADMIN, APPLICATION, STRANGER = (token({"sub": role}) for role in ("root", "application", "stranger"))
+PATIENCE_S, POLL_S = 180, 0.3
+
+
+def wait_for(what, condition):
+    deadline = time.monotonic() + PATIENCE_S
+    while not condition():
+        assert not (ended := [route for route in PORTS if journal.count_since(route, "error", 0)]), f"{ended} failed"
+        assert time.monotonic() < deadline, f"{what}: not within {PATIENCE_S} s"
+        time.sleep(POLL_S)
+
+
+def install(path):
+    """Running servers keep their program."""
+    os.environ["GEMINGA"] = str(path)
+
+
+class Cluster(Tiers):
+    def __init__(self, folder, brokers):
+        super().__init__(folder, metas=3, bookies=3, brokers=brokers)
+        for meta in self.metas:
+            meta.keys |= {"admin.enableServer": "true", "admin.serverAddress": "127.0.0.1",
+                          "admin.serverPort": free_ports(1)[0]}
+        for bookie in self.bookies:
+            bookie.keys["autoRecoveryDaemonEnabled"] = "true"
+        for broker in self.brokers:
+            kafka, mqtt, amqp = free_ports(3)
+            broker.plain = RunningListeners(broker.keys["brokerServicePort"], broker.keys["webServicePort"],
+                                            kafka, mqtt, amqp)
+            broker.tls = tls = dict(zip(PORTS, free_ports(len(PORTS))))
+            broker.keys |= dict(line.split("=", 1) for line in (*teams.TOKENS, *QUICK)) | {
+                "tlsCertificateFilePath": self.path("server.pem"), "tlsKeyFilePath": self.path("server.key"),
+                "brokerServicePortTls": tls["pulsar"],
+                "kafkaListeners": f"SASL_PLAINTEXT://127.0.0.1:{kafka},SASL_SSL://127.0.0.1:{tls['kafka']}",
+                "mqttListeners": f"mqtt://127.0.0.1:{mqtt},mqtt+ssl://127.0.0.1:{tls['mqtt']}",
+                "amqpListeners": f"amqp://127.0.0.1:{amqp},amqps://127.0.0.1:{tls['amqp']}",
+                "brokerDeduplicationEnabled": "true", "loadBalancerSheddingEnabled": "true"}
+
+    def admin(self, *words):
+        done = self.brokers[0].run("admin", *words, "--admin-url", self.brokers[0].http, "--token", ADMIN)
+        assert done.returncode == 0, done.stderr
+
+    def prepare(self):
+        self.admin("namespaces", "grant-permission", SPACE, "--role", "application", "--actions", "produce,consume")
+        self.admin("topics", "create", PROBE)
+        with AmqpClient(self.brokers[0].plain, PROBE, APPLICATION) as client:
+            client.declare_route()
+
+    def upgrade_order(self):
+        return sorted(self.metas, key=lambda meta: "Mode: leader" in meta.word("srvr")) + self.bookies + self.brokers
+
+    def is_back(self, server):
+        """The manual's condition for going on with the next server."""
+        if server in self.metas:
+            address = f"127.0.0.1:{server.keys['admin.serverPort']}"
+            return '"serving" : true' in server.run("meta", "status", "--admin", address).stdout
+        if server in self.bookies:
+            rows = server.run("bookie", "list", "--config", server.file).stdout.splitlines()
+            return any(server.address in row and "writable" in row for row in rows)
+        return teams.request(server.keys["webServicePort"], "GET", "/ready")[0] == 200
+
+    def restart(self, server):
+        process = server.process
+        server.restart()
+        assert process.returncode == 0, f"{server.name} has ended with {process.returncode}"
+        wait_for(f"{server.name} is back", lambda: self.is_back(server))
+
+
+def check_grants(broker):
+    for route in PORTS:
+        with CLIENTS[route](broker.plain, PROBE, APPLICATION) as client:
+            client.send(Message(b"granted"))
+            if route == "pulsar":
+                client.client.close()  # shutdown() can hold up all threads of Python for seconds
+        with CLIENTS[route](broker.plain, PROBE, STRANGER) as client, contextlib.suppress(Refused):
+            client.send(Message(b"not granted"))
+            raise AssertionError(f"{route} at {broker.name}: a role without a grant has published")
+
+
+class Clients:
+    def __init__(self, cluster, burst):
+        self.burst, self.running = burst, {}  # by route and job: the event that ends it, and its threads
+        journal.FOLDER, journal.AUTHORITY = cluster.folder / "clients", Path(cluster.path("ca.pem"))
+        sys.modules["day_journal"] = journal
+        journal.FOLDER.mkdir()
+        (journal.FOLDER / "admin.token").write_text(ADMIN)
+        (journal.FOLDER / "application.token").write_text(APPLICATION)
+
+    def load(self, route):
+        """Returns a new instance of day_clients.py, whose globals serve one job, and its client of the route."""
+        day = importlib.util.module_from_spec(spec := importlib.util.find_spec("k8s.test.day_clients"))
+        spec.loader.exec_module(day)
+        day.BURST = self.burst
+        return day, day.ROUTES[route][0](route, "127.0.0.1")
+
+    def prepare(self):
+        for _, client in map(self.load, PORTS):
+            client.prepare()
+
+    def start(self, *jobs, routes=PORTS):
+        for route, job in product(routes, jobs):
+            day, client = self.load(route)
+            works = ([partial(day.publish, client, lane) for lane in journal.LANES] if job == "publish" else
+                     [partial(client.read, job, partial(journal.note_read, route, job))])
+            threads = [Thread(target=day.serve, args=(route, *work), daemon=True) for work in enumerate(works)]
+            self.running[route, job] = day.ended, threads
+            for thread in threads:
+                thread.start()
+
+    def stop(self, *jobs, routes=PORTS):
+        events, threads = zip(*map(self.running.pop, product(routes, jobs)))
+        for ended in events:
+            ended.set()
+        wait_for(f"the jobs {jobs} end", lambda: not any(thread.is_alive() for thread in chain(*threads)))
+
+
+def await_flow(reader="live"):
+    """On each lane, a message that is sent from now on is confirmed and read."""
+    nexts = {(route, lane): len(journal.numbers(route, "sent", lane)) for route, lane in product(PORTS, journal.LANES)}
+    for (route, lane), event in product(nexts, ("confirmed", reader)):
+        wait_for(f"{route}, lane {lane}: a new message ({event})",
+                 lambda: max(journal.numbers(route, event, lane), default=-1) >= nexts[route, lane])
+
+
+def roll(cluster, clients, hold_s, downgrades):
+    begin, servers = time.time(), cluster.upgrade_order()
+    for index, server in enumerate(reversed(servers) if downgrades else servers):
+        print(time.strftime("%T"), "restarting", server.name, flush=True)
+        cluster.restart(server)
+        if downgrades and index == 0:  # the one precaution of the manual that concerns these clients
+            clients.stop("publish", "live", routes=["kafka"])
+            clients.start("publish", "live", routes=["kafka"])
+        await_flow()
+        if server in cluster.brokers:
+            check_grants(server)
+        time.sleep(hold_s)
+    clients.start("backlog")
+    await_flow("backlog")
+    for event in ("confirmed", "live"):
+        print(f"{'downgrade' if downgrades else 'upgrade'}, longest pause ({event}):",
+              ", ".join(f"{route} {journal.longest_pause(route, event, begin):.1f} s" for route in PORTS), flush=True)
+
+
+def judge():
+    faults = []
+    print(f"{'':15}", *(f"{name:>10}" for name in asdict(journal.Counts())))
+    for route, reader in product(PORTS, journal.READERS):
+        counts = asdict(journal.count(route, reader))
+        print(f"{route:7}{reader:8}", *(f"{number:10}" for number in counts.values()))
+        faults += [f"{route} {reader}: {counts[name]} {name}"
+                   for name in ("lost", "damaged", "twice", "stale", "disordered") if counts[name]]
+    return faults + [f"{route}: {count} times '{event}'" for route, event in product(PORTS, ("failed", "error"))
+                     if (count := journal.count_since(route, event, 0))]
+
+
+def drill(options, folder, stack):
+    former, current = options.former.resolve(), Path(program()).resolve()
+    cluster = stack.enter_context(contextlib.closing(Cluster(folder, options.brokers)))
+    for route, port in PORTS.items():
+        stack.callback(Balancer([("127.0.0.1", broker.tls[route]) for broker in cluster.brokers], port).close)
+    clients = Clients(cluster, options.burst)
+    install(former)
+    cluster.start()
+    cluster.prepare()
+    clients.prepare()
+    clients.start("publish", "live")
+    await_flow()
+    install(current)
+    roll(cluster, clients, options.hold, downgrades=False)
+    clients.stop("backlog")
+    await_flow()
+    time.sleep(options.hold)
+    install(former)
+    roll(cluster, clients, options.hold, downgrades=True)
+    clients.stop("publish")
+    for route, reader in product(PORTS, journal.READERS):
+        wait_for(f"{route} {reader} has all messages", lambda: not journal.count(route, reader).lost)
+    clients.stop(*journal.READERS)
+    for server in cluster.upgrade_order():
+        assert server.process.poll() is None, f"{server.name} has ended:\n{server.log()[-4000:]}"
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--former", type=Path, help=f"the earlier program; by default {FORMER} is built")
+    parser.add_argument("--brokers", type=int, default=2)
+    parser.add_argument("--hold", type=float, default=0, help="more seconds of traffic after each restart")
+    parser.add_argument("--burst", type=int, default=1, help="each protocol sends ten times as many messages a second")
+    parser.add_argument("--keep", type=Path, help="a new folder for the servers' files and the clients' journal")
+    options = parser.parse_args()
+    if [name for _, name in socket.if_nameindex()] != ["lo"]:
+        parser.error("the drill has fixed ports, so it needs a network namespace of its own")
+    start_loopback()
+    if not options.former:
+        subprocess.run([ROOT / "tools/build_release.sh", FORMER], check=True)
+        options.former = ROOT / "build/releases" / FORMER / "geminga"
+    if options.keep:
+        options.keep.mkdir()
+    with contextlib.ExitStack() as stack:
+        folder = options.keep or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="upgrade-")))
+        try:
+            drill(options, folder.resolve(), stack)
+        finally:
+            faults = judge()
+    return "\n".join(faults) or 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
