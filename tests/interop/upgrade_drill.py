@@ -40,6 +40,8 @@ FORMER = "292d6dc4"
 PORTS = {"pulsar": 6651, "kafka": 9092, "mqtt": 8883, "amqp": 5671}  # of the balancers, where day_clients.py connects
 SPACE, PROBE = "public/default", "public/default/probe"
 ADMIN, APPLICATION, STRANGER = (token({"sub": role}) for role in ("root", "application", "stranger"))
+DENIALS = {"pulsar": "AuthorizationError", "kafka": "AUTHORIZATION_FAILED", "mqtt": "Not authorized",
+           "amqp": "NOT_ALLOWED"}
 PATIENCE_S, POLL_S = 180, 0.3
 
 
@@ -113,9 +115,13 @@ def check_grants(broker):
             client.send(Message(b"granted"))
             if route == "pulsar":
                 client.client.close()  # shutdown() can hold up all threads of Python for seconds
-        with CLIENTS[route](broker.plain, PROBE, STRANGER) as client, contextlib.suppress(Refused):
-            client.send(Message(b"not granted"))
-            raise AssertionError(f"{route} at {broker.name}: a role without a grant has published")
+        with CLIENTS[route](broker.plain, PROBE, STRANGER) as client:
+            answer = "a receipt"
+            try:
+                client.send(Message(b"not granted"))
+            except Refused as refusal:  # also for a timeout or a lost connection
+                answer = str(refusal)
+        assert DENIALS[route] in answer, f"{route} at {broker.name}: a role without a grant got {answer}"
 
 
 class Clients:
