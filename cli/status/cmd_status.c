@@ -148,15 +148,26 @@ static json_t *leader_ask(struct admin_session *session) {
     }
 }
 
+// A broker that starts answers before it has registered and read the list of brokers.
+static json_t *load_ask(struct admin_session *session) {
+    for (unsigned waited_ms = 0;; waited_ms += ELECTION_POLL_MS) {
+        json_t *load = admin_get(session, "brokers/load-report", true);
+        if (!load || json_object_size(json_object_get(load, "brokers")) || waited_ms >= ELECTION_MS)
+            return load;
+        json_decref(load);
+        cli_pause_now(session->machine, ELECTION_POLL_MS);
+    }
+}
+
 // The first answers need no metadata service. The others would wait in vain for one that has no
 // majority.
 static void facts_gather(struct admin_session *session, struct status_facts *facts) {
     facts->silent = admin_silent_hosts(session);
-    facts->load = admin_get(session, "brokers/load-report", true);
+    facts->load = load_ask(session);
     if (!facts->load) return;
     if (status_brokers_ask(session, facts)) {
         json_decref(facts->load);
-        facts->load = admin_get(session, "brokers/load-report", true);
+        facts->load = load_ask(session);
     }
     facts->servers = admin_get(session, "brokers/metadata-servers", false);
     facts->config = admin_get(session, "brokers/configuration/runtime", false);

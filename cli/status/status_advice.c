@@ -198,6 +198,10 @@ static void brokers_check(struct status_findings *findings, const struct status_
         processors_check(findings, id, report);
         report_age_check(findings, facts, id, report);
     }
+    if (!first)
+        status_finding_add(findings->problems, "brokersUnknown",
+                           "The broker lists no brokers, so no topic was checked. If it has just "
+                           "started, ask again. Otherwise look at its log.");
     if (!facts->leader)
         status_finding_add(
             findings->problems, "noLeaderBroker",

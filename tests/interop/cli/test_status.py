@@ -60,15 +60,15 @@ class Status(unittest.TestCase):
         with frozen(other):
             self.assertIn(other.http.removeprefix("http://"), self.problems()["brokerSilent"])
 
-    def test_an_election_that_is_under_way_is_no_problem(self):
-        self.start(brokers=1)
-        broker, refusals = self.broker.http, [404, 404]
+    def status_with(self, ending, answers):
+        """The report if the first requests for a path get these statuses and bodies."""
+        broker = self.broker.http
 
         class Relay(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
-                is_refused = self.path.endswith("/leaderBroker") and refusals
+                is_replaced = self.path.endswith(ending) and answers
                 try:
-                    status, body = (refusals.pop(), b"") if is_refused else (200, fetch(broker + self.path).encode())
+                    status, body = answers.pop() if is_replaced else (200, fetch(broker + self.path).encode())
                 except urllib.error.HTTPError as error:
                     status, body = error.code, error.read()
                 self.send_response(status)
@@ -82,9 +82,24 @@ class Status(unittest.TestCase):
         relay = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay))
         threading.Thread(target=relay.serve_forever, daemon=True).start()
         self.addCleanup(relay.shutdown)
-        report = self.broker.run("status", "--json", "--url", f"http://127.0.0.1:{relay.server_port}").stdout
+        return self.broker.run("status", "--json", "--url", f"http://127.0.0.1:{relay.server_port}").stdout
+
+    def test_an_election_that_is_under_way_is_no_problem(self):
+        self.start(brokers=1)
+        refusals = [(404, b"")] * 2
+        report = self.status_with("/leaderBroker", refusals)
         self.assertEqual(refusals, [])
         self.assertNotIn("noLeaderBroker", report)
+
+    def test_an_empty_list_of_brokers_is_a_problem_if_it_lasts(self):
+        self.start(brokers=1)
+        empty = [(200, b'{"brokers": {}, "loadManager": {}}')]
+        with self.subTest("it ends"):
+            report = self.status_with("/load-report", empty * 2)
+            self.assertEqual(len(json.loads(report)["brokers"]), 1)
+            self.assertNotIn("brokersUnknown", report)
+        with self.subTest("it lasts"):
+            self.assertIn("brokersUnknown", self.status_with("/load-report", empty * 1000))
 
     def test_a_topic_that_stores_nothing_is_a_problem(self):
         self.start(brokers=1)
