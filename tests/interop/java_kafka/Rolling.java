@@ -6,6 +6,7 @@ import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.*;
+import org.apache.kafka.common.errors.RebalanceInProgressException;
 import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.coordinator.group.GroupCoordinatorRecordSerde;
 
@@ -67,10 +68,20 @@ public class Rolling {
             try (var consumer = new KafkaConsumer<byte[], byte[]>(config)) {
                 own = consumer;
                 consumer.subscribe(List.of(name), this);
-                while (!ends) {
+                while (!ends || isRebalancing()) {
                     for (var record : consumer.poll(POLL))
                         if (!read.add(record.partition() + "/" + record.offset())) faults.add("repeated");
                 }
+            }
+        }
+
+        // A cooperative consumer that is closed amid a rebalance calls its partitions lost, whatever the broker does.
+        boolean isRebalancing() {
+            try {
+                if (name.equals("cooperative")) own.commitSync();
+                return false;
+            } catch (RebalanceInProgressException rebalance) {
+                return true;
             }
         }
 
