@@ -139,7 +139,8 @@ class QuotasTest(QuotasCase):
     def test_real_clients_are_throttled_and_lose_nothing(self):
         pauses = []
         settings = {"bootstrap.servers": self.server.bootstrap, "client.id": self.client, "throttle_cb": pauses.append}
-        self.alter({CLIENT: self.client}, {WRITES: 200_000, READS: 200_000})
+        # A producer is told only what is left of its pause after the write, so the pause has to outlast any write.
+        self.alter({CLIENT: self.client}, {WRITES: 1000, READS: 200_000})
         producer = Producer(settings)
         producer.produce(self.client, bytes(240_000), partition=0)
         self.assertEqual(producer.flush(START_TIMEOUT_S), 0)
