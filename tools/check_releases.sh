@@ -31,17 +31,23 @@ trap 'rm -rf "$scratch"' EXIT
 passed=0
 failed=0
 
-# check NAME COMMAND …: shows the last line that the command prints.
+# check NAME COMMAND …: shows the last line that the command prints, and more after a failure.
+# The scripts choose ports before the server binds them, so a check begins anew if one was taken meanwhile.
 check() {
     local name=$1
     shift
-    if "$@" >"$scratch/output" 2>&1; then
-        passed=$((passed + 1))
-        say "$name: $(tail -n 1 "$scratch/output")"
-    else
-        failed=$((failed + 1))
-        say "FAILED: $name: $(tail -n 1 "$scratch/output")"
-    fi
+    for _ in 1 2 3; do
+        rm -rf "${scratch:?}"/*
+        if "$@" >"$scratch/output" 2>&1; then
+            passed=$((passed + 1))
+            say "$name: $(tail -n 1 "$scratch/output")"
+            return
+        fi
+        tail -n 40 "$scratch/output" | sed 's/^/    /'
+        grep -qE 'geminga standalone: .*(address in use|are both [0-9])' "$scratch/output" || break
+    done
+    failed=$((failed + 1))
+    say "FAILED: $name: $(tail -n 1 "$scratch/output")"
 }
 
 unpack() { mkdir "$2" && tar -xf "$1" -C "$2"; }
@@ -84,6 +90,21 @@ downgrade() {
     [[ $missing == "SCRAM users: [] instead of ['billing']" ]] && say "all there but the SCRAM user"
 }
 
+# interfaces LIST: the script discards the server's log, so it gets a wrapper that keeps it.
+interfaces() {
+    local status=0
+    cat >"$scratch/geminga" <<EOF
+#!/bin/bash
+[[ "\$1 \$2" != "standalone --data-dir" ]] || exec 2>${scratch@Q}/log
+exec ${program@Q} "\$@"
+EOF
+    chmod +x "$scratch/geminga"
+    "$python" "$folder/interfaces.py" "$scratch/geminga" "$1" >"$scratch/result" 2>&1 || status=1
+    tail -n 30 "$scratch/log"
+    tail -n 10 "$scratch/result"
+    return $status
+}
+
 check "data of c26d964" open_plain "$folder/standalone-c26d964.tar.xz"
 check "data of ccb5162" open_by tiers "$folder/standalone-ccb5162.tar.xz"
 check "data of 292d6dc4" open_by protocols "$folder/standalone-292d6dc4.tar.xz"
@@ -92,7 +113,7 @@ if $downgrades; then
     check "downgrade to 292d6dc4" downgrade "$PWD/build/releases/292d6dc4/geminga"
 fi
 for list in "$folder"/interfaces-*.txt; do
-    check "$(basename "$list" .txt)" "$python" "$folder/interfaces.py" "$program" "$list"
+    check "$(basename "$list" .txt)" interfaces "$list"
 done
 say "$passed passed, $failed failed"
 [[ $failed -eq 0 ]]
