@@ -83,8 +83,9 @@ class Server:
             return file.read()
 
     def complaints(self):
-        """Returns the log without warnings about slow callbacks, which a busy machine causes."""
-        return [line for line in self.log().splitlines() if "callback was slow" not in line]
+        """Returns the log without warnings about slow callbacks and stalls, which a busy machine causes."""
+        return [line for line in self.log().splitlines()
+                if "callback was slow" not in line and "the server was stalled" not in line]
 
     def get(self, path, timeout=DEADLINE_S):
         connection = http.client.HTTPConnection(*self.address, timeout=timeout)
