@@ -117,7 +117,9 @@ class FullDisk(unittest.TestCase):
         with subprocess.Popen([program(), "perf", "produce", "large", "--url", self.server.url, "-s", "200000",
                                "-r", "1000"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as producer:
             try:
-                wait_until("the bookie is read-only", lambda: self.bookie_state() == "readOnly")
+                for free in (70, 40, 10, 0):  # in steps, since a sanitizer lets only a few MiB a second through
+                    wait_until(f"the bookie is read-only, or has less than {free} MiB", lambda free=free: (
+                        self.bookie_state() == "readOnly" or shutil.disk_usage(self.data).free < free * MIB))
             finally:
                 producer.kill()
         self.server.ask("DELETE", f"{LARGE}?force=true")
