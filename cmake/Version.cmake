@@ -20,5 +20,7 @@ function(gem_version_header target)
         DEPENDS ${head} "${PROJECT_SOURCE_DIR}/cmake/VersionHeader.cmake"
             "${PROJECT_SOURCE_DIR}/CMakeLists.txt"
         COMMENT "Writing the version header" VERBATIM)
-    target_sources(${target} PRIVATE "${header}")
+    # As a source of the program, the header would make its objects wait for all its libraries.
+    add_custom_target(version_header DEPENDS "${header}")
+    add_dependencies(${target} version_header)
 endfunction()
