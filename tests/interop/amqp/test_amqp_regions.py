@@ -73,6 +73,14 @@ class RegionsCase(unittest.TestCase):
 
 
 class Regions(RegionsCase):
+    def limit(self, queue, definition):
+        """Sets a short time once the test is ready for it. As an argument it could pass before the next request."""
+        vhost = self.vhost.replace("/", "%2F")
+        self.east.manage("PUT", f"policies/{vhost}/{queue}", {"pattern": queue, "definition": definition})
+        for region in self.both:
+            wait_until(f"the policy applies in {region.name}",
+                       lambda region=region: region.manage("GET", f"queues/{vhost}/{queue}").get("policy") == queue)
+
     def test_a_queue_goes_on_in_the_other_region_with_its_bindings_and_acknowledgements(self):
         east = self.channel(self.east)
         east.declare(self.queue)
@@ -134,11 +142,12 @@ class Regions(RegionsCase):
         dead, east = unique(), self.channel(self.east)
         route = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead}
         east.declare(dead)
-        east.declare(self.queue, {"x-message-ttl": 1000, "x-max-length": 5, **route})
+        east.declare(self.queue, {"x-max-length": 5, **route})
         self.await_count(self.west, 0)
         self.await_count(self.west, 0, dead)
         self.publish(east, [b"held"])
         held = east.get(self.queue)
+        self.limit(self.queue, {"message-ttl": 1000})
         self.publish(east, numbered(10))
         self.publish(self.channel(self.west), numbered(10, 10))
         for region in self.both:
@@ -175,10 +184,11 @@ class Regions(RegionsCase):
     def test_a_queue_deletes_itself_only_when_no_region_uses_it(self):
         east, expiring = self.channel(self.east), unique()
         east.declare(self.queue, auto_delete=True)
-        east.declare(expiring, {"x-expires": 200})
+        east.declare(expiring)
         consumers = [east.consume(queue) for queue in (self.queue, expiring)]
         self.await_count(self.west, 0)
         self.await_count(self.west, 0, expiring)
+        self.limit(expiring, {"expires": 200})
         west = self.channel(self.west)
         west.cancel(west.consume(self.queue))
         time.sleep(1)
@@ -333,13 +343,13 @@ class Regions(RegionsCase):
         self.east.ask("POST", f"namespaces/{space}/standby/enable?to=east")
         east = self.channel(self.east)
         east.declare(dead)
-        east.declare(self.queue, {"x-message-ttl": 300, "x-dead-letter-exchange": "",
-                                  "x-dead-letter-routing-key": dead})
+        east.declare(self.queue, {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
         self.publish(east, numbered(3), key=dead)
         self.publish(east, [b"held"])
         east.get(self.queue)
         east.ack(east.get(dead).tag)
         self.await_count(self.west, 1)
+        self.limit(self.queue, {"message-ttl": 300})
         with self.assertRaises(Closed) as refused:
             self.publish(self.channel(self.west), [b"refused"])
         self.assertEqual(refused.exception.code, 320)
