@@ -166,8 +166,18 @@ class Proxied(Wired):
 
     # REFRESHING. The broker looks each second; nothing here waits for a time of its own.
 
+    def connect_for_a_moment(self, claims, **more):
+        """Logs in with a token that expires soon, and again if it has expired on its way."""
+        for life_s in (2, 8, 32):
+            expiry = int(time.time()) + life_s
+            try:
+                return self.connect({**claims, "exp": expiry}, f10=fields(f1=1), **more)
+            except (EOFError, ConnectionError):
+                self.assertGreaterEqual(time.time(), expiry, "a valid token was refused")
+        raise AssertionError("no token was accepted")
+
     def refreshed(self, claims, **more):
-        peer = self.connect({**claims, "exp": int(time.time()) + 2}, f10=fields(f1=1), **more)
+        peer = self.connect_for_a_moment(claims, **more)
         read_command(peer, CHALLENGE)
         return peer
 
@@ -192,8 +202,7 @@ class Proxied(Wired):
         read_command(peer, PRODUCER_SUCCESS)
 
     def test_a_proxy_that_keeps_its_clients_credentials_cannot_refresh(self):
-        claims = {"sub": "second", "exp": int(time.time()) + 2}
-        peer = self.connect(claims, f7=b"writer", f10=fields(f1=1))
+        peer = self.connect_for_a_moment({"sub": "second"}, f7=b"writer")
         self.check_turned_away(peer, AUTHENTICATION_ERROR)
 
 
