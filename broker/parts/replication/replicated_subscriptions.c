@@ -246,6 +246,10 @@ static void snapshot_complete(struct replicated_subscriptions *self) {
     snapshot_keep(self, snapshot);
 }
 
+void replicated_subscriptions_snapshot_again(struct replicated_subscriptions *self) {
+    self->published++;
+}
+
 void replicated_subscriptions_void_snapshot(struct replicated_subscriptions *self) {
     if (self->asking) self->asking->is_void = true;
 }

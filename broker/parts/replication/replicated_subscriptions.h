@@ -48,6 +48,8 @@ void replicated_subscriptions_announce(struct replicated_subscriptions *self,
                                        const struct rt_bytes *clusters, size_t count);
 // The next tick announces all subscriptions again.
 void replicated_subscriptions_announce_again(struct replicated_subscriptions *self);
+// A new snapshot is due, as after a publish.
+void replicated_subscriptions_snapshot_again(struct replicated_subscriptions *self);
 // The snapshot whose answers are coming in is not to be used.
 void replicated_subscriptions_void_snapshot(struct replicated_subscriptions *self);
 // An entry is being published.

@@ -312,7 +312,13 @@ static enum broker_sight replication_sees(struct broker_subscription *subscripti
 
 static void replication_moved(struct broker_subscription *cursor) {
     struct broker_replicator *replicator = broker_replicator_of(cursor);
-    if (replicator) broker_replicator_rewind(replicator);
+    if (!replicator) return;
+    broker_replicator_rewind(replicator);
+    if (cursor->topic->settings.standby) return;  // a standby is told floors (positions/starts.c)
+    // No earlier snapshot covers what is sent again, since the other cluster stores it at its end.
+    struct replication *self = replication_of(cursor->topic);
+    replicated_subscriptions_snapshot_again(self->subscriptions);
+    subscriptions_later(self);
 }
 
 static void cursor_open(struct broker_topic *topic, const char *cluster,

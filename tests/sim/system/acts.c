@@ -2,6 +2,7 @@
 // It must be possible at any time, since shrinking removes the steps before it.
 #include <string.h>
 
+#include "tests/sim/system/amqp/acts.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/fetchers.h"
 #include "tests/sim/system/halves.h"
@@ -404,6 +405,7 @@ void restore_disks(unsigned region, unsigned number) {
     oracle_restore(region);
     machines_restore(region);
     last_values_restore(region);
+    amqp_loss_note(region);
     if (!is_in_bucket[region]) return store_restore(region);
     store_disown();
     backup_restore(region, number);
@@ -449,6 +451,7 @@ void region_reinstall(unsigned region, bool asks) {
     oracle_limit(region, (struct limits){.ttl_s = 0});
     machines_erase(region);
     last_values_erase(region);
+    amqp_loss_note(region);
     store_disown();
     has_backup[region] = false;
     regions_separate(true);

@@ -23,5 +23,6 @@ void amqp_ending_run(void);
 // Its parts before and after the deletion of the namespace.
 void amqp_queues_empty(void);
 void amqp_memory_check(void);
+void amqp_loss_note(unsigned region);  // it was restored or installed anew
 
 #endif

@@ -5,6 +5,7 @@
 #include "tests/sim/system/amqp/streams.h"
 
 static unsigned rounds;  // varies the broker and the prefetch of new applications
+static bool has_lost_copies;
 
 static struct application *application_of(const struct flow *flow, enum part part) {
     return application_need(flow, part, (unsigned)run.plan->seed + rounds);
@@ -101,9 +102,27 @@ static void copies_find_lack(struct lack *lack) {
             const char *queue = flow->queues[stage];
             if (!queue) continue;
             const json_int_t east = backlog_of(EAST, queue), west = backlog_of(WEST, queue);
-            if (east < 0 || east != west)
+            // Messages that were sent again may stay until a position passes them, as in Pulsar.
+            if (east < 0 || (has_lost_copies && east ? west < east : west != east))
                 lack_note(lack, "the other region has the same queues",
                           "%s has %lld and %lld messages", queue, (long long)east, (long long)west);
+        }
+    }
+}
+
+void amqp_loss_note(unsigned region) {
+    has_lost_copies |= region == WEST;
+}
+
+// Only a standby is refilled by itself: docs/geo-replication.md, "Restoring a region".
+static void copies_send_again(void) {
+    for (const struct flow *flow = flows; flow < flows + FLOWS; flow++) {
+        for (enum stage stage = flow->is_in_memory ? SECOND : FIRST; stage < STAGES; stage++) {
+            if (!flow->queues[stage]) continue;
+            rest_insist(EAST, "POST", NULL,
+                        "/admin/v2/persistent/" SPACE
+                        "/amqp.%s/subscription/pulsar.repl.west/resetcursor/0",
+                        flow->queues[stage]);
         }
     }
 }
@@ -117,6 +136,7 @@ void amqp_queues_empty(void) {
     if (run.has_amqp_quota) rest_insist(EAST, "DELETE", NULL, SPACE_PATH "/backlogQuota");
     lack_await(applications_find_lack);
     if (run.plan->seed / 2 % 2) all_leave();
+    if (has_lost_copies) copies_send_again();
     lack_await(copies_find_lack);
     lack_await(deliveries_find_lack);
     lack_await(counts_find_lack);
