@@ -72,7 +72,43 @@ class RegionsCase(unittest.TestCase):
             return []
 
 
-class Regions(RegionsCase):
+class PromotionCase(RegionsCase):
+    def promote_before_a_letter_arrives(self, earlier_targets):
+        space, dead, witness = self.new_vhost(), unique(), unique()
+        replicate(self.both, space)
+        self.east.ask("POST", f"namespaces/{space}/standby/enable?to=east")
+        east = self.channel(self.east)
+        east.declare(dead)
+        east.declare(witness)
+        east.declare_exchange(self.exchange, "direct")
+        east.declare(self.queue, {"x-dead-letter-exchange": self.exchange})
+        east.bind(self.queue, "amq.direct", "earlier")
+        east.bind(dead, self.exchange, self.queue)
+        for number in range(earlier_targets):
+            east.declare(f"earlier{number}")
+            east.bind(f"earlier{number}", self.exchange, "earlier")
+        self.publish(east, [b"earlier"], "amq.direct", "earlier")
+        east.reject(east.get(self.queue).tag, requeue=False)
+        for number in range(earlier_targets):
+            self.await_count(self.west, 1, f"earlier{number}")
+        self.await_count(self.west, 0)
+        self.east.ask("POST", f"persistent/{space}/amqp.{dead}/replicatorDispatchRate", STANDSTILL)
+        self.publish(east, [b"first"], key=dead)
+        self.publish(east, [b"dies"])
+        self.publish(east, numbered(10), key=witness)
+        for queue, count in (self.queue, 1), (witness, 10):
+            self.await_count(self.west, count, queue)
+        east.reject(east.get(self.queue).tag, requeue=False)
+        self.await_count(self.east, 2, dead)
+        for left in reversed(range(10)):
+            east.ack(east.get(witness).tag)
+            self.await_count(self.west, left, witness)
+        self.west.ask("POST", f"namespaces/{space}/standby/promote?force=true")
+        wait_until("it is in a queue", lambda: b"dies" in self.bodies(self.west) or (
+            self.count(self.west, dead) and b"dies" in self.bodies(self.west, dead)))
+
+
+class Regions(PromotionCase):
     def limit(self, queue, definition):
         """Sets a short time once the test is ready for it. As an argument it could pass before the next request."""
         vhost = self.vhost.replace("/", "%2F")
@@ -250,43 +286,6 @@ class Regions(RegionsCase):
     def test_a_promoted_region_has_a_message_whose_dead_letter_had_not_arrived(self):
         self.promote_before_a_letter_arrives(0)
 
-    def test_a_promoted_region_has_a_message_whose_dead_letter_went_to_the_101st_queue(self):
-        self.promote_before_a_letter_arrives(100)
-
-    def promote_before_a_letter_arrives(self, earlier_targets):
-        space, dead, witness = self.new_vhost(), unique(), unique()
-        replicate(self.both, space)
-        self.east.ask("POST", f"namespaces/{space}/standby/enable?to=east")
-        east = self.channel(self.east)
-        east.declare(dead)
-        east.declare(witness)
-        east.declare_exchange(self.exchange, "direct")
-        east.declare(self.queue, {"x-dead-letter-exchange": self.exchange})
-        east.bind(self.queue, "amq.direct", "earlier")
-        east.bind(dead, self.exchange, self.queue)
-        for number in range(earlier_targets):
-            east.declare(f"earlier{number}")
-            east.bind(f"earlier{number}", self.exchange, "earlier")
-        self.publish(east, [b"earlier"], "amq.direct", "earlier")
-        east.reject(east.get(self.queue).tag, requeue=False)
-        for number in range(earlier_targets):
-            self.await_count(self.west, 1, f"earlier{number}")
-        self.await_count(self.west, 0)
-        self.east.ask("POST", f"persistent/{space}/amqp.{dead}/replicatorDispatchRate", STANDSTILL)
-        self.publish(east, [b"first"], key=dead)
-        self.publish(east, [b"dies"])
-        self.publish(east, numbered(10), key=witness)
-        for queue, count in (self.queue, 1), (witness, 10):
-            self.await_count(self.west, count, queue)
-        east.reject(east.get(self.queue).tag, requeue=False)
-        self.await_count(self.east, 2, dead)
-        for left in reversed(range(10)):
-            east.ack(east.get(witness).tag)
-            self.await_count(self.west, left, witness)
-        self.west.ask("POST", f"namespaces/{space}/standby/promote?force=true")
-        wait_until("it is in a queue", lambda: b"dies" in self.bodies(self.west) or (
-            self.count(self.west, dead) and b"dies" in self.bodies(self.west, dead)))
-
     def make_unreplicated_dead_letter(self, arguments, **flags):
         """Then the queue's only consumer leaves. Returns the path of the target's topic."""
         space, dead = self.new_vhost(), unique()
@@ -360,6 +359,16 @@ class Regions(RegionsCase):
         self.await_count(self.west, 0)
         self.await_count(self.west, 3, dead)
         self.assertEqual(self.bodies(self.west, dead), [b"1", b"2", b"held"])
+
+
+class ManyTargets(PromotionCase):
+    """Each replicated queue has work at every snapshot interval, even when it is idle. At CONFIG's interval these
+    queues would saturate a server under ThreadSanitizer."""
+
+    config = ()
+
+    def test_a_promoted_region_has_a_message_whose_dead_letter_went_to_the_101st_queue(self):
+        self.promote_before_a_letter_arrives(100)
 
 
 class Offloaded(RegionsCase):
