@@ -194,8 +194,7 @@ class RereadBatches(AmqpCase):
             producer.list_topics(f"amqp.{queue}", PATIENCE_S)
             for body in (queue.encode(), bytes(4_000_000)):
                 producer.produce(f"amqp.{queue}", body)
-        self.assertEqual(producer.flush(PATIENCE_S), 0)
-        for queue in queues:
+            self.assertEqual(producer.flush(PATIENCE_S), 0)
             wait_until("the batch is ready", lambda queue=queue: amqp.count(queue) == 2)
             amqp.get(queue)
             amqp.call("queue.purge", queue=queue)
