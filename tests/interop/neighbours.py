@@ -14,6 +14,7 @@ import contextlib
 import json
 import multiprocessing
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -22,6 +23,7 @@ import time
 from dataclasses import dataclass
 
 from tests.interop.listeners.test_pulsar_access import token
+from tests.interop.storage.test_memory_limit import is_sanitized
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.heavy_loads import LOADS, REFUSALS, Tenant, backlogs_fill
 from tests.interop.support.memory_groups import MemoryGroup
@@ -96,8 +98,19 @@ def perf_running(command):
             process.kill()
 
 
+def await_output(process):
+    """Waits for the end of `perf` as long as its reports count further messages."""
+    counted = 0
+    while True:
+        try:
+            return process.communicate(timeout=PATIENCE_S)[0]
+        except subprocess.TimeoutExpired as running:
+            before, counted = counted, sum(map(int, re.findall(rb'"messages":(\d+)', running.output or b"")))
+            assert counted > before, f"{process.args[1:4]} stands still after {counted} messages"
+
+
 def summary(process):
-    output = process.communicate(timeout=PATIENCE_S)[0]
+    output = await_output(process)
     assert process.returncode == 0, f"{process.args[1:4]}: {output[-2000:]}"
     report = json.loads([line for line in output.splitlines() if line.startswith("{")][-1])
     assert not report["failures"], f"{process.args[1:4]}: {report}"
@@ -113,8 +126,9 @@ def read(tenant, topic, subscription, count, seconds):
 def light_work(tenant, topic, seconds, backlog):
     """Returns the figures, and the number of acknowledged messages."""
     tenant.server.ask("PUT", f"persistent/{tenant.space}/{topic}/subscription/keeper")
+    timeout_s = 0 if is_sanitized() else 30
     with perf_running(tenant.perf("produce", topic, "-r", 1000, "-db", "-s", MESSAGE_BYTES, "-m", 1000 * seconds,
-                                  "--payload-kind", "random", "--send-timeout", 30)) as producer:
+                                  "--payload-kind", "random", "--send-timeout", timeout_s)) as producer:
         began, messages = time.monotonic(), 0
         while (left_s := began + seconds - time.monotonic()) > 0:
             messages += read(tenant, "backlog", f"{topic}-{left_s}", backlog, max(1, round(left_s)))
