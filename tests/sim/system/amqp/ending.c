@@ -102,7 +102,7 @@ static void copies_find_lack(struct lack *lack) {
             const char *queue = flow->queues[stage];
             if (!queue) continue;
             const json_int_t east = backlog_of(EAST, queue), west = backlog_of(WEST, queue);
-            // Messages that were sent again may stay until a position passes them, as in Pulsar.
+            // Messages that were sent again may stay until a position passes them (a known issue).
             if (east < 0 || (has_lost_copies && east ? west < east : west != east))
                 lack_note(lack, "the other region has the same queues",
                           "%s has %lld and %lld messages", queue, (long long)east, (long long)west);
