@@ -1,5 +1,5 @@
-// ACK and REDELIVER_UNACKNOWLEDGED_MESSAGES. See docs/protocols/pulsar-wire-behaviour.md, 12
-// and 13.
+// ACK and REDELIVER_UNACKNOWLEDGED_MESSAGES. See docs/protocols/pulsar-wire-behaviour.md, 11
+// and 12.
 #include "broker/listeners/pulsar/commands.h"
 #include "broker/listeners/pulsar/consumer.h"
 #include "broker/service/attach/transactions.h"

@@ -72,7 +72,7 @@ struct meta_replica_options {
     bool founds_initialized_only;  // found a cluster only if data_dir/initialize exists
     bool is_left_alone;            // without `members`: the former other members are lost for good
     uint32_t tick_ms;              // [50] tick of the Raft core
-    uint32_t election_ms;          // [1000]
+    uint32_t election_ms;          // [500]
     uint32_t session_tick_ms;      // ZooKeeper's tickTime: granularity of session expiry
     uint32_t container_check_ms;   // [60000] 0: never
     uint32_t container_reap_max;   // [10000] per minute
