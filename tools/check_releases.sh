@@ -44,7 +44,7 @@ check() {
             return
         fi
         tail -n 40 "$scratch/output" | sed 's/^/    /'
-        grep -qE 'geminga standalone: .*(address in use|are both [0-9])' "$scratch/output" || break
+        grep -qsE 'geminga standalone: .*(address in use|are both [0-9])' "$scratch"/{output,*/log} || break
     done
     failed=$((failed + 1))
     say "FAILED: $name: $(tail -n 1 "$scratch/output")"
