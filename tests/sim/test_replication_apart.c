@@ -436,6 +436,35 @@ Test(sim_replication, region_reports_no_loss_of_trimmed_messages_whose_receipts_
     unanswered_trim(false, false);
 }
 
+// COPIES THAT ARE SENT AGAIN
+
+// The skip leaves a gap in west. Its bookie answers only after east's producer has left.
+Test(sim_replication, late_copy_is_noted_although_its_sender_has_disconnected) {
+    pair_build(NULL, NULL);
+    ask(EAST, "PUT", TOPIC "/subscription/keeps", "");
+    regions.messages = 5;
+    east_publish();
+    link_cut();
+    pass_s(120);
+    regions.messages = 10;
+    pass_s(20);
+    ask(EAST, "POST", TOPIC "/subscription/pulsar.repl.west/skip_all", "");
+    rt_sim_heal_all(regions.sim);
+    regions.messages = 15;
+    pass_s(30);
+    cr_assert(strstr(ask(WEST, "GET", TOPIC "/stats", ""), "\"msgInCounter\":10,"));
+    rt_sim_cut(regions.sim, regions.items[WEST].base.bookies[0].sim_node,
+               regions.items[WEST].broker.sim_node);
+    ask(EAST, "POST", TOPIC "/subscription/pulsar.repl.west/resetcursor/0", "");
+    pass_s(1);
+    rt_sim_crash(regions.items[EAST].broker.sim_node, RT_SIM_KILL);
+    pass_s(1);
+    rt_sim_heal_all(regions.sim);
+    pass_s(10);
+    cr_expect(strstr(ask(WEST, "GET", TOPIC "/internalStats", ""), "geminga.copies.late"));
+    rt_sim_free(regions.sim);
+}
+
 // TORN TRANSACTIONS
 
 static struct {

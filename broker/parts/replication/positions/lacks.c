@@ -135,7 +135,12 @@ void replication_lacks_note_tally(const struct broker_subscription *cursor, bool
 }
 
 struct broker_subscription *replication_cursor_of(const struct broker_producer *producer) {
-    struct broker_subscription *cursor = producer->topic->cursors;
+    return replication_cursor_in(producer->topic, producer);
+}
+
+struct broker_subscription *replication_cursor_in(const struct broker_topic *topic,
+                                                  const struct broker_producer *producer) {
+    struct broker_subscription *cursor = topic->cursors;
     for (; cursor; cursor = cursor->hh.next) {
         const struct rt_bytes name = rt_bytes_of(cursor->name);
         if (broker_replication_cluster(cursor) && rt_bytes_starts_with(producer->name, name) &&

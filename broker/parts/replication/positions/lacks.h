@@ -52,6 +52,9 @@ bool replication_number_take(struct rt_bytes *text, int64_t *number);
 struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key);
 // Returns the cursor of the cluster whose replicator this producer is, or NULL.
 struct broker_subscription *replication_cursor_of(const struct broker_producer *producer);
+// The same for a producer that may have left the topic, as when its entry is stored.
+struct broker_subscription *replication_cursor_in(const struct broker_topic *topic,
+                                                  const struct broker_producer *producer);
 
 // The new cursor of a replicator begins behind this ordinal.
 void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start);

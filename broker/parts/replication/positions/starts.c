@@ -237,7 +237,8 @@ void floors_note_copies(struct positions *self) {
 }
 
 void broker_replication_note_late_copy(const struct broker_publish *publish) {
-    const struct broker_subscription *cursor = replication_cursor_of(publish->producer);
+    const struct broker_subscription *cursor =
+        replication_cursor_in(publish->topic, publish->producer);
     if (!cursor || !cursor->cursor) return;
     const bool is_first = replication_cursor_position(cursor->cursor, LATE).ledger < 0;
     replication_cursor_position_set(cursor->cursor, LATE, publish->add.position);
