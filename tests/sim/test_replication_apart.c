@@ -465,6 +465,96 @@ Test(sim_replication, late_copy_is_noted_although_its_sender_has_disconnected) {
     rt_sim_free(regions.sim);
 }
 
+// SUBSCRIPTIONS OF ONE NAME
+
+static void switch_to(unsigned at) {
+    ask(!at, "POST", at ? SPACE "/standby/switch?to=west" : SPACE "/standby/switch?to=east", "");
+    pass_s(10);
+}
+
+// Returns how many messages the consumer gets.
+static unsigned taken_in(unsigned at) {
+    unsigned count = 0;
+    memset(regions.traveller.got, 0, sizeof(regions.traveller.got));
+    regions.traveller.at = at;
+    rt_sim_start(regions.traveller.sim_node);
+    pass_s(10);
+    rt_sim_crash(regions.traveller.sim_node, RT_SIM_KILL);
+    pass_s(5);
+    for (unsigned i = 0; i < regions.messages; i++) count += regions.traveller.got[EAST][i] > 0;
+    return count;
+}
+
+// Active east has the copy of a subscription that west has lost with its topic. West makes another.
+static void namesakes_build(void) {
+    pair_build(NULL, NULL);
+    regions.traveller.is_plain = true;
+    ask(EAST, "POST", SPACE "/standby/enable?to=east", "");
+    ask(EAST, "PUT", TOPIC "/subscription/keeps", "");
+    pass_s(10);
+    switch_to(WEST);
+    ask(WEST, "PUT", TOPIC "/subscription/s", "{\"ledgerId\":-1,\"entryId\":-1}");
+    switch_to(EAST);
+    link_cut();
+    ask(WEST, "DELETE", TOPIC "?force=true", "");
+    ask(WEST, "PUT", TOPIC "/subscription/s", "{\"ledgerId\":-1,\"entryId\":-1}");
+    rt_sim_heal_all(regions.sim);
+    regions.messages = 10;
+    east_publish();
+}
+
+Test(sim_replication, own_subscription_of_a_promoted_standby_spares_an_old_copy) {
+    for (unsigned is_forced = 0; is_forced < 2; is_forced++) {
+        namesakes_build();
+        if (is_forced) link_cut();
+        if (is_forced) ask(WEST, "POST", SPACE "/standby/promote?force=true", "");
+        if (!is_forced) switch_to(WEST);
+        cr_expect_eq(taken_in(WEST), 10);
+        ask(WEST, "POST", TOPIC "/subscription/s/resetcursor/0", "");
+        cr_expect_eq(taken_in(WEST), 10);
+        rt_sim_heal_all(regions.sim);
+        pass_s(60);
+        switch_to(EAST);
+        cr_expect_eq(taken_in(EAST), 10, "forced: %u", is_forced);
+        rt_sim_free(regions.sim);
+    }
+}
+
+// In the second run east's consumer stays connected, so its reports cross the switch.
+Test(sim_replication, old_copy_spares_the_own_subscription_of_a_promoted_standby) {
+    for (unsigned stays = 0; stays < 2; stays++) {
+        namesakes_build();
+        regions.traveller.at = EAST;
+        if (stays) regions.messages = MESSAGES_MAX;
+        if (stays) rt_sim_start(regions.traveller.sim_node);
+        pass_s(3);
+        switch_to(WEST);
+        switch_to(EAST);
+        pass_s(60);
+        if (stays) rt_sim_crash(regions.traveller.sim_node, RT_SIM_KILL);
+        if (!stays) cr_expect_eq(taken_in(EAST), 10);
+        cr_expect_eq(taken_in(WEST), regions.items[EAST].writer.confirmed, "stays: %u", stays);
+        rt_sim_free(regions.sim);
+    }
+}
+
+Test(sim_replication, deletion_in_the_standby_ends_the_conflict_with_an_old_copy) {
+    for (unsigned active = EAST; active <= WEST; active++) {
+        namesakes_build();
+        switch_to(WEST);
+        if (active == EAST) switch_to(EAST);
+        ask(!active, "DELETE", TOPIC "/subscription/s", "");
+        switch_to(!active);
+        cr_expect_eq(taken_in(!active), 10);
+        switch_to(active);
+        cr_expect_eq(taken_in(active), 0);
+        for (unsigned at = EAST; at <= WEST; at++)
+            cr_expect(strstr(
+                ask(at, "GET", TOPIC "/subscription/s/replicatedSubscriptionStatus", ""), "true"));
+        rt_sim_free(regions.sim);
+    }
+}
+
 // TORN TRANSACTIONS
 
 static struct {

@@ -225,7 +225,7 @@ static void arrive(struct traveller *self) {
         .type = regions_of(self)->held_step ? PROTO_PULSAR_SUB_SHARED : PROTO_PULSAR_SUB_EXCLUSIVE,
         .initial = PROTO_PULSAR_INITIAL_EARLIEST,
         .queue_size = 10,
-        .replicates_subscription = true};
+        .replicates_subscription = !self->is_plain};
     struct regions *regions = regions_of(self);
     self->has_left = false;
     self->client = region_client(regions, &regions->items[self->at], self->loop);

@@ -103,7 +103,8 @@ struct traveller {
     struct rt_task closed;
     unsigned at;  // region
     bool has_left;
-    bool stays;  // until it crashes
+    bool stays;     // until it crashes
+    bool is_plain;  // it does not ask for a replicated subscription
     // These survive a crash: how often it has got each message.
     unsigned char got[REGIONS_MAX][MESSAGES_MAX];
     unsigned again, moves;

@@ -184,6 +184,10 @@ static bool plain_admit(const struct arrival *self, struct broker_subscription *
 // Whether the sender says that its subscription and this one are one.
 static bool is_same(const struct arrival *self, const struct broker_subscription *subscription) {
     const uint64_t kinship = self->head.subscription.kinship;
+    // A copy that has not heard of the conflict yet still says so in reports that cross a switch.
+    if (self->has_items && positions_lead(subscription->topic) &&
+        replication_is_apart(subscription) && replication_late_epoch(subscription))
+        return false;
     return kinship == REPORT_IS_COMMON ||
            (kinship == REPORT_IS_OF_ACTIVE &&
             (replication_group_load(subscription).flags & REPLICATION_GROUP_IS_OF_ACTIVE));
@@ -240,7 +244,8 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
         replication_note_conflict(subscription);
         return false;
     }
-    if (self->deleted_ms || is_common || !replication_is_group(subscription))
+    if (self->deleted_ms || is_common || !replication_is_group(subscription) ||
+        (replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COMMON))
         replication_group_flag(subscription, REPLICATION_GROUP_IS_SEPARATE, false);
     if (!replication_is_group(subscription)) {
         if (traveller_find(subscription)) traveller_find(subscription)->is_in_conflict = false;

@@ -2,6 +2,7 @@
 
 #include "broker/own_names.h"
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/share_names.h"
@@ -21,7 +22,8 @@ static bool has_kinship(const struct broker_subscription *subscription) {
 
 int64_t replication_kinship_of(const struct broker_subscription *subscription) {
     if (!has_kinship(subscription)) return -1;
-    const int64_t flags = replication_group_load(subscription).flags;
+    int64_t flags = replication_group_load(subscription).flags;
+    if (replication_is_apart(subscription)) flags &= ~REPLICATION_GROUP_IS_COMMON;
     const int64_t kinship = (replication_is_group(subscription) ? TRAVELS : 0) |
                             (flags & REPLICATION_GROUP_IS_COMMON ? IS_COMMON : 0) |
                             (flags & REPLICATION_GROUP_IS_OF_ACTIVE ? IS_OF_ACTIVE : 0);

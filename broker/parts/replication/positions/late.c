@@ -1,6 +1,7 @@
 #include "broker/parts/replication/positions/late.h"
 
 #include "broker/parts/replication/positions/group_state.h"
+#include "broker/share_names.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/standby_record.h"
@@ -28,6 +29,12 @@ uint64_t replication_late_epoch(const struct broker_subscription *subscription) 
     return epoch_load(subscription, LATE);
 }
 
+bool replication_is_apart(const struct broker_subscription *subscription) {
+    return replication_is_group(subscription) && !subscription->is_mirror &&
+           !broker_label_is_of_leases(rt_bytes_of(subscription->name)) &&
+           (replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE);
+}
+
 // The standby of a restored cluster can have later copies from the same epoch. The feed of a queue
 // begins in each cluster by itself (../feed_starts.h).
 void replication_late_note(struct broker_subscription *subscription) {
@@ -36,15 +43,16 @@ void replication_late_note(struct broker_subscription *subscription) {
         topic->settings.standby ? broker_topic_standby(subscription->topic) : NULL;
     if (!record || broker_subscription_feeds_queue(subscription) ||
         (replication_group_load(subscription).flags & SHARED_FLAGS) ||
-        broker_subscription_acks(subscription)->done <=
-            broker_ledger_list_first(managed_ledger_spans(topic->log)))
+        (!replication_is_apart(subscription) &&
+         broker_subscription_acks(subscription)->done <=
+             broker_ledger_list_first(managed_ledger_spans(topic->log))))
         return;
     const bool is_restored = topic->settings.standby == BROKER_STANDBY_ASKS && record->is_restored;
     epoch_store(subscription, LATE, record->epoch + is_restored);
 }
 
 void replication_late_forget(struct broker_subscription *subscription) {
-    epoch_store(subscription, LATE, 0);
+    if (!replication_is_apart(subscription)) epoch_store(subscription, LATE, 0);
 }
 
 void replication_follower_note(struct broker_subscription *subscription) {
@@ -69,7 +77,9 @@ bool replication_precedes(const struct broker_subscription *subscription,
         late_epoch ? broker_topic_standby(subscription->topic) : NULL;
     if (!record || !record->epoch) return false;
     const struct replication_group group = replication_group_load(subscription);
-    if (group.epoch >= epoch_min && head->subscription.epoch > (uint64_t)group.epoch) return false;
+    if (group.epoch >= epoch_min && head->subscription.epoch > (uint64_t)group.epoch &&
+        !replication_is_apart(subscription))
+        return false;
     int64_t twin_epoch;
     if (managed_cursor_number(subscription->cursor, TWIN_LATE, &twin_epoch))
         return (uint64_t)twin_epoch != late_epoch;

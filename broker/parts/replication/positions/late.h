@@ -5,6 +5,9 @@
 // an old epoch, so a subscription keeps to the late epoch of the report that made or last reached
 // it.
 //
+// One that begins to travel in a conflict is late wherever it stands, and also after a reset. Its
+// namesake may be the copy of a subscription that this cluster has lost, and would follow it.
+//
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LATE_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LATE_H
@@ -14,6 +17,8 @@
 
 // Returns the epoch of the namespace in which it began to travel, or 0 if it is not late.
 uint64_t replication_late_epoch(const struct broker_subscription *subscription);
+// Whether it travels only because of standby mode, and the other cluster's namesake is another one.
+bool replication_is_apart(const struct broker_subscription *subscription);
 // It begins to travel. To be called before the cursor is stored with that mark.
 void replication_late_note(struct broker_subscription *subscription);
 void replication_late_forget(struct broker_subscription *subscription);  // it was reset

@@ -61,7 +61,8 @@ struct report_item reporter_head(const struct broker_subscription *subscription)
     item.subscription.late_epoch = replication_late_epoch(subscription);
     if (group.flags & REPLICATION_GROUP_IS_OF_ACTIVE)
         item.subscription.kinship = REPORT_IS_OF_ACTIVE;
-    if (group.flags & REPLICATION_GROUP_IS_COMMON) item.subscription.kinship = REPORT_IS_COMMON;
+    if ((group.flags & REPLICATION_GROUP_IS_COMMON) && !replication_is_apart(subscription))
+        item.subscription.kinship = REPORT_IS_COMMON;
     return item;
 }
 

@@ -46,8 +46,8 @@ static void travel_begin(struct broker_subscription *subscription) {
     static const int64_t yes = 1;
     const struct positions_common *common = positions_common_of(subscription->topic->topics);
     size_t property_count = 0;
-    replication_late_note(subscription);
     managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
+    replication_late_note(subscription);
     replication_cursor_flush(subscription->cursor);
     (void)managed_cursor_properties(subscription->cursor, &property_count);
     if (property_count && common && common->note) common->note(common->note_context, subscription);
