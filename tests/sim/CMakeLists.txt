@@ -245,7 +245,7 @@ gem_sim_test(registry
 
 # Managing topics through broker/service, on two brokers with two loops each.
 gem_sim_test(manage
-    SOURCES service/cluster.c service/managing.c service/test_manage.c service/test_manage_rights.c service/test_rules.c service/tokens.c
+    SOURCES service/cluster.c service/managing.c service/test_manage.c service/test_manage_faults.c service/test_manage_rights.c service/test_rules.c service/tokens.c
         ledger/founder.c ledger/nodes.c ledger/stack.c
     DEPENDS gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
         gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)

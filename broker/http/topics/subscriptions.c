@@ -126,11 +126,12 @@ static const struct proto_ml_property *pairs_of(struct admin_call *call, const j
 static void properties_set(struct topic_call *self, struct broker_subscription *subscription) {
     struct managed_cursor *cursor = subscription->cursor;
     struct admin_call *call = &self->call;
-    size_t count;
+    size_t count, former = 0;
+    managed_cursor_properties(cursor, &former);
     const struct proto_ml_property *pairs =
         pairs_of(call, json_object_get(call->body, "properties"), cursor, &count);
-    if (count) managed_cursor_set_properties(cursor, pairs, count);
-    if (count) broker_topic_properties_changed(subscription->topic);
+    if (count || former) managed_cursor_set_properties(cursor, pairs, count);
+    if (count || former) broker_topic_properties_changed(subscription->topic);
     if (admin_query_is_true(call, "replicated", false)) broker_subscription_replicate(subscription);
 }
 
@@ -160,6 +161,11 @@ static void each_make(struct topic_call *self) {
     struct broker_refusal refusal;
     struct broker_subscription *found = broker_topic_subscription(self->topic, name);
     if (found && found->cursor && admin_query_is_true(&self->call, "newPartition", false)) {
+        // Unlike a call that sets the properties, this counts as no change by a user.
+        if (admin_is_superuser(&self->call) && !broker_label_is_own(name)) {
+            properties_set(self, found);
+            own_of(self)->has_made = true;
+        }
         replication_kinship_copy(found, kinship_of(&self->call));
         return topic_cursor_store(self, found, topic_next);
     }

@@ -161,6 +161,12 @@ static void configs_compare(struct replication_remote_topic *self) {
 static void partitions_compare(struct replication_remote_topic *self) {
     uint32_t count = broker_partitions_read(rt_buf_bytes(&self->request.answer)).count;
     bool are_alike = (count > 0) == (self->partitions > 0);
+    // A growth is preparing the partition. Its counterpart may exist, but lack the subscriptions.
+    const int64_t partition = self->topic->name.partition;
+    if (self->partitions && partition >= self->partitions && partition >= count)
+        return end(self,
+                   "the partition is being added; if that has failed, repeat 'topics "
+                   "update-partitioned-topic'");
     if (are_alike && count >= self->partitions) return configs_check(self);
     if (are_alike && self->creates) return ask(self, TOPIC_GROWING);
     snprintf(self->why, sizeof(self->why), "the topic has %u partitions there and %u here; %s",

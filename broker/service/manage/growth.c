@@ -2,6 +2,10 @@
 // with their properties, from their first message on, so that consumers miss no message that is
 // published before they know the new partitions. job->scratch lists these subscriptions as
 // {"name", "properties", "replicated", "kinship"}.
+//
+// The new partitions are prepared before their number is stored: they get their logs and
+// subscriptions. So no client knows them after a failure, and the replicators of other clusters
+// repeat the request. A second walk copies what has changed meanwhile, and visits the older ones.
 #include "broker/topic/properties.h"
 #include <string.h>
 
@@ -18,6 +22,8 @@ struct growth {
     struct new_topics_job topics;
     uint32_t first_new;  // partition; 0: the request repeats an earlier one, which may have failed
     size_t subscribed;   // how many of the subscriptions exist on the current partition
+    bool is_preparing;
+    struct rt_bytes prepared;  // job->scratch as a text, as the new partitions have got it
     struct broker_wait wait;
     struct managed_op storing;
 };
@@ -28,6 +34,16 @@ static struct growth *growth_of(struct manage_job *job) {
 
 // If the first partition has no subscriptions, the others are skipped.
 static void first_partition_done(struct manage_job *job) {
+    struct growth *growth = growth_of(job);
+    struct rt_buf text = {0};
+    broker_json_print(job->scratch, &text);
+    if (growth->is_preparing) {
+        growth->prepared = rt_arena_copy(job->arena, rt_buf_bytes(&text));
+        job->at = growth->first_new - 1;
+    } else if (rt_bytes_equal(growth->prepared, rt_buf_bytes(&text))) {
+        job->partitions = growth->first_new;
+    }
+    rt_buf_fini(&text);
     if (!json_array_size(job->scratch)) job->at = job->partitions;
     topic_walk_next(job);
 }
@@ -58,12 +74,11 @@ static int64_t kinship_of(const json_t *item) {
     return kinship ? json_integer_value(kinship) : -1;
 }
 
-// Clients see the new number of partitions first, so a consumer may have created the subscription
-// on a new partition, without its filter and other properties.
+// A consumer may have created the subscription on a new partition without its filter and other
+// properties, or a failed growth with former ones.
 static bool needs_properties(struct manage_job *job, const json_t *item) {
     const char *name = json_string_value(json_object_get(item, "name"));
-    return is_on_new_partition(job) && !broker_label_is_own(rt_bytes_of(name)) &&
-           json_object_size(json_object_get(item, "properties"));
+    return is_on_new_partition(job) && !broker_label_is_own(rt_bytes_of(name));
 }
 
 // A PARTITION OF THIS BROKER
@@ -91,12 +106,13 @@ static void properties_copy(struct manage_job *job, json_t *properties,
         rt_arena_zero(job->arena, json_object_size(properties) + 1, sizeof(*pairs));
     const char *key;
     json_t *value;
-    size_t count = 0;
+    size_t count = 0, former = 0;
+    managed_cursor_properties(cursor, &former);
     json_object_foreach(properties, key, value) {
         pairs[count++] = (struct proto_ml_property){
             rt_bytes_of(key), RT_BYTES(json_string_value(value), json_string_length(value))};
     }
-    if (count) managed_cursor_set_properties(cursor, pairs, count);
+    if (count || former) managed_cursor_set_properties(cursor, pairs, count);
 }
 
 static void on_cursor_stored(struct managed_op *op, rt_err err) {
@@ -118,13 +134,6 @@ static void settings_copy(struct manage_job *job, struct broker_subscription *su
     managed_cursor_flush(subscription->cursor, &growth->storing, on_cursor_stored);
 }
 
-static bool lacks_properties(const struct broker_subscription *subscription) {
-    size_t count = 0;
-    if (!subscription->cursor) return false;
-    managed_cursor_properties(subscription->cursor, &count);
-    return count == 0;
-}
-
 static void on_subscribed(struct broker_wait *wait, rt_err err) {
     struct growth *growth = rt_container_of(wait, struct growth, wait);
     struct manage_job *job = &growth->topics.job;
@@ -140,8 +149,7 @@ static void local_subscribe_next(struct manage_job *job) {
     for (const json_t *item; (item = subscription_next(job));) {
         struct rt_bytes name = rt_bytes_of(json_string_value(json_object_get(item, "name")));
         struct broker_subscription *found = broker_topic_subscription(job->topic, name);
-        if (found && needs_properties(job, item) && lacks_properties(found))
-            return settings_copy(job, found);
+        if (found && needs_properties(job, item)) return settings_copy(job, found);
         if (found && found->cursor && is_on_new_partition(job) && kinship_of(item) >= 0) {
             replication_kinship_copy(found, kinship_of(item));
             return managed_cursor_flush(found->cursor, &growth->storing, on_cursor_stored);
@@ -213,7 +221,10 @@ static void on_remote_subscribed(struct manage_job *job) {
                    memmem(peer->body.data, peer->body.size, exists, strlen(exists));
     if (!broker_peer_is_ok(peer) && !existed) return manage_owner_refuse(job);
     const json_t *item = json_array_get(job->scratch, growth_of(job)->subscribed - 1);
-    if (existed && needs_properties(job, item)) return remote_properties_copy(job, item);
+    // Apache's brokers and earlier releases ignore newPartition.
+    if (existed && needs_properties(job, item) &&
+        json_object_size(json_object_get(item, "properties")))
+        return remote_properties_copy(job, item);
     remote_subscribe_next(job);
 }
 
@@ -223,8 +234,9 @@ static void remote_subscribe_next(struct manage_job *job) {
     const char *name = json_string_value(json_object_get(item, "name"));
     const char *query = json_is_true(json_object_get(item, "replicated")) ? "?replicated=true" : "";
     if (kinship_of(item) >= 0)
-        query = rt_arena_print(job->arena, "?kinship=%lld%s", (long long)kinship_of(item),
-                               is_on_new_partition(job) ? "&newPartition=true" : "");
+        query = rt_arena_print(job->arena, "?kinship=%lld", (long long)kinship_of(item));
+    if (is_on_new_partition(job))
+        query = rt_arena_print(job->arena, "%s%cnewPartition=true", query, *query ? '&' : '?');
     json_t *body = json_pack("{s:i, s:i, s:O*}", "ledgerId", -1, "entryId", -1, "properties",
                              json_object_get(item, "properties"));
     const struct manage_peer_call call = {
@@ -245,24 +257,51 @@ static void remote_partition_visit(struct manage_job *job) {
     manage_owner_ask(job, &stats, on_remote_stats);
 }
 
-// THE RECORD, then the logs, the subscriptions and the other clusters
+// THE PREPARATION, then the record, the second walk and the other clusters
 
-static void subscriptions_copy(struct manage_job *job) {
+static void count_write(struct manage_job *job);
+
+static void partitions_walk(struct manage_job *job, manage_fn *last) {
     const struct topic_walk_plan plan = {
-        .each = local_partition_visit,
-        .elsewhere = remote_partition_visit,
-        .last = new_topics_of(job)->shadow_source ? manage_finish : remote_partitions_grow};
+        .each = local_partition_visit, .elsewhere = remote_partition_visit, .last = last};
+    json_decref(job->scratch);
     job->scratch = json_array();
     topic_walk_start(job, &plan);
 }
 
+static void new_partitions_prepare(struct manage_job *job) {
+    partitions_walk(job, count_write);
+}
+
+// A first partition that cannot be loaded leaves no logs behind.
+static void on_first_partition(struct manage_job *job) {
+    if (!json_array_size(job->scratch)) return count_write(job);
+    job->partitions = (uint32_t)job->request->partitions;
+    new_topics_create_logs(job, new_partitions_prepare);
+}
+
+static void on_copied(struct manage_job *job) {
+    job->partitions = (uint32_t)job->request->partitions;
+    (new_topics_of(job)->shadow_source ? manage_finish : remote_partitions_grow)(job);
+}
+
+static void subscriptions_copy(struct manage_job *job) {
+    partitions_walk(job, on_copied);
+}
+
+// In front of the preparation the record is written as it is. That shows that its number is
+// current, and that it may be changed.
 static bool count_change(struct broker_steps *steps, json_t *record) {
     struct manage_job *job = manage_job_of(steps);
     json_int_t wanted = job->request->partitions;
     json_int_t stored = json_integer_value(json_object_get(record, "partitions"));
     if (!new_topics_may_add_to(job, broker_partitions_read(steps->record.data))) return false;
     new_topics_note_source(job, json_object_get(record, "properties"));
-    if (wanted > stored) growth_of(job)->first_new = (uint32_t)stored;
+    if (!growth_of(job)->is_preparing) {
+        growth_of(job)->first_new =
+            wanted > stored && job->name.is_persistent ? (uint32_t)stored : 0;
+        if (growth_of(job)->first_new) return true;
+    }
     if (wanted >= stored) {
         json_object_set_new(record, "partitions", json_integer(wanted));
         return true;
@@ -279,6 +318,12 @@ static void on_count_changed(struct broker_steps *steps, rt_err err) {
         return manage_refuse(job, BROKER_MANAGE_WRONG_KIND,
                              "Topic %s is not the partitioned topic.", job->full);
     if (err) return broker_steps_refuse_err(steps, err, NULL);
+    if (growth_of(job)->first_new && !growth_of(job)->is_preparing) {
+        growth_of(job)->is_preparing = true;
+        job->partitions = 1;
+        return partitions_walk(job, on_first_partition);
+    }
+    growth_of(job)->is_preparing = false;
     job->partitions = (uint32_t)job->request->partitions;
     new_topics_create_logs(job,
                            job->name.is_persistent ? subscriptions_copy : remote_partitions_grow);
@@ -289,13 +334,23 @@ static void count_write(struct manage_job *job) {
         broker_steps_update(&job->steps, count_change, false, on_count_changed);
 }
 
-// New partitions count towards the limit of topics in the namespace.
+// New partitions count towards the limits of topics. Those of a failed growth do so already.
+static void on_new_log(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    const uint32_t wanted = (uint32_t)job->request->partitions;
+    if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
+    if (err || !job->name.is_persistent || ++job->at == wanted)
+        return new_topics_check_limit(job, wanted - job->at, count_write);
+    if (manage_log_path(job, job->at)) broker_steps_read(steps, on_new_log);
+}
+
 static void on_record(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err) return on_count_changed(steps, err);
     uint32_t stored = broker_partitions_read(steps->record.data).count;
     if (job->request->partitions <= stored) return count_write(job);
-    new_topics_check_limit(job, (uint32_t)job->request->partitions - stored, count_write);
+    job->at = stored;
+    if (manage_log_path(job, job->at)) broker_steps_read(steps, on_new_log);
 }
 
 static void grow_run(struct manage_job *job) {

@@ -36,6 +36,32 @@ Test(sim_system, kinship_of_the_first_partition_holds_on_new_ones) {
     script_check(partitions_added_in_both_roles, 2, WITH(PARTITIONS) | WITH(TWO_BROKERS));
 }
 
+#define LIMIT "/admin/v2/namespaces/" SPACE "/maxSubscriptionsPerTopic"
+
+// The limit makes a growth fail at the first new partition of the other broker.
+static void growth_fails_in_both_regions(void) {
+    subscribe(EAST, "audit", "");
+    time_pass(SECONDS(3));
+    for (unsigned r = 0; r < 2; r++) rest_insist(r, "POST", "1", LIMIT);
+    time_pass(SECONDS(3));
+    for (unsigned r = 0; r < 2; r++) CHECK(rest(r, "POST", "8", ORDERS "/partitions") == 409);
+    time_pass(SECONDS(10));
+    for (unsigned r = 0; r < 2; r++) CHECK(!shows(r, ORDERS "/partitions", "\"partitions\":8"));
+    CHECK(shows(EAST, STATUS_PATH, "the partition is being added"));
+    for (unsigned r = 0; r < 2; r++) rest_insist(r, "DELETE", NULL, LIMIT);
+    time_pass(SECONDS(3));
+    CHECK(rest(EAST, "POST", "8", ORDERS "/partitions?updateLocalTopicOnly=true") == 204);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(shows(WEST, ORDERS "/partitions", "\"partitions\":8"));
+    CHECK(shows(WEST, ORDERS "-partition-7/subscriptions", "billing"));
+    CHECK(!shows(WEST, STATUS_OF("audit"), "false"));
+    switch_to(WEST);
+}
+
+Test(sim_system, kinship_holds_when_replicators_finish_a_failed_growth) {
+    script_check(growth_fails_in_both_regions, 2, WITH(PARTITIONS) | WITH(TWO_BROKERS));
+}
+
 // East does not know of the promotion yet when it gets the partition.
 Test(sim_system, kinship_is_not_gained_on_a_partition_of_two_active_regions) {
     static char text[] =

@@ -1,0 +1,99 @@
+// Growths of a topic and deletions of a namespace, while one of two brokers fails.
+#include "tests/sim/service/managing.h"
+
+#define P "/admin/v2/persistent/public/default/p"
+#define GROWTH(...) REQUEST(GROW, .topic = "p", .request.partitions = PARTITIONS, __VA_ARGS__)
+enum { PARTITIONS = 8, SESSION_END_MS = 45000 };
+
+static const char *const flags[] = {"--loadBalancerSheddingEnabled=false",
+                                    "--forceDeleteNamespaceAllowed=true",
+                                    "--maxTopicsPerNamespace=8", NULL};
+
+static void start(void *managing) {
+    managing_start(managing);
+}
+
+static unsigned first_owner(void) {
+    char name[MANAGING_NAME_SIZE];
+    return managing_load(managing_partition(name, "p", 0));
+}
+
+// Both brokers keep the bundles of the deleted topic. Returns the owner of the only partition.
+static unsigned topic_open(void) {
+    cluster_open(7, flags);
+    EXPECT_OK(REQUEST(CREATE_PARTITIONED, .topic = "p", .request.partitions = PARTITIONS));
+    unsigned of_second = managing_load_partitions("p", PARTITIONS);
+    cr_assert(of_second > 0 && of_second < PARTITIONS, "one broker has all partitions");
+    EXPECT_OK(REQUEST(DELETE, .topic = "p"));
+    EXPECT_OK(REQUEST(CREATE_PARTITIONED, .topic = "p", .request.partitions = 1));
+    cr_assert_eq(cluster_admin(0, "PUT", P "/subscription/s", "{\"properties\":{\"a\":\"1\"}}"),
+                 204);
+    return first_owner();
+}
+
+// Checks the partitions that clients know, and returns their number.
+static unsigned expect_subscription(const char *subscription, size_t properties) {
+    char name[MANAGING_NAME_SIZE];
+    unsigned partitions = managing_run(REQUEST(DESCRIBE, .topic = "p"))->partitions;
+    for (unsigned i = 0; i < partitions; i++) {
+        unsigned owner = managing_load(managing_partition(name, "p", i));
+        const struct broker_subscription *found =
+            broker_topic_subscription(cluster_topic(owner, name), rt_bytes_of(subscription));
+        size_t count = 0;
+        cr_assert(found, "%s lacks %s", name, subscription);
+        managed_cursor_properties(found->cursor, &count);
+        cr_assert_eq(count, properties, "%s has %zu properties", name, count);
+    }
+    return partitions;
+}
+
+// The growth stands still at the first partition of the other broker.
+static void growth_stall(struct managing *growth) {
+    rt_sim_pause(cluster.brokers[1 - growth->broker].sim_node);
+    cluster_run(cluster_service(growth->broker, 0)->loop, start, growth);
+    cluster_pass_ms(1000);
+    cr_assert(!growth->is_done);
+}
+
+Test(manage, a_growth_that_cannot_read_the_subscriptions_changes_nothing) {
+    const unsigned owner = topic_open();
+    cr_assert_eq(cluster_admin(owner, "POST", "/topics/persistent/public/default/p",
+                               "{\"messages\":[{\"payload\":\"m\"}]}"),
+                 200);
+    cluster_kill(owner);
+    for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_pause(cluster.world.bookies[i].sim_node);
+    cluster_pass_ms(SESSION_END_MS);
+    EXPECT_ERROR(UNAVAILABLE, GROWTH(.broker = 1 - owner));
+    cr_assert_eq(managing_run(REQUEST(DESCRIBE, .broker = 1 - owner, .topic = "p"))->partitions, 1);
+    EXPECT_TEXT("persistent://public/default/p-partition-0 ", REQUEST(LIST, .broker = 1 - owner));
+    for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_resume(cluster.world.bookies[i].sim_node);
+    cluster_close();
+}
+
+// The repetition fills the namespace's limit of topics, and meets outdated properties.
+Test(manage, a_growth_whose_broker_is_killed_shows_no_partition_without_subscriptions) {
+    struct managing growth = *GROWTH(.broker = topic_open());
+    growth_stall(&growth);
+    cluster_kill(growth.broker);
+    rt_sim_resume(cluster.brokers[1 - growth.broker].sim_node);
+    cluster_pass_ms(SESSION_END_MS);
+    cluster_start(growth.broker);
+    cr_assert_eq(expect_subscription("s", 1), 1);
+    cr_assert_eq(cluster_admin(0, "PUT", P "/subscription/s/properties", "{}"), 204);
+    EXPECT_OK(GROWTH(.broker = growth.broker));
+    cr_assert_eq(expect_subscription("s", 0), PARTITIONS);
+    cluster_close();
+}
+
+Test(manage, a_subscription_that_is_made_during_a_growth_gets_the_new_partitions) {
+    struct managing growth = *GROWTH(.broker = topic_open());
+    growth_stall(&growth);
+    cr_assert_eq(cluster_admin(growth.broker, "PUT", P "-partition-0/subscription/late", NULL),
+                 204);
+    rt_sim_resume(cluster.brokers[1 - growth.broker].sim_node);
+    cluster_await(&growth.is_done);
+    cr_assert_eq(growth.error, BROKER_MANAGE_OK, "%s", growth.why);
+    cr_assert_eq(expect_subscription("s", 1), PARTITIONS);
+    cr_assert_eq(expect_subscription("late", 0), PARTITIONS);
+    cluster_close();
+}
