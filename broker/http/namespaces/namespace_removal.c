@@ -9,7 +9,7 @@
 #include "broker/machine_names.h"
 #include "broker/service/manage/table_edits.h"
 
-enum { TRIES_MAX = 10 };
+enum { TRIES_MAX = 10, PAUSE_MS = 20 };  // pauses grow with the square, to 5.7 s in all
 
 enum children {
     END_DELETION,         // end the deletion; if the call deletes topics, these are deleted again
@@ -18,6 +18,7 @@ enum children {
     FOLDER,               // are deleted many at a time, since there may be a million
     SCHEMAS,              // are schemas, whose ledgers are deleted first
     NOTED,                // as END_DELETION, but the time of the deletion is stored first
+    OWNERS,               // as END_DELETION, but their brokers get time to close the bundles
     KEPT,                 // belong to other namespaces of the same cluster, so the record is kept
 };
 static const struct record {
@@ -39,7 +40,7 @@ static const struct record {
     {"/schemas", "", SCHEMAS},
     {"/loadbalance/bundle-data", "", DELETED},
     {"/admin/local-policies", "", END_DELETION},
-    {"/namespace", "", END_DELETION},
+    {"/namespace", "", OWNERS},
     {"/admin/listener-documents", "", DELETED},
     {BROKER_STANDBY_PATH, "", DELETED},
     {BROKER_FOLDERS_PATH, "", FOLDER},
@@ -98,11 +99,34 @@ static bool may_have_children(const struct namespace_call *self) {
     return children == KEPT || (children == SCHEMAS && has_cluster(self));
 }
 
+static void removal_repeat(struct namespace_call *self) {
+    (self->is_forced ? topics_delete : topics_list)(self);
+}
+
+struct removal_pause {
+    struct rt_timer timer;
+    struct namespace_call *call;
+};
+
+static void pause_fire(struct rt_timer *timer) {
+    removal_repeat(rt_container_of(timer, struct removal_pause, timer)->call);
+}
+
+static void owners_await(struct namespace_call *self) {
+    struct removal_pause *wait = rt_arena_zero(self->topic.call.arena, 1, sizeof(*wait));
+    wait->call = self;
+    rt_timer_init(&wait->timer, self->topic.call.steps.service->loop, pause_fire, "admin.removal");
+    rt_timer_after(&wait->timer, PAUSE_MS * RT_NS_PER_MS * self->tries * self->tries);
+}
+
 static void record_deleted(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err == RT_EBUSY && may_have_children(self)) err = RT_OK;
     if (err == RT_EBUSY && ++self->tries < TRIES_MAX)
-        return self->is_forced ? topics_delete(self) : topics_list(self);
+        return records[self->at].children == OWNERS ? owners_await(self) : removal_repeat(self);
+    if (err == RT_EBUSY && self->is_forced && records[self->at].children == OWNERS)
+        return admin_refuse(call, 503, "A broker still owns a bundle of %s/%s. Repeat the deletion",
+                            self->tenant, self->space);
     if (err == RT_EBUSY) return removal_end(self);
     if (err && err != RT_ENOTFOUND) return self->removed(call, err);
     self->at++;
@@ -234,7 +258,7 @@ static void records_delete(struct namespace_call *self) {
         return self->removed(&self->topic.call, RT_OK);
     if (children == SCHEMAS && has_cluster(self)) return schemas_of_topics(self);
     if (children == NOTED) return end_note(self);
-    if (children == END_DELETION || children == KEPT ||
+    if (children == END_DELETION || children == OWNERS || children == KEPT ||
         (children == DELETED_WITH_TOPICS && !self->deletes_topics))
         return record_delete(self);
     if (record_path(self)) admin_list(&self->topic.call, on_children);

@@ -97,3 +97,34 @@ Test(manage, a_subscription_that_is_made_during_a_growth_gets_the_new_partitions
     cr_assert_eq(expect_subscription("late", 0), PARTITIONS);
     cluster_close();
 }
+
+// NAMESPACES
+
+static void slow_owner_open(void) {
+    topic_open();
+    EXPECT_OK(REQUEST(DELETE, .topic = "p"));
+    rt_sim_pause(cluster.brokers[1].sim_node);
+}
+
+Test(manage, the_deletion_of_a_namespace_waits_for_a_slow_owner_of_its_bundles) {
+    for (int is_forced = 0; is_forced < 2; is_forced++) {
+        struct managing deletion = *REQUEST(DELETE_NAMESPACE, .request.is_forced = is_forced);
+        slow_owner_open();
+        cluster_run(cluster_service(0, 0)->loop, start, &deletion);
+        cluster_pass_ms(3000);
+        rt_sim_resume(cluster.brokers[1].sim_node);
+        cluster_await(&deletion.is_done);
+        cr_assert_eq(deletion.error, BROKER_MANAGE_OK, "%s", deletion.why);
+        cluster_close();
+    }
+}
+
+Test(manage, a_forced_deletion_of_a_namespace_that_gives_up_can_be_repeated) {
+    static const char path[] = "/admin/v2/namespaces/public/default?force=true";
+    slow_owner_open();
+    int status = cluster_admin(0, "DELETE", path, NULL);
+    cr_assert_eq(status, 503, "%d", status);
+    rt_sim_resume(cluster.brokers[1].sim_node);
+    cr_assert_eq(cluster_admin(0, "DELETE", path, NULL), 204);
+    cluster_close();
+}
