@@ -1,5 +1,6 @@
 #include "tests/sim/system/amqp/rules.h"
 
+#include "broker/listeners/amqp/link/links.h"
 #include "proto/amqp/tables.h"
 
 enum {
@@ -326,6 +327,13 @@ static void single_consumer_check(const struct application *worker, const struct
     }
 }
 
+// A full queue lets publishes wait while it reads messages for a consumer with room. A nack for a
+// time-out leaves open whether the message is stored.
+static bool has_timed_out_behind_store(const struct task *task) {
+    return task->publisher->flow->refuses && store_failed_read_end() > task->sent_ns &&
+           task->answered_ns >= task->sent_ns + MILLISECONDS(AMQP_LINK_PATIENCE_MS);
+}
+
 static void origin_check(const struct application *worker, const struct task *task,
                          enum stage stage) {
     task_check(task->publisher->flow == worker->flow && !task->is_unbound && !task->was_returned &&
@@ -333,7 +341,8 @@ static void origin_check(const struct application *worker, const struct task *ta
                "messages follow the bindings", task, stage);
     task_check(!task->was_rolled_back, "a rollback stores nothing", task, stage);
     task_check(!task->was_refused || task->may_be_half_refused || !is_faultless(task->sent_ns) ||
-                   has_lost_broker(task->publisher) || may_have_lost_queue(task->publisher),
+                   has_lost_broker(task->publisher) || may_have_lost_queue(task->publisher) ||
+                   has_timed_out_behind_store(task),
                "a refused message is not stored", task, stage);
 }
 

@@ -42,6 +42,7 @@ Test(sim_system, amqp_keeps_its_rules_where_features_meet, .timeout = 100000,
         105991,   // a lookup meets a half-open connection to the leader
         112292,   // a declare arrives while a queue counts entries above its length
         9000047,  // markers of replication lie behind offloaded messages that are not counted
+        9200944,  // publishes time out at a full queue whose consumer waits for the store
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
