@@ -15,6 +15,7 @@ static unsigned disturbance_count;
 static struct move {
     unsigned region;
     uint64_t at_ns;
+    bool is_of_system;  // of the namespace pulsar/system
 } moves[REGIONS * 8 * STEPS_MAX];
 static unsigned move_count;
 
@@ -81,16 +82,26 @@ void disturbance_read_log(const char *line) {
             const char *name = eviction + strlen(evicted);
             oracle_eviction(region, RT_BYTES(name, strcspn(name, " ")), last_evicted(name));
         } else if (move_count < COUNT_OF(moves)) {
-            moves[move_count++] = (struct move){region, now_ns()};
+            moves[move_count++] =
+                (struct move){region, now_ns(), strstr(line, " bundle=pulsar/system/") != NULL};
         }
     }
 }
 
-bool region_moved_bundle(unsigned region, uint64_t from_ns, uint64_t until_ns) {
+static bool has_move(unsigned region, uint64_t from_ns, uint64_t until_ns, bool only_of_system) {
     for (const struct move *m = moves; m < moves + move_count; m++) {
+        if (only_of_system && !m->is_of_system) continue;
         if (m->region == region && from_ns <= m->at_ns && m->at_ns <= until_ns) return true;
     }
     return false;
+}
+
+bool region_moved_bundle(unsigned region, uint64_t from_ns, uint64_t until_ns) {
+    return has_move(region, from_ns, until_ns, false);
+}
+
+bool region_moved_system_bundle(unsigned region, uint64_t from_ns, uint64_t until_ns) {
+    return has_move(region, from_ns, until_ns, true);
 }
 
 // A broker drops the acknowledgements of a consumer that it has closed

@@ -201,9 +201,15 @@ static const char *leftover_find(void) {
     return found;
 }
 
+// A dropped page is the intent to delete its ledgers.
+static bool has_intents(unsigned region) {
+    return tool_count_records(region, MANAGED_INTENTS_PATH) ||
+           (uses(OFFLOAD_BY_POLICY) && has_trait(SMALL_PAGES) && tool_count_dropped_pages(region));
+}
+
 // The credentials for the object store may be in the namespace's policy, and end with it.
 static void intents_await(unsigned region) {
-    for (uint64_t began_ns = now_ns(); tool_count_records(region, MANAGED_INTENTS_PATH);) {
+    for (uint64_t began_ns = now_ns(); has_intents(region);) {
         time_pass(SECONDS(1));
         if (recovery_is_overdue(OF_DELETIONS, began_ns))
             rule_overdue("no object is left", "%s has intents to delete some",

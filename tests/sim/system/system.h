@@ -146,6 +146,7 @@ uint64_t region_doubt_end(unsigned region);
 // No step causes the moves of the load manager, so the model learns of them from the brokers' logs.
 void disturbance_read_log(const char *line);
 bool region_moved_bundle(unsigned region, uint64_t from_ns, uint64_t until_ns);
+bool region_moved_system_bundle(unsigned region, uint64_t from_ns, uint64_t until_ns);
 void log_await(const char *text);  // a part of a line; it is borrowed
 bool log_has_awaited(void);        // whether a server has logged it since
 
@@ -231,6 +232,8 @@ bool tool_drain(unsigned region, const char *bookie);  // whether it is drained
 const char *tool_find_leftover(unsigned region);
 // Counts the records whose paths contain `text`, except those of ledgers and bundles.
 unsigned tool_count_records(unsigned region, const char *text);
+// Counts the pages that their topics have stopped naming.
+unsigned tool_count_dropped_pages(unsigned region);
 
 // rest.c
 

@@ -5,6 +5,7 @@
 #include "bookie/client/autorecovery/drain.h"
 #include "bookie/server/node/layout.h"
 #include "broker/storage/log/intent.h"
+#include "broker/storage/log/pages/walk.h"
 #include "tests/sim/system/system.h"
 
 enum { PATHS_MAX = 4096 };
@@ -28,6 +29,8 @@ static struct {
     struct rt_arena arena;
     const char *path, *paths[PATHS_MAX];
     unsigned path_count, record_count;
+    const struct rt_bytes *folders, *pages;
+    size_t folder_count, page_count;
 } process;
 
 static void tool_boot(struct rt_sim_program *program, struct rt_machine *machine) {
@@ -168,5 +171,67 @@ unsigned tool_count_records(unsigned region, const char *text) {
     tool.counted = text;
     tool_find_leftover(region);
     tool.counted = NULL;
+    return process.record_count;
+}
+
+// DROPPED PAGES
+
+static void folder_next(void);
+
+// A record that could not be read counts as one that has dropped its pages.
+static void on_topic(struct meta_record_op *op, rt_err err) {
+    struct broker_log_record record = {0};
+    if (!err) err = broker_record_decode(op->data, &process.arena, &record);
+    for (size_t i = 0; i < process.page_count; i++) {
+        enum broker_page_kind kind = BROKER_PAGE_ROWS;
+        uint64_t id = 0;
+        if (!broker_page_name_parse(process.pages[i], &kind, &id) || kind != BROKER_PAGE_ROWS)
+            continue;
+        process.record_count += err || (op->version > broker_page_id_version(id) &&
+                                        !broker_directory_names(&record.directory, id));
+    }
+    folder_next();
+}
+
+static size_t children_count(const struct meta_record_op *op, rt_err err) {
+    process.record_count += err && err != RT_ENOTFOUND;  // the caller has to ask again
+    return err ? 0 : op->name_count;
+}
+
+static void on_pages(struct meta_record_op *op, rt_err err) {
+    struct rt_buf name = {0};
+    process.pages = op->names;
+    process.page_count = children_count(op, err);
+    broker_pages_folder_parse(process.folders[process.folder_count], &name);
+    const char *path = broker_record_path(rt_buf_bytes(&name), &process.arena);
+    rt_buf_fini(&name);
+    meta_record_read(process.access.records, op, rt_bytes_of(path), &process.arena, NULL, on_topic);
+}
+
+static void folder_next(void) {
+    tool.is_done = process.folder_count == 0;
+    if (tool.is_done) return;
+    const struct rt_bytes folder = process.folders[--process.folder_count];
+    const char *path =
+        rt_arena_print(&process.arena, BROKER_PAGES_ROOT "/%.*s", (int)folder.size, folder.data);
+    meta_record_list(process.access.records, &process.op, rt_bytes_of(path), &process.arena, NULL,
+                     on_pages);
+}
+
+static void on_folders(struct meta_record_op *op, rt_err err) {
+    process.folders = op->names;
+    process.folder_count = children_count(op, err);
+    folder_next();
+}
+
+static void folders_list(struct rt_machine *machine) {
+    (void)machine;
+    meta_record_list(process.access.records, &process.op, RT_BYTES_LITERAL(BROKER_PAGES_ROOT),
+                     &process.arena, NULL, on_folders);
+}
+
+unsigned tool_count_dropped_pages(unsigned region) {
+    tool_run(region, folders_list, "the walk through the pages");
+    trace("%s has %u dropped pages", region_names[region], process.record_count);
     return process.record_count;
 }

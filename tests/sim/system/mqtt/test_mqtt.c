@@ -31,6 +31,7 @@ Test(sim_system, mqtt_keeps_its_rules_where_features_meet, .timeout = 100000,
         8036,     // a new owner publishes before its feed has found the end of the partition
         14778,    // SUBSCRIBE comes before the watch has reported a new partition
         1020370,  // a former owner's report would create a hold that has ended
+        9200987,  // the load manager moves a shard while QoS 0 waits behind a full window
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
