@@ -439,10 +439,24 @@ static void space_prepare_apart(unsigned region) {
     rest_insist(region, "POST", body, "/admin/v2/clusters/%s", region_names[other]);
 }
 
+// The oracle takes these subscriptions for the region's own. A copy that the active region has sent
+// would follow the acknowledgements there.
+static void subscription_copies_delete(unsigned region, unsigned topic) {
+    static const enum audience own[] = {ORDERED, SHARED, TABLE, LEASING};
+    for (const enum audience *a = own; a < own + COUNT_OF(own); a++) {
+        if (!audience_exists((struct audience_place){region, topic, *a})) continue;
+        for (unsigned p = 0; p < partition_count(topic); p++)
+            rest_insist(region, "DELETE", NULL, TOPIC_PATH "/subscription/%s",
+                        partition_name(topic, p), audience_rows[*a].name);
+    }
+}
+
 static void space_prepare_in_reach(unsigned region) {
     regions_separate(false);
     space_prepare(region);
     regions_separate(true);
+    time_pass(MILLISECONDS(ACK_TRAVEL_MS));  // until the reports that have arrived are applied
+    for (unsigned t = 0; t < TOPICS; t++) subscription_copies_delete(region, t);
 }
 
 void region_reinstall(unsigned region, bool asks) {

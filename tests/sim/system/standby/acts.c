@@ -456,6 +456,19 @@ void standby_settle(void) {
     standby_letters_read();
 }
 
+// Some half messages stay open, so the mode ends only by force. The standby would then deliver the
+// committed ones again of whose delivery it has not learned (docs/failover.md).
+static void half_deliveries_lack_find(struct lack *lack) {
+    for (unsigned t = 0; t < TOPICS && uses(HALVES); t++) {
+        const int status =
+            rest(!standby_active(), "GET", NULL,
+                 "/admin/v2/persistent/" SPACE "/__half.shop.%s/halves", topic_names[t]);
+        if (status != 404 && (status != 200 || number_of("committed")))
+            lack_note(lack, "a standby learns of delivered half messages", "%s: %d %.200s",
+                      topic_names[t], status, rest_text());
+    }
+}
+
 static void mode_lack_find(struct lack *lack) {
     rest(standby_active(), "POST", NULL, STANDBY_PATH "/disable?force=true");
     rest_insist(!standby_active(), "GET", NULL, STANDBY_PATH);
@@ -467,5 +480,6 @@ void standby_end(void) {
     jobs_check_standby();
     standby_note_end();
     regions_separate(false);
+    lack_await(half_deliveries_lack_find);
     lack_await(mode_lack_find);
 }

@@ -71,7 +71,12 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         [STANDBY_OFFSET] = "offsets that were seen in both regions"};
     unsigned long long reached[STANDBY_REACHED_KINDS] = {0}, failures = 0;
     unsigned switched = 0, promoted = 0, backed_up = 0, restored = 0;
-    struct test_seeds seeds = test_seeds_begin(SEEDS, NULL, 0);
+    static const uint64_t known[] = {
+        9200212,  // the regions are separated between a half message's copy and its record `moved`
+        9200699,  // subscriptions reach a new standby before it has made its own
+        9200738,  // the same in only one partition
+    };
+    struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
         struct plan plan;
         plan_get(&plan, seed);
