@@ -214,11 +214,18 @@ static void remote_properties_copy(struct manage_job *job, const json_t *item) {
     manage_owner_ask(job, &call, on_remote_properties);
 }
 
+static bool answer_has(const struct broker_peer_request *peer, const char *text) {
+    return peer->body.size && memmem(peer->body.data, peer->body.size, text, strlen(text));
+}
+
 static void on_remote_subscribed(struct manage_job *job) {
-    static const char exists[] = "already exists";
     const struct broker_peer_request *peer = &job->peer;
-    bool existed = peer->status == 409 && peer->body.size &&
-                   memmem(peer->body.data, peer->body.size, exists, strlen(exists));
+    // Apache's brokers load no partition beyond the stored number, so the second walk visits all.
+    if (growth_of(job)->is_preparing && answer_has(peer, "Illegal topic partition name")) {
+        growth_of(job)->prepared.size = 0;
+        return topic_walk_next(job);
+    }
+    bool existed = peer->status == 409 && answer_has(peer, "already exists");
     if (!broker_peer_is_ok(peer) && !existed) return manage_owner_refuse(job);
     const json_t *item = json_array_get(job->scratch, growth_of(job)->subscribed - 1);
     // Apache's brokers and earlier releases ignore newPartition.

@@ -36,6 +36,19 @@ class TwoKinds(TwoBrokers):
 
 
 class Kinds(TwoKinds, unittest.TestCase):
+    def check_growth(self, name):
+        """Apache's broker loads no partition beyond the stored number."""
+        ours, theirs = (broker.address for broker in self.brokers)
+        topic = f"persistent/public/default/{name}"
+        ours.ask("PUT", f"{topic}/partitions", 1)
+        ours.ask("PUT", f"{topic}/subscription/s", {"ledgerId": -1, "entryId": -1, "properties": {"a": "1"}})
+        ours.ask("POST", f"{topic}/partitions", 16)
+        self.assertEqual(ours.ask("GET", f"{topic}/partitions")["partitions"], 16)
+        added = [ours.ask("GET", f"{topic}-partition-{index}/stats") for index in range(1, 16)]
+        self.assertIn(f"127.0.0.1:{theirs.http_port}", [stats["ownerBroker"] for stats in added])
+        for stats in added:
+            self.assertEqual(stats["subscriptions"]["s"]["subscriptionProperties"], {"a": "1"})
+
     def test_both_brokers_agree_on_owners_and_take_over_from_each_other(self):
         self.work.send(10)
         self.work.check()
@@ -44,6 +57,7 @@ class Kinds(TwoKinds, unittest.TestCase):
         self.assertEqual(self.owners(1), owners)
         leaders = [broker.address.ask("GET", "brokers/leaderBroker") for broker in self.brokers]
         self.assertEqual(leaders[0], leaders[1])
+        self.check_growth("grown")
         for end in (0, 1):  # our broker is killed first, then Apache's
             self.brokers[end].end(signal.SIGKILL)
             self.work.send(10)
