@@ -22,6 +22,7 @@ struct growth {
     struct new_topics_job topics;
     uint32_t first_new;  // partition; 0: the request repeats an earlier one, which may have failed
     size_t subscribed;   // how many of the subscriptions exist on the current partition
+    bool is_adding;      // it has found fewer partitions; other jobs read this on the first loop
     bool is_preparing;
     struct rt_bytes prepared;  // job->scratch as a text, as the new partitions have got it
     struct broker_wait wait;
@@ -351,11 +352,29 @@ static void on_new_log(struct broker_steps *steps, rt_err err) {
     if (manage_log_path(job, job->at)) broker_steps_read(steps, on_new_log);
 }
 
+// In another cluster the replicator of each new partition asks until it sees the number. If all
+// these requests ran, the work would grow with the square of the partitions.
+static bool is_surplus(const struct manage_job *job) {
+    enum { GROWTHS_MAX = 4 };
+    unsigned count = 0;
+    if (!job->request->is_local) return false;
+    rt_list_each (node, &job->management->jobs) {
+        struct manage_job *other = rt_container_of(node, struct manage_job, link);
+        count += other->request->action == BROKER_MANAGE_GROW && growth_of(other)->is_adding &&
+                 rt_bytes_equal(other->name.full, job->name.full);
+    }
+    return count >= GROWTHS_MAX;
+}
+
 static void on_record(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err) return on_count_changed(steps, err);
     uint32_t stored = broker_partitions_read(steps->record.data).count;
     if (job->request->partitions <= stored) return count_write(job);
+    if (is_surplus(job))
+        return manage_refuse(job, BROKER_MANAGE_UNAVAILABLE,
+                             "Other calls are adding partitions to the topic. Try again later");
+    growth_of(job)->is_adding = true;
     job->at = stored;
     if (manage_log_path(job, job->at)) broker_steps_read(steps, on_new_log);
 }

@@ -98,6 +98,29 @@ Test(manage, a_subscription_that_is_made_during_a_growth_gets_the_new_partitions
     cluster_close();
 }
 
+// The replicator of each new partition asks for the growth until it sees the number.
+Test(manage, few_of_the_growths_that_replicators_ask_for_run_at_once) {
+    struct managing growths[PARTITIONS];
+    const unsigned owner = topic_open();
+    unsigned refused = 0;
+    rt_sim_pause(cluster.brokers[1 - owner].sim_node);
+    for (unsigned i = 0; i < PARTITIONS; i++) {
+        const bool is_by_user = i == PARTITIONS - 1;
+        growths[i] = *GROWTH(.broker = owner, .request.is_local = !is_by_user);
+        cluster_run(cluster_service(owner, 0)->loop, start, &growths[i]);
+        cluster_pass_ms(200);
+    }
+    rt_sim_resume(cluster.brokers[1 - owner].sim_node);
+    for (unsigned i = 0; i < PARTITIONS; i++) {
+        cluster_await(&growths[i].is_done);
+        refused += growths[i].error == BROKER_MANAGE_UNAVAILABLE;
+    }
+    cr_assert_eq(refused, 3, "%u were refused", refused);
+    cr_assert_eq(growths[PARTITIONS - 1].error, BROKER_MANAGE_OK);
+    cr_assert_eq(expect_subscription("s", 1), PARTITIONS);
+    cluster_close();
+}
+
 // NAMESPACES
 
 static void slow_owner_open(void) {
