@@ -65,8 +65,8 @@ struct manage_job {
     struct broker_peer_request peer;
     bool is_asking_peer;
 
+    struct rt_list link;            // in management->jobs, which belongs to the first loop
     struct broker_service *caller;  // private to job.c and manage.c from here
-    struct rt_list link;
     struct rt_task travel;
     manage_fn *arrived, *each_loop, *after_loops;
 };
