@@ -44,7 +44,7 @@ class Copies:
         ledgers: dict[int, set[str]] = {}
         running: set[str] = set()
         for line in self.process.stdout:
-            if line.startswith("{"):
+            if line.startswith("{") and line.endswith("\n"):  # the kill can cut the last line
                 item = json.loads(line)
                 if "ledgerId" in item:
                     ledgers[item["ledgerId"]] = {bookie for part in item["ensembles"].values() for bookie in part}

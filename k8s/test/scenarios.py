@@ -32,8 +32,8 @@ from release import (
     backlog,
     cluster,
     expect,
+    fetch,
     kubectl,
-    metric_of,
     resize,
     wait_for_pods,
     wait_for_rollout,
@@ -285,10 +285,11 @@ def delete_claims(bookie: int) -> None:
 
 
 def check_restored(bookie: int) -> None:
-    server = f"pulsar-bookie-{bookie}.pulsar-bookie:8000"
-    if metric_of(server, "geminga_bookie_in_doubt"):
+    # The metrics with these values are up to a second old.
+    [status] = json.loads(fetch(f"pulsar-bookie-{bookie}.pulsar-bookie:8000/api/v1/bookie/gc_details"))
+    if status["inDoubt"]:
         raise RuntimeError(f"bookie {bookie} counted as ready before it had its entries back")
-    if not metric_of(server, "geminga_bookie_fetched_entries"):
+    if not status["fetchedEntries"]:
         raise RuntimeError(f"bookie {bookie} did not lose anything")
 
 
