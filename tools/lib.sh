@@ -5,7 +5,7 @@
 packages_build=(gcc libc6-dev cmake ninja-build python3 uthash-dev
     libnng-dev librocksdb-dev liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev
     libssl-dev libcrypt-dev libjemalloc-dev libjansson-dev libcurl4-openssl-dev)
-packages_test=(libcriterion-dev openssl mold python3-venv curl nng-utils kcat mosquitto-clients amqp-tools)
+packages_test=(libcriterion-dev git openssl mold python3-venv curl nng-utils kcat mosquitto-clients amqp-tools)
 packages_interop=(default-jdk-headless maven libzookeeper-mt-dev g++ make haproxy libpaho-mqtt-dev)
 packages_interop+=(libjwt-dev)  # for wide/downgrade, which builds release 0.2
 # Node.js is often there from elsewhere, and then Debian's npm cannot be installed beside it.
