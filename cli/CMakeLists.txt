@@ -69,6 +69,7 @@ if(TARGET gem::jemalloc)
     target_link_options(geminga PRIVATE
         "LINKER:--push-state,--no-as-needed,${GEMINGA_JEMALLOC_LIBRARY},--pop-state")
 endif()
-if(TARGET checks)
+# ./test builds single targets, and gets the checks this way. ./run in a fresh clone does not wait for them.
+if(TARGET checks AND GEMINGA_TESTS STREQUAL "ON")
     add_dependencies(geminga checks)
 endif()
