@@ -3,11 +3,12 @@
 import tempfile
 import unittest
 
-from kazoo.exceptions import AuthFailedError, NoAuthError
+from kazoo.client import KazooClient
+from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl
 
 from tests.interop.support import kazoo_cases
-from tests.interop.support.servers import Ensemble
+from tests.interop.support.servers import Ensemble, wait_until
 
 JAAS = """Server {
     org.apache.zookeeper.server.auth.DigestLoginModule required
@@ -26,9 +27,13 @@ def setUpModule():
     kazoo_cases.Base.ensemble = ensemble
 
 
+def login_of(name, password):
+    return {"mechanism": "DIGEST-MD5", "username": name, "password": password}
+
+
 class SaslTest(kazoo_cases.Base, unittest.TestCase):
     def log_in(self, name, password):
-        return self.connect(sasl_options={"mechanism": "DIGEST-MD5", "username": name, "password": password})
+        return self.connect(sasl_options=login_of(name, password))
 
     def test_sasl_users_have_the_rights_of_their_acls(self):
         bob = self.log_in("bob", "secret of bob")
@@ -38,8 +43,14 @@ class SaslTest(kazoo_cases.Base, unittest.TestCase):
         self.assertEqual(self.log_in("root", "secret of root").get(self.at("a"))[0], b"1")
 
     def test_wrong_password_is_refused(self):
-        eve = self.log_in("bob", "guess")
-        self.assertRaises(AuthFailedError, eve.get, "/")
+        eve = KazooClient(self.ensemble.hosts, sasl_options=login_of("bob", "guess"))
+        self.addCleanup(eve.close)
+        self.addCleanup(eve.stop)
+        states = []
+        eve.add_listener(lambda _: states.append(eve.client_state))
+        eve.start_async()  # start() reports a time-out if the refusal comes before it returns
+        wait_until("the end of the session", lambda: len(states) > 1)
+        self.assertEqual(states, ["CONNECTED", "AUTH_FAILED"])
 
 
 if __name__ == "__main__":
