@@ -81,6 +81,8 @@ class OneBroker(unittest.TestCase):
             return repr(result.exception())
 
     def test_topics(self):
+        with CLIENTS["mqtt"](self.server, "many/space/b", OWNER) as device:
+            device.send(Message(b""))  # creates the topic mqtt
         self.server.ask("DELETE", "persistent/many/space/mqtt/partitions?force=true")  # The next publish needs it.
         count = self.view("many")["used"]["topics"]
         self.server.ask("POST", "tenants/many/limits", {"topics": count + 3})
