@@ -26,6 +26,10 @@ void client_chunk_assembly_clear(struct client_chunk_assembly *assembly) {
     assembly->has_dropped |= assembly->incomplete_count > 0;
     assembly->has_newest = false;
     assembly->incomplete_count = 0;
+    client_chunk_assembly_forget_complete(assembly);
+}
+
+void client_chunk_assembly_forget_complete(struct client_chunk_assembly *assembly) {
     while (!rt_list_is_empty(&assembly->complete))
         client_chunk_assembly_forget(
             rt_container_of(assembly->complete.next, struct client_chunked_message, link));

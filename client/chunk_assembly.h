@@ -30,6 +30,7 @@ struct client_chunk_assembly {
 
 void client_chunk_assembly_init(struct client_chunk_assembly *assembly);
 void client_chunk_assembly_clear(struct client_chunk_assembly *assembly);
+void client_chunk_assembly_forget_complete(struct client_chunk_assembly *assembly);
 // Adds a chunk. Returns the message if it is complete, else NULL; it stays in `complete` until
 // client_chunk_assembly_forget(). Sets is_spare if the producer has stored this chunk twice, so
 // that the second copy can be acknowledged. A redelivered chunk is not spare, since acknowledging

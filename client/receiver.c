@@ -15,18 +15,27 @@ static void current_close(struct client_receiver *receiver) {
 
 // TAKING
 
+// After a reconnection the broker starts with the entry that the reader has passed last.
+static bool is_chunk_repeated(const struct client_receiver *receiver, const struct client_id *id) {
+    return receiver->is_reader && receiver->assembly.has_newest &&
+           client_id_compare(id, &receiver->assembly.newest) == 0;
+}
+
 // Adds a chunk. Unless it completes a message, there is nothing to deliver.
 static rt_err chunk_take(struct client_receiver *receiver, struct client_id *id,
                          enum proto_pulsar_validation_error *fault) {
     struct client_unpacking *current = &receiver->current;
-    bool is_spare;
+    bool is_spare = false;
     const struct proto_pulsar_metadata *metadata = &current->metadata;
     // Of a message that is too large only the positions are kept, so that it can be acknowledged.
     bool is_too_large = current->plain_max && metadata->total_chunk_msg_size > 0 &&
                         (size_t)metadata->total_chunk_msg_size > current->plain_max;
-    struct client_chunked_message *message = client_chunk_assembly_add(
-        &receiver->assembly, metadata, is_too_large ? RT_BYTES(NULL, 0) : current->payload, id,
-        &is_spare);
+    struct client_chunked_message *message = NULL;
+    if (!is_chunk_repeated(receiver, id))
+        message = client_chunk_assembly_add(&receiver->assembly, metadata,
+                                            is_too_large ? RT_BYTES(NULL, 0) : current->payload, id,
+                                            &is_spare);
+    receiver->passed = *id;
     if (is_spare) client_receiver_ack(receiver, id);
     if (!message) {
         current->is_open = false;
@@ -46,11 +55,13 @@ static rt_err chunk_take(struct client_receiver *receiver, struct client_id *id,
     return client_unpack_payload(current, slabs, rt_slice_bytes(current->joined), fault);
 }
 
-// Whether to skip a message: the broker starts with the whole entry of the start position.
+// Whether to skip a message: the broker starts with the whole entry of the start position, or with
+// its first chunk. Other messages may lie between the chunks.
 static bool is_before_start(const struct client_receiver *receiver, const struct client_id *id) {
     const struct client_id *start = &receiver->start;
-    if (!receiver->has_start || id->ledger != start->ledger || id->entry != start->entry)
-        return false;
+    if (!receiver->has_start) return false;
+    if (id->ledger != start->ledger || id->entry != start->entry)
+        return start->is_chunked && !receiver->start_inclusive && client_id_compare(id, start) < 0;
     if (start->batch_index < 0 || id->batch_index < 0) return !receiver->start_inclusive;
     return receiver->start_inclusive ? id->batch_index < start->batch_index
                                      : id->batch_index <= start->batch_index;
@@ -61,7 +72,7 @@ static bool is_before_start(const struct client_receiver *receiver, const struct
 static void reader_pass(struct client_receiver *receiver, const struct arrival *arrival) {
     if (!receiver->is_reader) return;
     receiver->unreadable_count += !is_before_start(receiver, &arrival->id);
-    receiver->last = arrival->id;
+    receiver->passed = receiver->last = arrival->id;
     receiver->has_last = true;
 }
 
@@ -191,7 +202,7 @@ const struct client_message *client_receiver_take(struct client_receiver *receiv
                 if (message->id.is_chunked) client_receiver_ack(receiver, &message->id);
                 continue;
             }
-            receiver->last = message->id;
+            receiver->passed = receiver->last = message->id;
             receiver->has_last = true;
             if (receiver->is_reader) client_acks_send_later(receiver);
             return message;
@@ -249,15 +260,21 @@ static struct proto_pulsar_id wire_id(const struct client_id *id) {
         .has_batch_index = id->batch_index >= 0};
 }
 
+// Only the client knows a reader's position. The reader keeps its incomplete messages, since their
+// first chunks may lie before that position, and goes on behind the chunks that it has.
+static void reader_resume(struct client_receiver *receiver) {
+    if (!receiver->has_last) return client_chunk_assembly_clear(&receiver->assembly);
+    receiver->start = receiver->assembly.has_newest ? receiver->passed : receiver->last;
+    receiver->start.is_chunked = false;
+    receiver->start_inclusive = false;
+    receiver->has_start = true;
+}
+
 static void on_attach(struct client_link *link, struct proto_pulsar_command *command) {
     struct client_receiver *receiver = receiver_of(link);
     const struct client_consumer_options *options = receiver->options;
     bool is_reader = receiver->is_reader;
-    if (is_reader && receiver->has_last) {  // only the client knows a reader's position
-        receiver->start = receiver->last;
-        receiver->start_inclusive = false;
-        receiver->has_start = true;
-    }
+    if (is_reader) reader_resume(receiver);
     *command = (struct proto_pulsar_command){
         .type = PROTO_PULSAR_SUBSCRIBE,
         .subscribe = {.topic = rt_bytes_of(link->topic),
@@ -323,7 +340,10 @@ static void on_lost(struct client_link *link) {
     struct client_receiver *receiver = receiver_of(link);
     client_receiver_clear(receiver);
     client_consumer_commands_clear(receiver);
-    client_chunk_assembly_clear(&receiver->assembly);
+    if (receiver->is_reader)
+        client_chunk_assembly_forget_complete(&receiver->assembly);
+    else
+        client_chunk_assembly_clear(&receiver->assembly);
     client_store_requests_fail(receiver);
 }
 

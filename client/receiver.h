@@ -49,6 +49,7 @@ struct client_receiver {
     bool was_encrypted;  // encrypted messages were logged
     uint64_t unreadable_count;     // encrypted and damaged entries that a reader has passed
     struct client_id start, last;  // last: the message taken last
+    struct client_id passed;       // `last`, or a chunk that was added after it
     bool has_start, start_inclusive, has_last, was_sought;
     struct client_more pinning;  // asks where a reader from CLIENT_LATEST has begun
     struct client_acks acks;
