@@ -104,13 +104,6 @@ static void expiry_check(const struct arrival *arrival) {
         arrival_breaks(arrival, "no delivery begins after the expiry", NULL);
 }
 
-// Sessions move with the bundles of pulsar/system, and without their messages of QoS 0.
-static bool may_have_met_move(const struct publication *p, uint64_t until_ns) {
-    const uint64_t move_ns = SECONDS(1);  // from the decision until fronts have their links again
-    return region_moved_system_bundle(EAST, p->sent_ns > move_ns ? p->sent_ns - move_ns : 0,
-                                      until_ns);
-}
-
 // QoS 0 is owed to a connection that has lasted since the publish, if nothing was disturbed.
 static void order_check(const struct arrival *arrival, const struct interest *interest,
                         const uint8_t *counts) {
@@ -122,8 +115,7 @@ static void order_check(const struct arrival *arrival, const struct interest *in
         if (qos_of(interest, older))
             arrival_breaks(arrival, "a session passes over no message", older);
         if (arrival->visit->accepted_ns < older->sent_ns &&
-            shards_were_calm(older->sent_ns, arrival->time_ns) &&
-            !may_have_met_move(older, arrival->time_ns))
+            shards_have_stayed(older->sent_ns, arrival->time_ns))
             arrival_breaks(arrival, "QoS 0 lacks nothing without a fault", older);
     }
 }

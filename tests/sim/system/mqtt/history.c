@@ -76,6 +76,12 @@ bool shards_were_calm(uint64_t from_ns, uint64_t until_ns) {
     return region_was_calm(EAST, from_ns, until_ns);
 }
 
+bool shards_have_stayed(uint64_t from_ns, uint64_t until_ns) {
+    const uint64_t move_ns = SECONDS(1);  // from the decision until fronts have their links again
+    return shards_were_calm(from_ns, until_ns) &&
+           !region_moved_system_bundle(EAST, from_ns > move_ns ? from_ns - move_ns : 0, until_ns);
+}
+
 void mqtt_reach(enum mqtt_reached situation) {
     run.verdict->mqtt_reached[situation]++;
 }

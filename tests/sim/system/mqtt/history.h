@@ -110,6 +110,8 @@ const char *publication_text(const struct publication *publication);  // valid f
 bool is_state_topic(const char *topic);
 // Like region_was_calm(), and no shard was loaded again because of a drain.
 bool shards_were_calm(uint64_t from_ns, uint64_t until_ns);
+// The same, and the load manager has moved no bundle of pulsar/system, which has the shards.
+bool shards_have_stayed(uint64_t from_ns, uint64_t until_ns);
 void mqtt_reach(enum mqtt_reached situation);
 
 #endif

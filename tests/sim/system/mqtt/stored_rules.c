@@ -68,7 +68,7 @@ static bool must_precede(const struct publication *a, const struct publication *
     if (is_will(b)) return a->visit == b->visit && a->confirmed_ns <= a->visit->left_ns;
     // The next owner of a shard has the messages of QoS 2 in its log, and gets the others again
     // later. The standard orders only messages of one QoS.
-    if (a->message.qos < b->message.qos && !shards_were_calm(a->sent_ns, a->confirmed_ns))
+    if (a->message.qos < b->message.qos && !shards_have_stayed(a->sent_ns, a->confirmed_ns))
         return false;
     if (may_have_joined(a, b)) return false;
     return a < b && a->visit->session == b->visit->session && a->message.qos;
@@ -103,7 +103,7 @@ static bool must_be_stored(const struct publication *p) {
     if (p->confirmed_ns != NEVER) return true;
     uint64_t until_ns = p->sent_ns + MILLISECONDS(NOTICED_MS);
     return p->visit && !p->message.qos && p->visit->left_ns > until_ns &&
-           shards_were_calm(p->sent_ns, until_ns);
+           shards_have_stayed(p->sent_ns, until_ns);
 }
 
 void stored_find_lack(struct lack *lack) {

@@ -1,10 +1,12 @@
 // The model of the whole system with MQTT's devices. test_system.c names the environment variables.
 #include <criterion/criterion.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/mqtt/acts.h"
 #include "tests/sim/system/mqtt/bugs.h"
+#include "tests/sim/system/mqtt/fleet.h"
 
 enum { SEEDS = 100, SEEDS_FOR_A_BUG = 500 };
 
@@ -117,6 +119,47 @@ Test(sim_system, mqtt_retains_the_newer_value_if_replication_is_late) {
                       west,
                       east}};
         struct verdict verdict = plan_judge(&plan, 0, true);
+        cr_expect_str_empty(verdict.rule, "plan %u: %s: %s", i, verdict.rule, verdict.text);
+    }
+}
+
+static void shards_gather(const struct step *step) {
+    static const unsigned bounds[] = {0, 0x40000000, 0x80000000, 0xc0000000, 0xffffffff};
+    disturbance_note(step->region, now_ns() + SECONDS(1), false);
+    for (unsigned i = 1; i < COUNT_OF(bounds); i++)
+        rest(step->region, "PUT", NULL,
+             "/admin/v2/namespaces/pulsar/system/0x%08x_0x%08x/unload?destinationBroker=%s",
+             bounds[i - 1], bounds[i], "x1.east:8080");
+}
+
+// Each device alternates between QoS 2 and the QoS that the step's number names.
+static void publish_into_move(const struct step *step) {
+    log_await("load manager: move bundle=pulsar/system/");
+    for (uint64_t limit_ns = now_ns() + SECONDS(600); !log_has_awaited();) {
+        if (now_ns() > limit_ns) rule_broken("the plan", "no bundle has moved");
+        time_pass(MILLISECONDS(1) / 4);
+    }
+    for (unsigned i = 0; i < 20; i++) {
+        const uint8_t qos = i % 2 ? (uint8_t)step->number : 2;
+        for (enum role role = 0; role < FIRST_MEMBER; role++)
+            fleet_publish(role, (struct device_message){.topic = "data/a", .qos = qos}, false);
+        time_pass(MILLISECONDS(1) / 4);
+    }
+}
+
+Test(sim_system, mqtt_keeps_acknowledged_publishes_if_the_load_manager_moves_their_shard) {
+    static const struct act gather = {.name = "give one broker all shards", .run = shards_gather};
+    static const struct act into_move = {.name = "publish into a move", .run = publish_into_move};
+    for (unsigned i = 0; i < 12; i++) {
+        struct plan plan = {.seed = 1 + i / 2,
+                            .features = WITH(MQTT) | WITH(MQTT_SHARDS) | WITH(TWO_BROKERS)};
+        for (enum role role = 0; role < FIRST_MEMBER; role++)
+            plan.steps[plan.step_count++] =
+                (struct step){act_find("publish by MQTT"), .number = role, .pause_ms = 300};
+        plan.steps[plan.step_count++] = (struct step){.act = &gather};
+        plan.steps[plan.step_count++] =
+            (struct step){&into_move, .number = i % 2, .pause_ms = 1000};
+        struct verdict verdict = plan_judge(&plan, 0, !getenv("GEMINGA_TEST_LOG"));
         cr_expect_str_empty(verdict.rule, "plan %u: %s: %s", i, verdict.rule, verdict.text);
     }
 }
