@@ -13,6 +13,7 @@
 #include "broker/parts/queues/trace/history.h"
 #include "broker/parts/queues/trace/history_search.h"
 #include "broker/parts/queues/trace/key_search.h"
+#include "broker/storage/log/thinning.h"
 
 enum {
     LIMIT_DEFAULT = 20,
@@ -361,7 +362,7 @@ static void on_entry(struct managed_read *read, rt_err err) {
     bool is_ready = topic->state == BROKER_TOPIC_READY;
     if (is_ready && !err) entry_use(own, &read->entries[0]);
     managed_read_fini(read);
-    if (is_ready && err && !broker_ordinal_of(managed_ledger_spans(topic->log), own->id.position))
+    if (is_ready && err && !managed_ledger_kept_ordinal(topic->log, own->id.position))
         return id_find(own);
     if (err || !is_ready) error_set(own, err);
     if (is_ready && err)
@@ -391,16 +392,24 @@ static void on_piece(struct broker_piece_search *search, rt_err err) {
     entry_read(own, search->ordinal);
 }
 
+// Whether a position without a stored entry may be that of a trimmed or thinned one.
+static bool may_have_dropped(const struct managed_ledger *log, struct proto_ml_position position) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(log);
+    if (!spans->count || position.ledger < broker_ledger_list_at(spans, 0)->ledger) return true;
+    if (broker_ledger_list_find(spans, position.ledger))
+        return broker_ordinal_of(spans, position) != 0;
+    return managed_ledger_has_gap_from(log, broker_ordinal_upto(spans, position));
+}
+
 static void id_find(struct trace_call *own) {
     struct broker_topic *topic = own->topic.topic;
-    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     const struct trace_id *id = &own->id;
-    uint64_t ordinal = broker_ordinal_of(spans, id->position);
+    uint64_t ordinal = managed_ledger_kept_ordinal(topic->log, id->position);
     if (ordinal && id->index >= 0)
         return broker_piece_search(topic, &own->piece_search, ordinal, (uint32_t)id->index,
                                    on_piece);
     if (ordinal) return entry_read(own, ordinal);
-    if ((spans->count && id->position.ledger >= broker_ledger_list_at(spans, 0)->ledger) ||
+    if (!may_have_dropped(topic->log, id->position) ||
         (id->partition >= 0 && topic->name.partition >= 0 &&
          id->partition != topic->name.partition))
         return partition_end(own);

@@ -68,6 +68,12 @@ bool managed_ledger_has_dropped(const struct managed_ledger *ledger, uint64_t or
            managed_ledger_thinned_upto(ledger, ordinal);
 }
 
+uint64_t managed_ledger_kept_ordinal(const struct managed_ledger *ledger,
+                                     struct proto_ml_position position) {
+    uint64_t ordinal = broker_ordinal_of(managed_ledger_spans(ledger), position);
+    return managed_ledger_has_dropped(ledger, ordinal) ? 0 : ordinal;
+}
+
 uint64_t managed_ledger_last_before_gap(const struct managed_ledger *ledger) {
     const struct proto_ml_info *info = managed_ledger_stored(ledger);
     for (size_t i = info->ledger_count; i--;) {

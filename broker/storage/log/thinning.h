@@ -34,6 +34,9 @@ bool managed_ledger_is_tied(const struct managed_ledger *ledger, uint64_t kept,
 uint64_t managed_ledger_thinned_upto(const struct managed_ledger *ledger, uint64_t ordinal);
 // Whether the entry was dropped on purpose: by thinning, or at the front of the log.
 bool managed_ledger_has_dropped(const struct managed_ledger *ledger, uint64_t ordinal);
+// Returns the ordinal of an entry, or 0 if the log has never had it or has dropped it.
+uint64_t managed_ledger_kept_ordinal(const struct managed_ledger *ledger,
+                                     struct proto_ml_position position);
 // Returns the ordinal of the last entry that has a dropped ledger behind it, also if a former owner
 // has dropped that; 0: the log has no gap.
 uint64_t managed_ledger_last_before_gap(const struct managed_ledger *ledger);

@@ -272,6 +272,63 @@ Test(sim_trace, keys_and_events_outlive_their_entries_until_the_retention_ends) 
     topic_close();
 }
 
+// Of 30 messages only the first stays unacknowledged. THINNED lies in the third of their ledgers.
+enum { THINNED = 12 };
+
+static void thinned_topic_open(const char *properties) {
+    topic_open(test_seed(), FLAGS(SMALL_LEDGERS), properties);
+    subscriber->acks = false;
+    publishing_start(30, 20, false);
+    AWAIT(writer->stored == 30 && subscriber->distinct == 30);
+    for (unsigned i = 1; i < 30; i++) CHECK(!test_subscriber_act(subscriber, TEST_ACK_STORED, i));
+    stage_run(250000);
+}
+
+static void thinned_message_check(void) {
+    const json_t *message = message_of(THINNED);
+    CHECK(is_complete(answer) && json_is_true(json_object_get(message, "isTrimmed")));
+    CHECK(has_event(json_object_get(message, "history"), "acknowledged"));
+}
+
+// The owner that has thinned a topic still has the ordinals of the entries, and the next has not.
+static void thinned_key_check(const char *properties, bool is_found) {
+    thinned_topic_open(properties);
+    for (unsigned owner = 0; owner < 2; owner++) {
+        CHECK(key_ask(0) && message_of(0) && is_complete(answer));
+        CHECK(key_ask(29) && message_of(29) && is_complete(answer));
+        CHECK(key_ask(THINNED) && is_complete(answer) && !message_of(THINNED) == !is_found);
+        if (is_found) thinned_message_check();
+        admin_expect("PUT", TOPIC_PATH "/unload", "");
+    }
+    topic_close();
+}
+
+Test(sim_trace, thinned_entries_are_not_lost_for_a_scan) {
+    thinned_key_check("{}", false);
+}
+
+Test(sim_trace, thinned_entries_are_not_lost_for_the_index) {
+    thinned_key_check("{\"queue.index\":\"true\"}", false);
+}
+
+Test(sim_trace, thinned_entries_keep_their_history_by_key) {
+    thinned_key_check(BOTH, true);
+}
+
+Test(sim_trace, thinned_entries_keep_their_history_by_id) {
+    const struct broker_message_id *id = &writer->writes[THINNED].result.id;
+    char path[128];
+    thinned_topic_open(BOTH);
+    snprintf(path, sizeof(path), TOPIC_PATH "/trace?id=%" PRId64 ":%" PRId64, id->ledger,
+             id->entry);
+    for (unsigned owner = 0; owner < 2; owner++) {
+        CHECK(get(path));
+        thinned_message_check();
+        admin_expect("PUT", TOPIC_PATH "/unload", "");
+    }
+    topic_close();
+}
+
 Test(sim_trace, a_search_without_storage_is_not_complete) {
     topic_open(test_seed(), FLAGS(SMALL_LEDGERS, KEEPS_ALL), BOTH);
     publishing_start(30, 20, false);

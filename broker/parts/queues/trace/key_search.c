@@ -3,6 +3,7 @@
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/queues/trace/key_index.h"
 #include "broker/parts/queues/trace/message_keys.h"
+#include "broker/storage/log/thinning.h"
 #include "broker/topic/topic.h"
 
 enum {
@@ -71,7 +72,7 @@ static size_t entry_examine(struct trace_key_search *self, const struct managed_
 static void failure_handle(struct trace_key_search *self, const struct managed_read *read,
                            rt_err err) {
     uint64_t last = err == RT_ECORRUPT || err == RT_EUNSUPPORTED ? read->first : read->gone;
-    if (read->first <= broker_ledger_list_first(spans_of(self))) return;  // trimmed meanwhile
+    if (managed_ledger_has_dropped(self->topic->log, read->first)) return;  // during the read
     if (last < read->first)
         self->err = err;
     else
@@ -170,7 +171,7 @@ static void lookup_give_up(struct trace_key_search *self, const struct trace_loo
     const struct trace_range range = lookup->range;
     self->lookup_count = self->lookup_at;
     self->unindexed = range.last;
-    if (!broker_ordinal_of(spans_of(self), range.last))
+    if (!managed_ledger_kept_ordinal(self->topic->log, range.last))
         self->lost += (uint64_t)(range.last.entry - range.first.entry + 1);
 }
 
@@ -185,7 +186,7 @@ static bool lookup_continue(struct trace_key_search *self, struct trace_lookup *
         const struct trace_hit hit = {
             .position = candidate_position(lookup, lookup->candidates[lookup->verified])};
         const struct trace_key_index *index = trace_key_index_of(self->topic);
-        uint64_t ordinal = broker_ordinal_of(spans_of(self), hit.position);
+        uint64_t ordinal = managed_ledger_kept_ordinal(self->topic->log, hit.position);
         if (broker_position_compare(hit.position, self->from) < 0) {
             lookup->verified++;
         } else if (ordinal) {
@@ -250,6 +251,13 @@ static bool is_late(const struct trace_key_search *self) {
     return rt_loop_now(self->topic->loop) >= self->deadline_ns;
 }
 
+// If thinning has dropped the entry `first`, goes on behind its ledger, but at most behind `last`.
+static bool thinned_pass(struct trace_key_search *self, uint64_t first, uint64_t last) {
+    uint64_t end = managed_ledger_thinned_upto(self->topic->log, first), uncounted = 0;
+    if (end) advance(self, broker_position_of(spans_of(self), end < last ? end : last), &uncounted);
+    return end != 0;
+}
+
 // Starts the next read. Returns false if it has started one, and true if the caller goes on.
 static bool plan(struct trace_key_search *self) {
     const struct trace_key_index *index = index_of(self);
@@ -265,6 +273,7 @@ static bool plan(struct trace_key_search *self) {
     uint64_t unindexed = source == FROM_NOTHING ? self->last : ordinal_before(self, first);
     if (unindexed > self->last) unindexed = self->last;
     if (done < unindexed) {
+        if (thinned_pass(self, done + 1, unindexed)) return true;
         uint64_t left = self->scan_max - self->scanned;
         self->has_enough = self->scanned >= self->scan_max;
         if (self->has_enough) return true;
