@@ -14,6 +14,16 @@ void client_chunk_assembly_forget(struct client_chunked_message *message) {
     rt_free(message);
 }
 
+void client_chunk_assembly_forget_up_to(struct client_chunk_assembly *assembly,
+                                        const struct client_id *id) {
+    rt_list_each_safe (node, &assembly->complete) {
+        struct client_chunked_message *message =
+            rt_container_of(node, struct client_chunked_message, link);
+        if (client_id_compare(&message->chunks[message->next - 1], id) > 0) return;
+        client_chunk_assembly_forget(message);
+    }
+}
+
 static void message_drop(struct client_chunk_assembly *assembly,
                          struct client_chunked_message *message) {
     assembly->incomplete_count--;
@@ -26,10 +36,6 @@ void client_chunk_assembly_clear(struct client_chunk_assembly *assembly) {
     assembly->has_dropped |= assembly->incomplete_count > 0;
     assembly->has_newest = false;
     assembly->incomplete_count = 0;
-    client_chunk_assembly_forget_complete(assembly);
-}
-
-void client_chunk_assembly_forget_complete(struct client_chunk_assembly *assembly) {
     while (!rt_list_is_empty(&assembly->complete))
         client_chunk_assembly_forget(
             rt_container_of(assembly->complete.next, struct client_chunked_message, link));

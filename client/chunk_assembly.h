@@ -30,7 +30,6 @@ struct client_chunk_assembly {
 
 void client_chunk_assembly_init(struct client_chunk_assembly *assembly);
 void client_chunk_assembly_clear(struct client_chunk_assembly *assembly);
-void client_chunk_assembly_forget_complete(struct client_chunk_assembly *assembly);
 // Adds a chunk. Returns the message if it is complete, else NULL; it stays in `complete` until
 // client_chunk_assembly_forget(). Sets is_spare if the producer has stored this chunk twice, so
 // that the second copy can be acknowledged. A redelivered chunk is not spare, since acknowledging
@@ -44,5 +43,8 @@ size_t client_chunk_assembly_bytes(const struct client_chunk_assembly *assembly)
 struct client_chunked_message *client_chunk_assembly_find(struct client_chunk_assembly *assembly,
                                                           const struct client_id *id);
 void client_chunk_assembly_forget(struct client_chunked_message *message);
+// Forgets the complete messages that end at or before this id. Exclusive and Failover only.
+void client_chunk_assembly_forget_up_to(struct client_chunk_assembly *assembly,
+                                        const struct client_id *id);
 
 #endif

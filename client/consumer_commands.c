@@ -60,9 +60,7 @@ void client_receiver_ack(struct client_receiver *receiver, const struct client_i
 }
 
 void client_receiver_ack_up_to(struct client_receiver *receiver, const struct client_id *id) {
-    struct client_chunked_message *chunked =
-        id->is_chunked ? client_chunk_assembly_find(&receiver->assembly, id) : NULL;
-    if (chunked) client_chunk_assembly_forget(chunked);
+    client_chunk_assembly_forget_up_to(&receiver->assembly, id);
     client_acks_add_up_to(&receiver->acks, id);
     client_acks_send_later(receiver);
 }
@@ -107,7 +105,8 @@ void client_receiver_redeliver(struct client_receiver *receiver) {
     client_acks_send(receiver);
     receiver->epoch++;
     redeliver_send(receiver, NULL, 0, false);
-    client_chunk_assembly_clear(&receiver->assembly);
+    // A reader has acknowledged the chunks before its last message, so they do not come again.
+    if (!receiver->is_reader) client_chunk_assembly_clear(&receiver->assembly);
     client_receiver_return(receiver);
 }
 

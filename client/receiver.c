@@ -17,7 +17,7 @@ static void current_close(struct client_receiver *receiver) {
 
 // After a reconnection the broker starts with the entry that the reader has passed last.
 static bool is_chunk_repeated(const struct client_receiver *receiver, const struct client_id *id) {
-    return receiver->is_reader && receiver->assembly.has_newest &&
+    return receiver->is_reader && !receiver->is_non_persistent && receiver->assembly.has_newest &&
            client_id_compare(id, &receiver->assembly.newest) == 0;
 }
 
@@ -59,7 +59,7 @@ static rt_err chunk_take(struct client_receiver *receiver, struct client_id *id,
 // its first chunk. Other messages may lie between the chunks.
 static bool is_before_start(const struct client_receiver *receiver, const struct client_id *id) {
     const struct client_id *start = &receiver->start;
-    if (!receiver->has_start) return false;
+    if (!receiver->has_start || receiver->is_non_persistent) return false;
     if (id->ledger != start->ledger || id->entry != start->entry)
         return start->is_chunked && !receiver->start_inclusive && client_id_compare(id, start) < 0;
     if (start->batch_index < 0 || id->batch_index < 0) return !receiver->start_inclusive;
@@ -71,6 +71,7 @@ static bool is_before_start(const struct client_receiver *receiver, const struct
 // message for ever if it is the last one of the topic.
 static void reader_pass(struct client_receiver *receiver, const struct arrival *arrival) {
     if (!receiver->is_reader) return;
+    if (receiver->start.is_chunked && is_before_start(receiver, &arrival->id)) return;
     receiver->unreadable_count += !is_before_start(receiver, &arrival->id);
     receiver->passed = receiver->last = arrival->id;
     receiver->has_last = true;
@@ -112,6 +113,9 @@ static void arrival_open(struct client_receiver *receiver, struct arrival *arriv
         encrypted_leave(receiver, arrival);
     else if (!err && client_unpacking_is_chunk(&receiver->current))
         err = chunk_take(receiver, &message->id, &fault);
+    // A reader acknowledges cumulatively, so it does not need the positions of the chunks.
+    if (receiver->is_reader && message->id.is_chunked)
+        client_chunk_assembly_forget_up_to(&receiver->assembly, &message->id);
     client_holding_update(receiver);
     message->is_too_large = receiver->options->holding && err == RT_ETOOBIG;
     message->is_damaged = receiver->options->holding && err && err != RT_ETOOBIG;
@@ -340,10 +344,7 @@ static void on_lost(struct client_link *link) {
     struct client_receiver *receiver = receiver_of(link);
     client_receiver_clear(receiver);
     client_consumer_commands_clear(receiver);
-    if (receiver->is_reader)
-        client_chunk_assembly_forget_complete(&receiver->assembly);
-    else
-        client_chunk_assembly_clear(&receiver->assembly);
+    if (!receiver->is_reader) client_chunk_assembly_clear(&receiver->assembly);
     client_store_requests_fail(receiver);
 }
 
@@ -437,6 +438,8 @@ void client_receiver_open(struct client_receiver *receiver, struct client *clien
                           const struct client_consumer_options *options,
                           const struct client_receiver_events *events) {
     receiver->is_reader = is_reader;
+    receiver->is_non_persistent =
+        rt_bytes_starts_with(rt_bytes_of(topic), RT_BYTES_LITERAL("non-persistent://"));
     receiver->options = options;
     receiver->events = events;
     if (options->holding) receiver->current.plain_max = options->holding->message_bytes_max;

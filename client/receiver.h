@@ -38,6 +38,7 @@ struct client_receiver {
     struct client_message message;
     int64_t *ack_set;  // messages of `current` to deliver (bit 1); NULL: all
     size_t ack_set_count;
+    bool is_non_persistent;  // all entries of the topic have the same id
     bool is_paused;
     bool is_stale;  // the broker redelivers the rest of `current`
     bool is_spent;  // all messages of the current entry are acknowledged already

@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "client/local.h"
 #include "client/prefetch.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "tests/lib/hand_machine.h"
@@ -41,8 +42,10 @@ Test(client_receiver, a_reader_goes_on_behind_a_damaged_message) {
 // READERS OF CHUNKS
 
 // Each letter of a log is an entry and its payload. Equal capitals are the chunks of one message.
+// A question mark is a damaged entry.
 static struct {
     const char *log;
+    bool is_non_persistent;
     char taken[64];  // the first letter of each message
 } topic;
 
@@ -64,7 +67,8 @@ static void letter_write(struct rt_writer *w, unsigned field, char letter) {
 }
 
 static void entry_deliver(size_t at) {
-    const struct proto_pulsar_message message = {.message_id = {.ledger_id = 3, .entry_id = at}};
+    struct proto_pulsar_message message = {.message_id = {.ledger_id = 3, .entry_id = at}};
+    if (topic.is_non_persistent) message.message_id = (struct proto_pulsar_id){0};
     const char letter = topic.log[at];
     uint8_t bytes[32];
     struct rt_writer w = rt_writer_over(bytes, sizeof(bytes)), size = w;
@@ -79,10 +83,19 @@ static void entry_deliver(size_t at) {
     }
     rt_write_be32(&size, (uint32_t)(w.written - sizeof(uint32_t)));
     rt_write_u8(&w, (uint8_t)letter);
-    struct rt_slice entry =
-        rt_slice_copy(rt_loop_slabs(client.loop), NULL, RT_BYTES(bytes, w.written));
+    struct rt_slice entry = rt_slice_copy(rt_loop_slabs(client.loop), NULL,
+                                          RT_BYTES(bytes, letter == '?' ? 1 : w.written));
     client_prefetch_add(&receiver, &message, entry);
     rt_slice_drop(&entry);
+}
+
+static void entries_take(size_t start, size_t end) {
+    for (size_t at = start; at < end; at++) entry_deliver(at);
+    for (const struct client_message *message; (message = client_receiver_take(&receiver));) {
+        char letter = (char)message->data.data[0];
+        cr_assert_eq(message->data.size, letter_count(letter, strlen(topic.log)));
+        topic.taken[strlen(topic.taken)] = letter;
+    }
 }
 
 // Like a broker, it begins with the entry that the reader names.
@@ -90,12 +103,7 @@ static void connection_serve(size_t end) {
     struct proto_pulsar_command command;
     receiver.link.events->attach(&receiver.link, &command);
     int64_t start = (int64_t)command.subscribe.start_message_id.entry_id;
-    for (size_t at = start < 0 ? 0 : (size_t)start; at < end; at++) entry_deliver(at);
-    for (const struct client_message *message; (message = client_receiver_take(&receiver));) {
-        char letter = (char)message->data.data[0];
-        cr_assert_eq(message->data.size, letter_count(letter, strlen(topic.log)));
-        topic.taken[strlen(topic.taken)] = letter;
-    }
+    entries_take(start < 0 ? 0 : (size_t)start, end);
     receiver.link.events->lost(&receiver.link);
 }
 
@@ -141,6 +149,7 @@ static void behind_chunks_read(struct rt_task *task) {
         .ledger = 3, .entry = 3, .batch_index = -1, .is_chunked = true, .first_ledger = 3};
     (void)task;
     reading_check("AxBAyB", start, "yB");
+    reading_check("A?xAy", start, "y");
 }
 
 Test(client_receiver, a_reader_behind_a_chunked_message_gets_those_that_end_later) {
@@ -148,4 +157,102 @@ Test(client_receiver, a_reader_behind_a_chunked_message_gets_those_that_end_late
     hand_machine_init(&hand, 1);
     hand_in_turn(&hand, behind_chunks_read, &task);
     hand_machine_fini(&hand);
+}
+
+static void receiver_open(const char *name, bool is_reader, const char *log) {
+    static struct client_consumer_options reading = {.subscription = "s", .ack_count_max = 100};
+    reading.start = CLIENT_EARLIEST;
+    client.loop = hand_loop(&hand, 0);
+    topic.log = log;
+    receiver.queue_size = 100;
+    client_receiver_open(&receiver, &client, name, is_reader, &reading, NULL);
+    rt_timer_cancel(&receiver.link.timer);
+}
+
+static void taken_check(void (*run)(struct rt_task *task), const char *expected) {
+    struct rt_task task;
+    hand_machine_init(&hand, 1);
+    hand_in_turn(&hand, run, &task);
+    cr_assert_str_eq(topic.taken, expected);
+    hand_machine_fini(&hand);
+}
+
+// The reader reconnects after two entries.
+static void non_persistent_read(struct rt_task *task) {
+    struct proto_pulsar_command command;
+    (void)task;
+    topic.is_non_persistent = true;
+    receiver_open("non-persistent://a/b/c", true, topic.log);
+    connection_serve(2);
+    receiver.link.events->attach(&receiver.link, &command);
+    entries_take(2, strlen(topic.log));
+    client_receiver_fini(&receiver);
+}
+
+Test(client_receiver, a_reader_of_a_non_persistent_topic_joins_chunks) {
+    topic.log = "AA";
+    taken_check(non_persistent_read, "A");
+}
+
+Test(client_receiver, a_reader_of_a_non_persistent_topic_goes_on_after_a_reconnection) {
+    topic.log = "wxyz";
+    taken_check(non_persistent_read, "wxyz");
+}
+
+static size_t first_unacknowledged;
+
+static void command_execute(struct client_local *local, const struct proto_pulsar_command *command,
+                            struct rt_slice entry) {
+    (void)local;
+    (void)entry;
+    if (command->type == PROTO_PULSAR_ACK)
+        first_unacknowledged = command->ack.message_id[0].entry_id + 1;
+}
+
+static void redelivered_read(struct rt_task *task) {
+    static struct client_local local = {.execute = command_execute};
+    static struct client_channel channel = {
+        .client = &client, .state = CHANNEL_READY, .is_local = true};
+    (void)task;
+    receiver_open("topic", true, "AxABABy");
+    client.options.local = &local;
+    receiver.link.channel = &channel;
+    receiver.link.state = LINK_READY;
+    entries_take(0, 4);
+    client_receiver_redeliver(&receiver);
+    entries_take(first_unacknowledged, strlen(topic.log));
+    client_receiver_fini(&receiver);
+}
+
+Test(client_receiver, a_redelivery_among_chunks_costs_a_reader_no_message) {
+    taken_check(redelivered_read, "xABy");
+}
+
+static void unacknowledged_read(struct rt_task *task) {
+    (void)task;
+    receiver_open("topic", true, "AABBCC");
+    entries_take(0, 6);
+    cr_assert(rt_list_is_empty(&receiver.assembly.complete));
+    client_receiver_fini(&receiver);
+}
+
+Test(client_receiver, a_reader_keeps_nothing_of_complete_messages) {
+    taken_check(unacknowledged_read, "ABC");
+}
+
+static void cumulative_consume(struct rt_task *task) {
+    (void)task;
+    receiver_open("topic", false, "AABBCxC");
+    entries_take(0, 6);
+    const struct client_id between = receiver.last;
+    entries_take(6, 7);
+    client_receiver_ack_up_to(&receiver, &between);
+    cr_assert_not_null(client_chunk_assembly_find(&receiver.assembly, &receiver.last));
+    client_receiver_ack_up_to(&receiver, &receiver.last);
+    cr_assert(rt_list_is_empty(&receiver.assembly.complete));
+    client_receiver_fini(&receiver);
+}
+
+Test(client_receiver, a_cumulative_acknowledgement_frees_earlier_chunked_messages) {
+    taken_check(cumulative_consume, "ABxC");
 }
