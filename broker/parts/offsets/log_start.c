@@ -5,6 +5,7 @@
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
+#include "broker/topic/chunks.h"
 #include "broker/topic/queue_topic.h"
 
 #define START_NUMBER "geminga.logStart"
@@ -33,16 +34,23 @@ uint64_t broker_offsets_last_deleted(const struct broker_topic *topic) {
                                                         : cut->begin.ordinal;
 }
 
+// A chunked message has the offset of its last chunk, which lies at least this far behind.
+static uint32_t later_chunks_count(const struct broker_entry_facts *facts) {
+    struct broker_chunk chunk;
+    return broker_chunk_read(facts, &chunk) ? chunk.key.count - 1 - chunk.index : 0;
+}
+
 // The offset of an entry without a stamp is not at hand, so only its segment decides.
 static uint32_t count_below(const struct broker_offsets *self, int64_t start,
                             const struct managed_entry *entry,
                             const struct broker_entry_facts *facts) {
+    const uint32_t later = later_chunks_count(facts);
     struct broker_offset_stamp stamp;
     if (!broker_offset_stamp_read(&facts->parts, &stamp)) {
         uint64_t last = self->is_known ? broker_log_start_ordinal(&self->part, start) : 0;
-        return entry->ordinal && entry->ordinal <= last ? facts->messages : 0;
+        return entry->ordinal && entry->ordinal + later <= last ? facts->messages : 0;
     }
-    if (stamp.offset >= start) return 0;
+    if (stamp.offset >= start - later) return 0;
     return start - stamp.offset < facts->messages ? (uint32_t)(start - stamp.offset)
                                                   : facts->messages;
 }

@@ -1,4 +1,5 @@
 // Compactions, by Pulsar's rules and by Kafka's, of chunks that were sent again or reuse a uuid.
+// Gaps and log starts between chunks.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +9,7 @@
 #include "proto/pulsar/metadata_fields.h"
 #include "tests/sim/kafka/reading.h"
 
-enum { CHUNKS = 3, METADATA_SIZE = 13, ENTRY_SIZE_MAX = 32 };
+enum { CHUNKS = 3, METADATA_SIZE = 23, ENTRY_SIZE_MAX = 32 };
 
 static struct broker_topic *the_topic(void) {
     return cluster_topic(cluster_owner(TOPIC), TOPIC);
@@ -32,6 +33,8 @@ static void chunk_publish(void *argument) {
     struct rt_slab *slab = rt_slab_get(rt_loop_slabs(chunk->topic->loop), ENTRY_SIZE_MAX, NULL);
     struct rt_writer w = rt_writer_over(slab->data, ENTRY_SIZE_MAX);
     rt_write_be32(&w, METADATA_SIZE);
+    // The producer's name, the sequence id, the time of publishing and the size of the message.
+    rt_write_bytes(&w, RT_BYTES_LITERAL("\x0a\1p\x10\1\x18\1\xe0\1\3"));
     rt_write_varint(&w, PROTO_METADATA_PARTITION_KEY << 3 | PROTO_PB_LENGTH);
     rt_write_u8(&w, 1);
     rt_write_u8(&w, (uint8_t)chunk->key);
@@ -153,5 +156,31 @@ Test(sim_compacted_chunks, a_gap_is_a_marker_only_in_the_version_of_kafkajs) {
         cr_expect_gt(result->records.bytes.size, 0);
         cr_expect_str_eq(reading_text(result), version == 11 ? "1:-" : "");
     }
+    reading_close();
+}
+
+Test(sim_compacted_chunks, a_deletion_of_records_hides_a_message_only_with_its_last_chunk) {
+    begin(false);
+    cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), 0);
+    publish("x");
+    chunks_store('a', "012");
+    publish("y");
+    for (int64_t start = 1; start <= CHUNKS; start++) {
+        cr_assert_eq(reading_delete_below(start), start);
+        cr_assert_str_eq(reading_from(start), "3:012 4:y");
+        expect_words(fetch_here(EARLIEST()), " 012 y");
+    }
+    cr_assert_eq(reading_delete_below(CHUNKS + 1), CHUNKS + 1);
+    expect_words(fetch_here(EARLIEST()), "y");
+    reading_close();
+}
+
+Test(sim_compacted_chunks, a_deletion_of_all_records_spares_a_message_that_ends_later) {
+    begin(false);
+    cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), 0);
+    chunks_store('a', "01");
+    cr_assert_eq(reading_delete_below(-1), 2);
+    chunks_store('a', "2");
+    expect_words(fetch_here(EARLIEST()), " 012");
     reading_close();
 }
