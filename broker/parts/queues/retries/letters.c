@@ -5,6 +5,7 @@
 #include "broker/parts/queues/shared/message_properties.h"
 #include "broker/parts/queues/shared/mover_transfer.h"
 #include "broker/parts/queues/shared/sent_back_name.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/topic/events.h"
 
 enum { READ_COUNT = 100, READ_BYTES = 1 << 20, MOVES_MAX = 1000, TICK_MS = 200 };
@@ -101,6 +102,9 @@ static void on_ended(struct queue_transfer_owner *owner, uint64_t ordinal,
     struct rt_loop *loop = self->call->topic->loop;
     bool is_letter = !broker_ordinal_set_remove(&self->later_chunks, ordinal);
     self->call->count += id && is_letter;
+    // Outside a standby namespace other clusters may not get the message, so they keep the letter.
+    struct broker_subscription *holder = holder_of(self);
+    if (id && holder && holder->topic->settings.standby) broker_subscription_note_consumed(holder);
     self->progress_ns = rt_loop_now(loop);
     rt_flush_later(loop, &self->run);
 }

@@ -83,12 +83,16 @@ static void worker_boot(struct rt_sim_program *program, struct rt_machine *machi
     worker_loop = rt_machine_loop(machine, 0);
 }
 
-static void worker_start(void) {
+static void worker_start_idle(void) {
     static struct rt_sim_program program = {.boot = worker_boot};
     if (!worker) worker = rt_sim_node_add(run.sim, "mover", 1, &program);
     inbox_count = 0;
     rt_sim_start(worker);
     time_pass(SECONDS(1));
+}
+
+static void worker_start(void) {
+    worker_start_idle();
     while (inbox_count < (move.is_crowded ? CROWD : 1)) worker_run(inbox_open);
 }
 
@@ -134,13 +138,17 @@ static void topic_create(const char *topic) {
     if (topic) (void)rest(EAST, "PUT", NULL, TOPIC_PATH, topic);
 }
 
-static bool is_owed(unsigned region) {
+static bool backlog_has_moved(unsigned region, const char *topic, const char *subscription) {
     for (unsigned i = 1;; i++) {
         const int status =
-            rest(region, "GET", NULL, SUBSCRIPTION_PATH "/position/%u", move.source, "s", i);
+            rest(region, "GET", NULL, SUBSCRIPTION_PATH "/position/%u", topic, subscription, i);
         CHECK(status == 200 || status == 404);
         if (status == 404 || strstr(rest_text(), "moved")) return status == 200;
     }
+}
+
+static bool is_owed(unsigned region) {
+    return backlog_has_moved(region, move.source, "s");
 }
 
 // An earlier consumer makes no copies, and then its subscription has nothing to look for.
@@ -261,4 +269,61 @@ Test(sim_system, moves_hold_the_deletion_of_their_source_up) {
 Test(sim_system, moves_hold_the_expiry_of_their_source_up) {
     move = (struct move){.source = "t", .target = "t-s-RETRY"};
     script_check(expiry_script, WITHOUT_JOBS, 0);
+}
+
+// DEAD LETTERS THAT AN OPERATOR SENDS BACK. Their subscription has no consumer.
+
+static bool has_letter(unsigned region) {
+    return backlog_has_moved(region, "t-s-DLQ", "dead-letters");
+}
+
+static void letter_make(void) {
+    topic_create("t");
+    rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "t", "s");
+    rest_insist(EAST, "PUT", "{\"queue.ttl\":\"1s\",\"queue.expired\":\"deadLetter\"}",
+                TOPIC_PATH "/properties", "t");
+    worker_start_idle();
+    publish("t", "moved");
+    time_pass(SECONDS(10));
+    rest_insist(EAST, "PUT", "{\"queue.ttl\":\"1h\"}", TOPIC_PATH "/properties", "t");
+}
+
+static void sending_back_script(void) {
+    letter_make();
+    CHECK(has_letter(WEST) && !is_owed(WEST));
+    rest_insist(EAST, "POST", NULL,
+                SUBSCRIPTION_PATH "/sendBack?origin=" SPACE "/t&originSubscription=s", "t-s-DLQ",
+                "dead-letters");
+    time_pass(SECONDS(5));
+    CHECK(!has_letter(EAST) && is_owed(WEST));
+    CHECK(!has_letter(WEST));
+}
+
+Test(sim_system, moves_take_a_letter_that_was_sent_back_from_the_standby) {
+    move = (struct move){.source = "t"};
+    script_check(sending_back_script, WITHOUT_JOBS, 0);
+    script_check_without_retention(sending_back_script, WITHOUT_JOBS, 0);
+}
+
+// Returns the number of topics that operators have to refill. East trims the letters in step 2.
+static unsigned refills_after_sending_back(unsigned wait_ms) {
+    char text[800];
+    snprintf(
+        text, sizeof(text),
+        "seed 9400540:\n"
+        "  features: a standby, retention, replication, replicated subscriptions, retention by a "
+        "global policy, queues, settings in the namespace, split, expiry, expired messages as dead "
+        "letters, retries\n"
+        "   1. east: lose the active region, and restore it (orders, number 607), faults for 1000 "
+        "ms\n"
+        "   2. west: send dead letters back, mostly in the active region (orders, number 11), wait "
+        "%u ms\n"
+        "   3. east: promote the standby during an outage (orders-eu, number 866), faults for 3000 "
+        "ms\n",
+        wait_ms);
+    return text_judge(text).standby_reached[STANDBY_DELETION];
+}
+
+Test(sim_system, moves_of_letters_outlast_a_promotion) {
+    cr_expect_eq(refills_after_sending_back(12000), 0);
 }
