@@ -382,6 +382,22 @@ static bool doubted_letters_refill(unsigned region) {
     return false;
 }
 
+// Sending dead letters back acknowledges them, so the deposed region may have trimmed them. The
+// global policies give their topics no retention.
+static bool trimmed_letters_refill(unsigned deposed) {
+    char name[128];
+    if (uses(RETENTION) && !uses(GLOBAL_POLICIES)) return false;
+    for (unsigned topic = 0; topic < TOPICS; topic++) {
+        const struct audience_place place = {deposed, topic, DEAD_LETTERS};
+        snprintf(name, sizeof(name), "/%s:", dead_letter_name(place));
+        if (!standby_may_lack_letters(place) || !strstr(rest_text(), name)) continue;
+        if (rest(deposed, "DELETE", NULL, TOPIC_PATH "?force=true", dead_letter_name(place)) == 204)
+            run.verdict->standby_reached[STANDBY_DELETION]++;
+        return true;
+    }
+    return false;
+}
+
 // Operators do what the refusal says, if a reset or a restore has brought back messages that were
 // trimmed or withheld. After a restore these were trimmed before the other region was refilled. So
 // they do if a deposed region has deleted records, or has trimmed messages that the promotion
@@ -392,7 +408,7 @@ static bool doubted_topic_refill(unsigned region) {
     const bool is_purged = uses(KAFKA_PURGES) && standby_had_promotion() &&
                            strstr(rest_text(), "the standby has deleted records");
     if (!is_purged && !strstr(rest_text(), "a backlog that the standby lacks")) return false;
-    if (doubted_letters_refill(region)) return false;
+    if (doubted_letters_refill(region) || trimmed_letters_refill(!region)) return false;
     for (unsigned i = 0; i < TOPICS * PARTITIONS_MAX; i++) {
         const struct step step = {.region = region, .topic = i % TOPICS, .number = 1};
         if (i / TOPICS >= partition_count(step.topic)) continue;

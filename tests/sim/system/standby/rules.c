@@ -27,6 +27,8 @@ static struct {
     uint64_t passive_ns;     // since when it has certainly refused producers; 0: it may take them
     uint64_t reinstated_ns;  // when it last ceased to be deposed
     bool is_unproven;        // no switch has gone to it since it was deposed
+    // Until then: the promoted region may have dead letters that this one has sent back.
+    bool may_lack_letters[TOPICS];
 } regions[2];
 
 bool standby_is_passive_since(unsigned region, uint64_t time_ns) {
@@ -41,6 +43,23 @@ bool standby_was_deposed_since(unsigned region, uint64_t time_ns) {
 
 bool standby_is_unproven(unsigned region) {
     return regions[region].is_unproven;
+}
+
+bool standby_may_lack_letters(struct audience_place place) {
+    return regions[place.region].may_lack_letters[place.topic];
+}
+
+static uint64_t ack_due_ns(uint64_t done_ns) {
+    return done_ns + SECONDS(ACK_TRAVEL_S) + round_trips_ns(1);
+}
+
+// Whether the promoted region must have the acknowledgements of this period.
+static bool acks_have_travelled(unsigned deposed, uint64_t from_ns, uint64_t until_ns) {
+    const uint64_t due_ns = ack_due_ns(until_ns);
+    for (unsigned r = 0; r <= BETWEEN_REGIONS; r++) {
+        if (!region_was_calm(r, from_ns, due_ns)) return false;
+    }
+    return due_ns < regions[deposed].deposed_ns && !copies_were_lost_since(!deposed, from_ns);
 }
 
 bool standby_had_promotion(void) {
@@ -79,8 +98,12 @@ void standby_note_messages(void) {
 // The promoted region may lack the letter that was sent back, which is then unsent. Or it may lack
 // the acknowledgement of the dead letter, which can then be sent back again.
 static void sending_back_doubt(struct message *message, unsigned region) {
+    const struct origin *letter = &notes[message - messages].sent_back[region];
     notes[message - messages].may_have_unsent_copy = true;
     message->in[region].may_die_twice = has_doubted_sending_back = true;
+    regions[region].may_lack_letters[message->topic] |=
+        regions[region].is_deposed &&
+        !acks_have_travelled(region, letter->sent_ns, letter->confirmed_ns);
 }
 
 // A dead letter that is sent back is a new message of its region, with the number of the old one.
@@ -125,13 +148,9 @@ void standby_doubt_acks(unsigned region) {
     for (struct message *m = messages; regions[region].is_deposed && m < messages + message_count;
          m++) {
         struct fate *fate = &m->in[region].fates[ROAMING];
-        const uint64_t due_ns = fate->done_ns + SECONDS(ACK_TRAVEL_S) + round_trips_ns(1);
-        bool has_travelled =
-            due_ns < regions[region].deposed_ns && !copies_were_lost_since(!region, fate->done_ns);
-        for (unsigned r = 0; r <= BETWEEN_REGIONS; r++)
-            has_travelled &= region_was_calm(r, fate->done_ns, due_ns);
+        const uint64_t due_ns = ack_due_ns(fate->done_ns);
         fate->stored.is_known &=
-            has_travelled ||
+            acks_have_travelled(region, fate->done_ns, fate->done_ns) ||
             copies_exist_in(!region, (struct origin){region, fate->done_ns, due_ns, m});
     }
 }
@@ -158,6 +177,7 @@ void standby_note_switch(unsigned to) {
         regions[r].is_deposed = false;
     }
     regions[to].is_unproven = false;
+    for (unsigned t = 0; t < TOPICS; t++) regions[to].may_lack_letters[t] = false;
     standby_note_passive(!to);
     copies_note_switch(to);
     for (struct message *m = messages; m < messages + message_count; m++) {

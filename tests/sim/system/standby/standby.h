@@ -130,6 +130,8 @@ bool standby_is_passive_since(unsigned region, uint64_t time_ns);  // for certai
 bool standby_was_deposed_since(unsigned region, uint64_t time_ns);
 // Whether it was deposed, and no switch to it has shown since that it lacks no backlog.
 bool standby_is_unproven(unsigned region);
+// Whether such a region has sent dead letters back, and a promotion may have undone that.
+bool standby_may_lack_letters(struct audience_place place);
 bool standby_had_promotion(void);
 bool standby_may_have_lost(const struct message *message);  // with the disks that had it
 void standby_letters_read(void);  // dead letters that a promotion has set aside

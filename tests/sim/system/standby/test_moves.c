@@ -327,3 +327,7 @@ static unsigned refills_after_sending_back(unsigned wait_ms) {
 Test(sim_system, moves_of_letters_outlast_a_promotion) {
     cr_expect_eq(refills_after_sending_back(12000), 0);
 }
+
+Test(sim_system, moves_of_letters_right_before_an_outage_need_a_refill) {
+    cr_expect_eq(refills_after_sending_back(0), 1);
+}
