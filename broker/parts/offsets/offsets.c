@@ -5,6 +5,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/chunk_ties.h"
 #include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/offsets/leap.h"
 #include "broker/parts/offsets/log_start.h"
@@ -38,6 +39,7 @@ struct publish_note {
     int64_t timestamp;
     uint8_t window;
     bool has_stamp, takes_none;
+    struct broker_tied_chunk chunk;
 };
 
 static struct broker_offsets *offsets_of(const struct broker_part *part) {
@@ -175,7 +177,8 @@ static void on_saved(struct broker_offsets_save *save, rt_err err) {
     self->save = NULL;
     rt_free(save);
     if (err) return step_failed(self, "stored", err);
-    self->is_unrecorded = self->wants_save = false;
+    self->is_unrecorded = false;
+    self->wants_save = self->has_unsaved_chunk;
     if (self->trims_after_save) broker_topic_trim(self->part.topic);
     self->trims_after_save = false;
     step_soon(self);
@@ -305,7 +308,7 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
     rt_list_init(&self->queries);
     rt_timer_init(&self->timer, topic->loop, on_timer, "broker.offsets");
     rt_timer_init(&self->patience, topic->loop, on_patience, "broker.offsets_patience");
-    self->saved_ledger = self->stored_ledger = self->stored_timestamp = -1;
+    self->saved_ledger = self->stored_ledger = self->chunk_ledger = self->stored_timestamp = -1;
     self->noted_from = INT64_MAX;
     self->survey_goal = broker_ledger_list_last(broker_offsets_spans(self));
     if (broker_offsets_are_recorded(topic))
@@ -383,6 +386,7 @@ static void offsets_end(struct broker_part *part) {
     struct broker_offsets *self = offsets_of(part);
     assert(!self->survey && !self->save && rt_list_is_empty(&self->queries));
     broker_segments_fini(&self->segments);
+    rt_free(self->ties);
     rt_free(self);
 }
 
@@ -456,9 +460,9 @@ static void offsets_stamp(struct broker_part *part, struct broker_publish *publi
     struct publish_note *note = broker_publish_note(part, publish);
     if (!self->is_known) return;
     if (!self->windows[!self->window].count) self->window = !self->window;
-    *note =
-        (struct publish_note){timestamp_bound_of(publish), (uint8_t)self->window, true,
-                              takes_none(publish) && !broker_leap_owes_floor(part->topic, self)};
+    *note = (struct publish_note){timestamp_bound_of(publish), (uint8_t)self->window, true,
+                                  takes_none(publish) && !broker_leap_owes_floor(part->topic, self),
+                                  broker_tied_chunk_of(publish->facts)};
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;
@@ -476,6 +480,15 @@ static void entry_stored(struct broker_offsets *self, struct broker_segment entr
     broker_segments_extend(&self->segments, entry, false);
     if (entry.ledger == self->saved_ledger) return;
     self->wants_save = true;
+    if (!self->save && !self->survey) step_soon(self);
+}
+
+static void chunk_stored(struct broker_offsets *self, struct broker_tied_chunk chunk,
+                         const struct broker_publish *publish) {
+    broker_chunk_ties_note(self, chunk, publish->add.ordinal);
+    if (self->chunk_ledger == publish->add.position.ledger) return;
+    self->chunk_ledger = publish->add.position.ledger;
+    self->wants_save = self->has_unsaved_chunk = true;
     if (!self->save && !self->survey) step_soon(self);
 }
 
@@ -499,6 +512,7 @@ static void offsets_stored(struct broker_part *part, struct broker_publish *publ
     // Only an entry that is too large fails alone.
     if (err && err != RT_ETOOBIG && publish->is_appended) copies_take_back(self);
     if (err) return;
+    if (note->chunk.key) chunk_stored(self, note->chunk, publish);
     int64_t end = publish->offset + (note->takes_none ? 0 : publish->stored.messages);
     entry_stored(self, (struct broker_segment){.ledger = publish->add.position.ledger,
                                                .end = {publish->add.ordinal, end},
@@ -565,6 +579,7 @@ static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
     struct broker_offsets *self = offsets_of(part);
     broker_offsets_forget_trimmed(self);
     if (broker_offsets_summary_due(self)) step_soon(self);
+    *consumed = broker_chunk_ties_limit(self, *consumed);
     expired_ledger_close(self, *consumed);
     if (is_shadow(self) || *consumed <= self->trimmable) return true;
     *consumed = self->trimmable;
@@ -578,7 +593,8 @@ static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
 }
 
 static uint64_t offsets_discard(const struct broker_part *part) {
-    const uint64_t deleted = broker_log_start_ordinal(part, offsets_of(part)->deleted_below);
+    const uint64_t below = broker_log_start_ordinal(part, offsets_of(part)->deleted_below);
+    const uint64_t deleted = broker_chunk_ties_limit(offsets_of(part), below);
     const uint64_t expired = last_expired(offsets_of(part));
     return deleted > expired ? deleted : expired;
 }

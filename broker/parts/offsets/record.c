@@ -1,5 +1,6 @@
 #include "broker/parts/offsets/record.h"
 
+#include "broker/parts/offsets/chunk_ties.h"
 #include "broker/storage/log/pages/rows.h"
 #include "broker/topic/log_rules.h"
 #include "runtime/log.h"
@@ -95,6 +96,7 @@ void broker_offsets_record_read(struct broker_offsets *self) {
     uint64_t ordinal = broker_ordinal_upto(spans, frontier.position);
     segments_read(self, info, (struct broker_offset_point){ordinal, frontier.offset});
     frontier_adopt(self, &frontier, ordinal);
+    broker_chunk_ties_read(self, frontier_text_of(info));
     self->has_origin = true;
     if (!is_missing) return;
     // A broker that knows no offsets has trimmed the log, perhaps with later stamps.
@@ -164,6 +166,7 @@ static bool record_edit(struct managed_op *op, struct managed_draft *draft) {
     frontier->may_be_trimmed |=
         save->releases_all || frontier->position.entry < 0 || broker_offsets_end_is_closed(self);
     broker_offset_frontier_encode(frontier, &text);
+    broker_chunk_ties_write(save->offsets, &text);
     next->properties =
         value_set(draft->arena, next->properties, &next->property_count, rt_buf_bytes(&text));
     rt_buf_fini(&text);

@@ -43,6 +43,11 @@ struct broker_offsets {
     bool is_unrecorded;
     bool wants_save, trims_after_save;
 
+    // Chunked messages (chunk_ties.h).
+    struct broker_chunk_ties *ties;  // NULL: no chunk is known
+    int64_t chunk_ledger;            // has the last chunk that this owner has stored; -1: none
+    bool has_unsaved_chunk;          // no save has begun since the first chunk in that ledger
+
     // Pages of ledgers (paged.h).
     bool has_counted_pages;  // the summary of one with counted entries may be left
     bool is_at_page;         // one is being read or written

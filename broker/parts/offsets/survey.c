@@ -4,6 +4,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/forms/records.h"
+#include "broker/parts/offsets/chunk_ties.h"
 #include "broker/parts/offsets/leap.h"
 #include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
@@ -113,6 +114,8 @@ static void entry_count(struct broker_offset_survey *self, const struct managed_
     bool is_decoded = !broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
     bool has_stamp = is_decoded && broker_offset_stamp_read(&facts.parts, &stamp);
     if (has_stamp) stamp_align(self, stamp.offset);
+    if (is_decoded)
+        broker_chunk_ties_note(self->offsets, broker_tied_chunk_of(&facts), entry->ordinal);
     const bool has_leaped = is_decoded && !has_stamp && leap_take(self, entry->ordinal, &facts);
     int64_t end = has_stamp ? stamp.offset : self->into->end.offset;
     if (is_decoded) end += broker_offsets_taken(&facts, has_stamp ? &stamp : NULL);
@@ -183,6 +186,8 @@ static void on_probed(struct managed_read *read, rt_err err) {
         if (topic->state == BROKER_TOPIC_LOADING) return survey_end(self, RT_EAGAIN);
         return entries_read(self, first, READ_COUNT_MAX, on_counted);
     }
+    broker_chunk_ties_note(self->offsets, broker_tied_chunk_of(&facts), read->first);
+    broker_chunk_ties_widen(self->offsets, self->last);
     if (read->first == first) self->first_offset = stamp.offset;
     if (read->first < self->last) return entries_read(self, self->last, 1, on_probed);
     const struct broker_segment all = {

@@ -2,11 +2,12 @@
 
 #include <assert.h>
 
+#include "broker/parts/offsets/chunk_ties.h"
 #include "broker/parts/offsets/recount.h"
 #include "proto/pulsar/metadata_fields.h"
 
 // Entries of other producers may lie between the chunks, up to LOOK_BACK_MAX in all.
-enum { LOOK_BACK_MAX = 100000, STRIDE_MAX = 256, READ_BYTES_MAX = 1 << 20 };
+enum { LOOK_BACK_MAX = BROKER_CHUNK_DISTANCE_MAX, STRIDE_MAX = 256, READ_BYTES_MAX = 1 << 20 };
 enum { TOTAL_SIZE_FIELD = 28 };  // of MessageMetadata
 
 struct chunk {

@@ -184,3 +184,135 @@ Test(sim_compacted_chunks, a_deletion_of_all_records_spares_a_message_that_ends_
     expect_words(fetch_here(EARLIEST()), " 012");
     reading_close();
 }
+
+// TRIMMING
+
+enum { LEDGER_ENTRIES = 10, TRIM_MS = 150000, GIVEN_UP_MS = 800000 };
+
+static void numbered_begin(unsigned entries) {
+    begin(false);
+    cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), 0);
+    publish_numbers(0, entries);
+}
+
+static uint64_t entries_kept_after(uint64_t ms) {
+    cluster_pass_ms(ms);
+    const struct broker_ledger_list *spans = managed_ledger_spans(the_topic()->log);
+    return broker_ledger_list_last(spans) - broker_ledger_list_first(spans);
+}
+
+static void owner_crash(void) {
+    const unsigned owner = cluster_owner(TOPIC);
+    cluster_pass_ms(1000);
+    cluster_kill(owner);
+    cluster_start(owner);
+    cluster_pass_ms(100000);
+}
+
+Test(sim_compacted_chunks, a_deletion_of_records_keeps_the_ledger_with_the_first_chunks) {
+    for (int is_counted = 0; is_counted < 2; is_counted++) {
+        begin(false);
+        if (!is_counted) cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), 0);
+        publish_numbers(0, 2 * LEDGER_ENTRIES - 1);
+        chunks_store('a', "012");
+        cr_assert_eq(reading_delete_below(21), 21);
+        cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 12);
+        cr_expect_str_eq(reading_from(21), "21:012");
+        cr_expect_str_eq(reading_from(20), "error 1");
+        expect_words(fetch_here(EARLIEST()), " 012");
+        cr_assert_eq(reading_delete_below(22), 22);
+        cr_expect_leq(entries_kept_after(TRIM_MS), 2);
+        reading_close();
+    }
+}
+
+Test(sim_compacted_chunks, the_first_chunks_outlast_a_crash_at_any_point) {
+    for (int point = 0; point < 3; point++) {
+        numbered_begin(3);
+        chunks_store('a', "0");
+        publish("x");
+        if (point == 0) owner_crash();
+        publish_numbers(5, 2 * LEDGER_ENTRIES);
+        cr_assert_eq(reading_delete_below(25), 25);
+        if (point == 1) owner_crash();
+        cluster_pass_ms(TRIM_MS);
+        chunks_store('a', "12");
+        publish("y");
+        if (point == 2) owner_crash();
+        cluster_pass_ms(GIVEN_UP_MS);
+        cr_expect_str_eq(reading_from(26), "26:012 27:y", "point %d", point);
+        cr_assert_eq(reading_delete_below(-1), 28);
+        cr_expect_lt(entries_kept_after(TRIM_MS), LEDGER_ENTRIES);
+        reading_close();
+    }
+}
+
+Test(sim_compacted_chunks, a_first_chunk_stays_although_the_next_owner_has_not_seen_it) {
+    numbered_begin(1);
+    chunks_store('a', "012");
+    cluster_pass_ms(1000);
+    cr_assert_eq(reading_delete_below(1), 1);  // stores the ties
+    publish("x");
+    chunks_store('a', "0");
+    publish("y");
+    owner_crash();
+    publish("z");
+    cr_assert_eq(reading_delete_below(-1), 8);
+    cluster_pass_ms(TRIM_MS);
+    chunks_store('a', "12");
+    cluster_pass_ms(GIVEN_UP_MS);
+    cr_expect_str_eq(reading_from(9), "9:012");
+    reading_close();
+}
+
+Test(sim_compacted_chunks, a_message_that_never_ends_keeps_its_ledger_only_for_a_while) {
+    numbered_begin(LEDGER_ENTRIES - 1);
+    chunks_store('a', "01");
+    cr_assert_eq(reading_delete_below(-1), 11);
+    cr_expect_eq(entries_kept_after(TRIM_MS), 11);
+    cr_expect_leq(entries_kept_after(GIVEN_UP_MS), 1);
+    reading_close();
+}
+
+Test(sim_compacted_chunks, the_first_chunks_stay_in_more_ledgers_than_there_are_ties) {
+    enum { LEDGERS = 40 };
+    numbered_begin(2);
+    for (int i = 0; i < LEDGERS; i++) {
+        publish_numbers(0, LEDGER_ENTRIES - CHUNKS);
+        chunks_store('a', "012");
+    }
+    owner_crash();
+    for (int i = 1; i <= LEDGERS; i++) {
+        const int start = i * LEDGER_ENTRIES + 1;
+        cr_assert_eq(reading_delete_below(start), start);
+        cr_assert_leq(entries_kept_after(1000), (uint64_t)(LEDGERS - i + 3) * LEDGER_ENTRIES);
+        cr_assert_eq(strncmp(strchr(reading_from(start), ':'), ":012", 4), 0, "at %d", start);
+    }
+    reading_close();
+}
+
+static void group_commit(int64_t offset) {
+    const struct sim_kafka_partition partition = {"t", 0};
+    struct sim_kafka_client client = {0};
+    for (int error = 1, attempt = 0; error; attempt++) {
+        cr_assert_lt(attempt, 20, "error %d", error);
+        sim_kafka_find_coordinator(&client, SIM_KAFKA_OF_GROUP, "g");
+        const void *request = sim_kafka_offset_commit(&client.arena, "g", partition, offset);
+        error = SIM_KAFKA_CALL(&client, offset_commit, 8, request)->topics->partitions->error_code;
+        cluster_pass_ms(10000);
+    }
+    sim_kafka_close(&client);
+}
+
+Test(sim_compacted_chunks, a_group_that_commits_between_chunks_keeps_the_first_ones) {
+    static const char none[] = "{\"retentionTimeInMinutes\":0,\"retentionSizeInMB\":0}";
+    numbered_begin(2 * LEDGER_ENTRIES - 1);
+    chunks_store('a', "012");
+    group_commit(21);
+    cr_assert_eq(owner_admin("POST", TOPIC_PATH "/retention", none), 204);
+    cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 12);
+    cr_expect_str_eq(reading_from(21), "21:012");
+    group_commit(22);
+    cr_expect_leq(entries_kept_after(TRIM_MS), 2);
+    reading_close();
+}

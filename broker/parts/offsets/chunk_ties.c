@@ -1,0 +1,183 @@
+#include "broker/parts/offsets/chunk_ties.h"
+
+#include <inttypes.h>
+
+#include "broker/parts/offsets/state.h"
+#include "broker/topic/chunks.h"
+#include "proto/decimal.h"
+
+enum {
+    TIES_MAX = 32,       // then two are joined
+    OPEN_MS = 600000,    // a tie waits this long for the next chunk
+    OPEN_FROM_LOAD = -1  // in the record, in place of a time
+};
+
+struct broker_chunk_ties {
+    size_t count;
+    struct tie {
+        uint64_t before, last;  // ordinals
+        int64_t until_ms;       // it is open until then; 0: closed
+        uint32_t key;           // 0: it stands for any message
+    } items[TIES_MAX];
+};
+
+static int64_t now_of(const struct broker_offsets *self) {
+    return (int64_t)broker_stats_now_ms(self->part.topic->topics);
+}
+
+static size_t count_of(const struct broker_offsets *self) {
+    return self->ties ? self->ties->count : 0;
+}
+
+static int64_t ledger_of(const struct broker_offsets *self, uint64_t ordinal) {
+    return broker_position_of(broker_offsets_spans(self), ordinal).ledger;
+}
+
+static uint64_t farthest_before(uint64_t ordinal) {
+    return ordinal > BROKER_CHUNK_DISTANCE_MAX ? ordinal - BROKER_CHUNK_DISTANCE_MAX : 0;
+}
+
+static void ties_prune(struct broker_offsets *self) {
+    for (size_t i = count_of(self); i--;) {
+        struct tie *tie = &self->ties->items[i];
+        if (tie->until_ms > now_of(self)) continue;
+        tie->until_ms = 0;
+        if (ledger_of(self, tie->before + 1) >= ledger_of(self, tie->last))
+            *tie = self->ties->items[--self->ties->count];
+    }
+}
+
+static struct tie union_of(struct tie a, struct tie b) {
+    return (struct tie){.before = a.before < b.before ? a.before : b.before,
+                        .last = a.last > b.last ? a.last : b.last,
+                        .until_ms = a.until_ms > b.until_ms ? a.until_ms : b.until_ms};
+}
+
+// Joins the two that make the shortest tie, closed ones if possible.
+static void nearest_join(struct broker_chunk_ties *ties) {
+    size_t kept = 0, dropped = 1;
+    uint64_t least = UINT64_MAX;
+    for (size_t i = 0; i < ties->count; i++) {
+        for (size_t k = i + 1; k < ties->count; k++) {
+            const struct tie both = union_of(ties->items[i], ties->items[k]);
+            const uint64_t cost = both.last - both.before + (both.until_ms ? UINT64_MAX / 2 : 0);
+            if (cost >= least) continue;
+            least = cost;
+            kept = i;
+            dropped = k;
+        }
+    }
+    ties->items[kept] = union_of(ties->items[kept], ties->items[dropped]);
+    ties->items[dropped] = ties->items[--ties->count];
+}
+
+static struct tie *tie_add(struct broker_offsets *self, struct tie tie) {
+    if (!self->ties) self->ties = RT_NEW(struct broker_chunk_ties);
+    struct broker_chunk_ties *ties = self->ties;
+    if (ties->count == TIES_MAX) ties_prune(self);
+    if (ties->count == TIES_MAX) nearest_join(ties);
+    ties->items[ties->count] = tie;
+    return &ties->items[ties->count++];
+}
+
+// Returns the earliest open tie with this key that begins at or before the entry, or NULL.
+static struct tie *open_find(struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
+    struct tie *found = NULL;
+    for (size_t i = 0; i < count_of(self); i++) {
+        struct tie *tie = &self->ties->items[i];
+        if (tie->key != key || tie->until_ms <= now_of(self) || tie->before >= ordinal) continue;
+        if (!found || tie->before < found->before) found = tie;
+    }
+    return found;
+}
+
+struct broker_tied_chunk broker_tied_chunk_of(const struct broker_entry_facts *facts) {
+    struct broker_chunk chunk;
+    if (!facts->is_chunk || !broker_chunk_read(facts, &chunk)) return (struct broker_tied_chunk){0};
+    return (struct broker_tied_chunk){.key = (chunk.key.uuid_hashes[0] | 1) & 0x3fffffff,
+                                      .is_first = !chunk.index,
+                                      .is_last = chunk.index + 1 == chunk.key.count};
+}
+
+// For a chunk whose message has no open tie of its own.
+static uint64_t beginning_guess(struct broker_offsets *self, uint64_t ordinal) {
+    const struct tie *any = open_find(self, 0, ordinal);
+    return any ? any->before : farthest_before(ordinal - 1);
+}
+
+void broker_chunk_ties_note(struct broker_offsets *self, struct broker_tied_chunk chunk,
+                            uint64_t ordinal) {
+    if (!chunk.key) return;
+    struct tie *tie = open_find(self, chunk.key, ordinal);
+    if (!tie) {
+        const uint64_t before = chunk.is_first ? ordinal - 1 : beginning_guess(self, ordinal);
+        tie = tie_add(self, (struct tie){.before = before, .key = chunk.key});
+    }
+    if (tie->last < ordinal) tie->last = ordinal;
+    tie->until_ms = chunk.is_last ? 0 : now_of(self) + OPEN_MS;
+}
+
+void broker_chunk_ties_widen(struct broker_offsets *self, uint64_t last) {
+    for (size_t i = 0; i < count_of(self); i++) {
+        struct tie *tie = &self->ties->items[i];
+        if (tie->until_ms && tie->last < last) tie->last = last;
+    }
+}
+
+uint64_t broker_chunk_ties_limit(const struct broker_offsets *self, uint64_t passed) {
+    uint64_t limit = passed;
+    for (size_t i = 0; i < count_of(self); i++) {
+        const struct tie *tie = &self->ties->items[i];
+        if (tie->before < limit && (tie->last > passed || tie->until_ms > now_of(self)))
+            limit = tie->before;
+    }
+    return limit > farthest_before(passed) ? limit : farthest_before(passed);
+}
+
+// THE TOPIC'S RECORD
+
+static void tie_write(const struct broker_offsets *self, struct tie tie, struct rt_buf *text) {
+    const struct broker_ledger_list *spans = broker_offsets_spans(self);
+    const struct proto_ml_position before = broker_position_of(spans, tie.before);
+    const struct proto_ml_position last = broker_position_of(spans, tie.last);
+    rt_buf_print(text, "%" PRId64 ":%" PRId64 ",%" PRId64 ":%" PRId64 ",%" PRId64 ";",
+                 before.ledger, before.entry, last.ledger, last.entry, tie.until_ms);
+}
+
+// Only the first chunk in a ledger causes a write, so one more tie stands for the messages that
+// begin behind the frontier.
+void broker_chunk_ties_write(struct broker_offsets *self, struct rt_buf *text) {
+    const uint64_t end = self->segments.end.ordinal;
+    if (!self->ties) return;
+    ties_prune(self);
+    for (size_t i = 0; i < count_of(self); i++) tie_write(self, self->ties->items[i], text);
+    if (self->chunk_ledger == ledger_of(self, end))
+        tie_write(self, (struct tie){end, end, OPEN_FROM_LOAD, 0}, text);
+    self->has_unsaved_chunk = false;
+}
+
+static bool ordinal_take(const struct broker_offsets *self, struct rt_bytes *text,
+                         uint64_t *ordinal) {
+    struct proto_ml_position position;
+    if (!proto_decimal_read(proto_text_take(text, ':'), &position.ledger) ||
+        !proto_decimal_read(proto_text_take(text, ','), &position.entry))
+        return false;
+    *ordinal = broker_ordinal_upto(broker_offsets_spans(self), position);
+    return true;
+}
+
+// The former owner may have continued an open tie. A damaged one stands for the whole log.
+void broker_chunk_ties_read(struct broker_offsets *self, struct rt_bytes text) {
+    const int64_t latest_ms = now_of(self) + OPEN_MS;
+    (void)proto_text_take(&text, ';');
+    while (text.size) {
+        struct rt_bytes item = proto_text_take(&text, ';');
+        struct tie tie = {0};
+        if (!ordinal_take(self, &item, &tie.before) || !ordinal_take(self, &item, &tie.last) ||
+            !proto_decimal_read(item, &tie.until_ms))
+            tie = (struct tie){.until_ms = OPEN_FROM_LOAD};
+        if (tie.until_ms < 0 || tie.until_ms > latest_ms) tie.until_ms = latest_ms;
+        if (tie.until_ms) tie.last = broker_ledger_list_last(broker_offsets_spans(self));
+        (void)tie_add(self, tie);
+    }
+}
