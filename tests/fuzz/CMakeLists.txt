@@ -42,6 +42,10 @@ gem_fuzz_target(owner_result SOURCES broker/fuzz_owner_result.c DEPENDS gem_brok
 gem_fuzz_target(lease_wire SOURCES broker/fuzz_lease_wire.c DEPENDS gem_broker_leases gem_runtime)
 gem_fuzz_target(offset_segments SOURCES kafka/fuzz_offset_segments.c
     DEPENDS gem_broker_parts gem_broker_forms gem_proto gem_runtime)
+if(TARGET fuzz_offset_segments)
+    target_link_options(fuzz_offset_segments PRIVATE -Wl,--wrap=managed_ledger_spans
+        -Wl,--wrap=broker_stats_now_ms)
+endif()
 gem_fuzz_target(ledger_pages SOURCES broker/fuzz_ledger_pages.c
     DEPENDS gem_broker_managed gem_proto gem_runtime)
 gem_fuzz_target(http_request SOURCES fuzz_http_request.c DEPENDS gem_runtime)

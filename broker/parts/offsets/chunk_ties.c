@@ -99,10 +99,17 @@ struct broker_tied_chunk broker_tied_chunk_of(const struct broker_entry_facts *f
                                       .is_last = chunk.index + 1 == chunk.key.count};
 }
 
-// For a chunk whose message has no open tie of its own.
-static uint64_t beginning_guess(struct broker_offsets *self, uint64_t ordinal) {
-    const struct tie *any = open_find(self, 0, ordinal);
-    return any ? any->before : farthest_before(ordinal - 1);
+// For a chunk whose message has no open tie of its own. If it was sent again, or comes late, a
+// closed one may be left.
+static uint64_t beginning_guess(struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
+    const struct tie *found = NULL;
+    for (size_t i = 0; i < count_of(self); i++) {
+        const struct tie *tie = &self->ties->items[i];
+        if (tie->key != key || tie->before >= ordinal) continue;
+        if (!found || tie->before > found->before) found = tie;
+    }
+    if (!found) found = open_find(self, 0, ordinal);
+    return found ? found->before : farthest_before(ordinal - 1);
 }
 
 void broker_chunk_ties_note(struct broker_offsets *self, struct broker_tied_chunk chunk,
@@ -110,7 +117,8 @@ void broker_chunk_ties_note(struct broker_offsets *self, struct broker_tied_chun
     if (!chunk.key) return;
     struct tie *tie = open_find(self, chunk.key, ordinal);
     if (!tie) {
-        const uint64_t before = chunk.is_first ? ordinal - 1 : beginning_guess(self, ordinal);
+        const uint64_t before =
+            chunk.is_first ? ordinal - 1 : beginning_guess(self, chunk.key, ordinal);
         tie = tie_add(self, (struct tie){.before = before, .key = chunk.key});
     }
     if (tie->last < ordinal) tie->last = ordinal;
@@ -144,15 +152,14 @@ static void tie_write(const struct broker_offsets *self, struct tie tie, struct 
                  before.ledger, before.entry, last.ledger, last.entry, tie.until_ms);
 }
 
-// Only the first chunk in a ledger causes a write, so one more tie stands for the messages that
-// begin behind the frontier.
+// Only the first chunk in a ledger causes a write, and does not wait for it. So one more tie stands
+// for the messages that begin behind the frontier.
 void broker_chunk_ties_write(struct broker_offsets *self, struct rt_buf *text) {
     const uint64_t end = self->segments.end.ordinal;
     if (!self->ties) return;
     ties_prune(self);
     for (size_t i = 0; i < count_of(self); i++) tie_write(self, self->ties->items[i], text);
-    if (self->chunk_ledger == ledger_of(self, end))
-        tie_write(self, (struct tie){end, end, OPEN_FROM_LOAD, 0}, text);
+    if (self->chunk_ledger >= 0) tie_write(self, (struct tie){end, end, OPEN_FROM_LOAD, 0}, text);
     self->has_unsaved_chunk = false;
 }
 

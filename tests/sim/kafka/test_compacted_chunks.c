@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/state.h"
 #include "broker/topic/entry.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "tests/sim/kafka/reading.h"
@@ -262,6 +263,35 @@ Test(sim_compacted_chunks, a_first_chunk_stays_although_the_next_owner_has_not_s
     chunks_store('a', "12");
     cluster_pass_ms(GIVEN_UP_MS);
     cr_expect_str_eq(reading_from(9), "9:012");
+    reading_close();
+}
+
+Test(sim_compacted_chunks, a_first_chunk_in_a_later_ledger_stays_without_a_write_of_the_record) {
+    numbered_begin(1);
+    chunks_store('a', "012");
+    publish_numbers(4, LEDGER_ENTRIES - 3);
+    cluster_pass_ms(1000);
+    broker_offsets_of(the_topic())->is_at_page = true;  // delays the next write
+    publish("x");
+    chunks_store('a', "0");
+    publish("y");
+    owner_crash();
+    publish("z");
+    cr_assert_eq(reading_delete_below(-1), 15);
+    cluster_pass_ms(TRIM_MS);
+    chunks_store('a', "12");
+    cr_expect_str_eq(reading_from(16), "16:012");
+    cr_assert_eq(reading_delete_below(-1), 17);
+    cr_expect_leq(entries_kept_after(GIVEN_UP_MS), 3);
+    reading_close();
+}
+
+Test(sim_compacted_chunks, chunks_that_are_sent_again_keep_no_ledger_in_front_of_their_message) {
+    numbered_begin(3 * LEDGER_ENTRIES - 1);
+    chunks_store('a', "01212");
+    cr_assert_eq(reading_delete_below(33), 33);
+    cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 14);
+    cr_expect_str_eq(reading_from(33), "33:012");
     reading_close();
 }
 
