@@ -76,10 +76,8 @@ static int64_t start_of(const struct broker_subscription *subscription) {
 }
 
 int64_t broker_offsets_kept_from(const struct broker_subscription *subscription) {
-    const struct broker_offsets *self = broker_offsets_of(subscription->topic);
-    if (!self || !subscription->cursor || subscription->is_system || subscription->is_mirror)
-        return -1;
-    return start_of(subscription) < self->deleted_below ? start_of(subscription) : -1;
+    if (!subscription->cursor || subscription->is_system || subscription->is_mirror) return -1;
+    return start_of(subscription);
 }
 
 void broker_offsets_keep_from(struct broker_subscription *subscription, int64_t start) {

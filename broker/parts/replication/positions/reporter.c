@@ -256,7 +256,8 @@ static bool partials_tell(struct telling *self) {
     return true;
 }
 
-// The other cluster binds its copy to the present log start whenever it creates or resets it.
+// The other cluster binds its copy to its own log start whenever it creates or resets it. That may
+// be higher than any here, so the start is told even if this cluster has deleted nothing.
 static void log_start_tell(struct telling *self) {
     const struct broker_subscription *subscription = self->traveller->subscription;
     if (!self->traveller->repeats || !positions_lead(subscription->topic)) return;

@@ -83,6 +83,22 @@ Test(sim_system, backlogs_outlast_records_that_a_former_region_has_deleted) {
     text_check(text);
 }
 
+// Kafka's group deletes records in east, the standby, before the reset arrives there.
+Test(sim_system, backlogs_outlast_records_that_only_the_standby_has_deleted) {
+    static char text[] =
+        "seed 9400910:\n"
+        "  features: a standby, schemas, replication, replicated subscriptions, two brokers, "
+        "Kafka, deletion of records\n"
+        "   1. east: publish, mostly in the active region (orders, number 17), wait 3500 ms\n"
+        "   2. east: switch the namespace (orders, number 409), faults for 100 ms\n"
+        "   3. east: reset the subscription that travels (orders, number 806), faults for 1 ms\n"
+        "   4. west: change the schema, mostly in the active region (orders, number 345)\n"
+        "   5. east: consume by Kafka (orders, number 452), wait 100 ms\n"
+        "   6. west: publish, mostly in the active region (orders, number 4)\n"
+        "   7. east: switch the namespace (orders, number 74), faults for 8000 ms\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_RESET]);
+}
+
 // East's backup is from before it has refilled west with west's own messages.
 Test(sim_system, backlogs_hold_no_switch_up_after_a_restore_that_has_forgotten_a_refill) {
     static char text[] =
@@ -467,7 +483,7 @@ Test(sim_system, backlogs_of_the_source_of_a_shadow_reach_the_standby_by_a_refil
         "   4. west: consume by Kafka (orders-eu, number 869)\n"
         "   5. east: switch the namespace (orders, number 1), faults for 1000 ms, wait 1 ms\n"
         "   6. east: back up the standby, and restore it (orders, number 834), faults for 30000 "
-        "ms, wait 30 ms\n"
+        "ms, wait 50 ms\n"
         "   7. east: transact by Kafka, mostly in the active region (orders, number 356)\n"
         "   8. east: interrupt a switch by a fault (orders, number 213), faults for 1 ms\n"
         "   9. east: cut the regions apart (for 30000 ms, number 970), wait 30 ms\n"
