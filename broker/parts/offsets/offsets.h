@@ -39,8 +39,7 @@ uint64_t broker_offsets_last_deleted(const struct broker_topic *topic);
 // created while its topic is being loaded.
 void broker_offsets_bind_to_start(struct broker_subscription *subscription);
 
-// Returns the log start that a durable subscription is bound to, if that lies below the present
-// one; otherwise -1.
+// Returns the log start that a durable subscription is bound to; -1: its kind has none.
 int64_t broker_offsets_kept_from(const struct broker_subscription *subscription);
 // Binds it to this log start, if that is lower than its own, and not -1.
 void broker_offsets_keep_from(struct broker_subscription *subscription, int64_t start);
