@@ -125,6 +125,7 @@ static void group_restart(struct broker_subscription *subscription, struct repli
     positions_of(subscription->topic)->is_resetting = true;
     broker_subscription_reset(subscription, restart_ordinal(subscription));
     positions_of(subscription->topic)->is_resetting = false;
+    if (is_reset) log_start_suspend(subscription);
     if (!is_reset) broker_offsets_keep_from(subscription, kept_from);
     replication_mirror_trust(subscription);
     replication_cursor_flush(subscription->cursor);

@@ -39,6 +39,10 @@ static bool is_fed_apart(const struct broker_subscription *feed) {
            broker_standby_exempts(&queue);
 }
 
+void feed_note_copy(struct broker_subscription *feed) {
+    if (!is_fed_apart(feed)) log_start_suspend(feed);
+}
+
 bool replication_feed_join(struct broker_subscription *feed) {
     static const int64_t yes = 1;
     if (feed->topic->settings.standby != BROKER_STANDBY_FOLLOWS || is_fed_apart(feed)) return false;

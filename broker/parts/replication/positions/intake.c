@@ -3,7 +3,6 @@
 // up again when they go on.
 #include <stdlib.h>
 
-#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/positions/arrival.h"
@@ -541,7 +540,7 @@ static bool section_apply(struct intake *self) {
     traveller_look(self->traveller);
     self->acks = broker_subscription_acks(self->subscription);
     withheld_release(self);
-    if (self->section.keeps) broker_offsets_keep_from(self->subscription, self->section.kept_from);
+    if (self->section.keeps) log_start_take(self->subscription, self->section.kept_from);
     replication_hold_release(self->subscription, self->section.position);
     bool is_done = position_apply(self, self->section.position) && floors_apply(self) &&
                    items_apply(self) && voids_pass(self);

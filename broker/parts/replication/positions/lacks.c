@@ -223,6 +223,7 @@ void replication_lacks_note_birth(struct broker_subscription *subscription) {
     replication_cursor_position_set(subscription->cursor, BIRTH,
                                     replication_log_end(subscription->topic));
     replication_follower_note(subscription);
+    log_start_suspend(subscription);
     replication_start_note(subscription);
 }
 

@@ -68,6 +68,7 @@ static void positions_opened(struct broker_subscription *subscription) {
     if ((positions_note_creation(subscription) && may_lack_namesakes(subscription->topic)) ||
         is_copy)
         replication_start_note(subscription);
+    if (is_copy) feed_note_copy(subscription);
     positions_tick_later(self);
 }
 
@@ -118,6 +119,7 @@ static void positions_moved(struct broker_subscription *subscription) {
     if (self) traveller_moved(self);
     replication_late_forget(subscription);
     const struct positions *positions = ready_of(subscription);
+    if (!positions || !positions->is_resetting) log_start_forget(subscription);
     if (positions && !positions->is_resetting && !subscription->is_mirror &&
         positions_lead(subscription->topic))
         move_note(subscription, true);

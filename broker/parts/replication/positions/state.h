@@ -216,12 +216,22 @@ void held_drop(struct traveller *self);
 void held_send(struct positions *self);     // the cleared reports, which precede all later ones
 void moves_forget(struct positions *self);  // drops all that waits, and what has arrived
 
+// feeds.c
+void feed_note_copy(struct broker_subscription *feed);  // the standby has just made it
+
 // roll_call.c
 void roll_call_begin(struct positions *self);  // if one is due; no message has been sent yet
 bool roll_call_is_open(const struct positions *self);
 void roll_call_run(struct positions *self);  // asks, if it is time
 void roll_call_answer(struct positions *self, uint64_t epoch);
 void roll_call_end(struct positions *self, uint64_t epoch);  // the named subscriptions exist
+
+// log_start.c
+// A copy was just created or reset. DeleteRecords may have raised the log start in this cluster
+// alone, so the copy skips no record until the active cluster has told where its original begins.
+void log_start_suspend(struct broker_subscription *copy);
+void log_start_take(struct broker_subscription *copy, int64_t told);  // the lower one counts
+void log_start_forget(struct broker_subscription *subscription);      // a client has reset it
 
 // starts.c
 // Adds the start of the subscription to the report as a section of its own, if that is due. Returns

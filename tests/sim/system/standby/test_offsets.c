@@ -328,6 +328,69 @@ Test(sim_system, offsets_below_the_log_start_pass_no_record_in_the_other_cluster
     script_check(commit_below_start, WITHOUT_DEVICES, WITH(KAFKA) | WITH(KAFKA_PURGES));
 }
 
+static const char *const audits[] = {"reset", "plain", "replicated", "called"};
+static const char *audit;
+static bool has_first;
+
+static void audit_take(struct audience_place place, struct rt_bytes data) {
+    has_first |= oracle_identify(place, data) == messages;
+}
+
+static void audit_read(void) {
+    reader_start((struct audience_place){WEST, 0, READER}, "persistent://" SPACE "/orders", audit,
+                 audit_take);
+    time_pass(SECONDS(5));
+}
+
+// The names go in front of the replicator's backlog, and the states wait behind it. West hears of
+// the last subscription only after its promotion.
+static void promoted_with_names_alone(void) {
+    subscribe(EAST, "reset", "");
+    standby_purge();
+    rest_insist(EAST, "POST", "{\"dispatchThrottlingRateInMsg\":1,\"ratePeriodInSecond\":60}",
+                TOPIC_PATH "/replicatorDispatchRate", "orders");
+    time_pass(SECONDS(3));
+    for (unsigned i = 0; i < 3; i++) records_publish(EAST);
+    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/resetcursor/1", "orders", "reset");
+    subscribe(EAST, "plain", "");
+    subscribe(EAST, "replicated", "?replicated=true");
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", "orders");
+    records_publish(EAST);
+    CHECK(shows(WEST, "/admin/v2/persistent/" SPACE "/orders/subscriptions", "plain"));
+    regions_separate(true);
+    subscribe(EAST, "called", "");
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", "orders");
+    clients_stop(EAST, 0);
+    CHECK(standby_promote(WEST));
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    audit_read();
+    if (!has_first) rule_broken("the script", "%s has skipped the first record", audit);
+}
+
+Test(sim_system, offsets_that_only_the_standby_has_deleted_reach_a_copy_without_its_state) {
+    for (size_t i = 0; i < COUNT_OF(audits); i++) {
+        audit = audits[i];
+        script_check(promoted_with_names_alone, WITHOUT_DEVICES, WITH(KAFKA) | WITH(KAFKA_PURGES));
+    }
+}
+
+static void promoted_with_the_state(void) {
+    subscribe(EAST, "keeper", "");
+    records_publish(EAST);
+    kafka_consumer_grant(east_member, ALL_MESSAGES);
+    time_pass(SECONDS(RETURN_S));
+    subscribe(EAST, audit = "plain", "");
+    time_pass(SECONDS(3));
+    promote_with_tail();
+    audit_read();
+    CHECK(!has_first);
+}
+
+Test(sim_system, offsets_that_both_clusters_have_deleted_do_not_reach_a_later_copy) {
+    script_check(promoted_with_the_state, WITHOUT_DEVICES, WITH(KAFKA) | WITH(KAFKA_PURGES));
+}
+
 // West commits its log start in place of east's offset, and is killed at once.
 static void arrival_before_crash(void) {
     subscribe(WEST, "keeper", "");
