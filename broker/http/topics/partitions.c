@@ -65,7 +65,23 @@ static void post_partitions(struct admin_call *call) {
     if (!request || !admin_manage_body(request)) return;
     request->partitions = count_of(call->body);
     request->is_local = admin_query_is_true(call, "updateLocalTopicOnly", false);
+    request->is_forced = admin_query_is_true(call, "force", false);
     admin_manage_run(request, admin_manage_reply);
+}
+
+// The other cluster would take 404 and 405 for a broker without this route.
+static void preparation_reply(struct admin_call *call, const struct broker_manage_result *result) {
+    if (result->error) return admin_refuse(call, 503, "%s", result->why);
+    admin_reply_empty(call);
+}
+
+static void post_shared_partitions(struct admin_call *call) {
+    if (!admin_query(call, "madeMs")) return admin_refuse(call, 400, "The query lacks madeMs");
+    struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_GROW);
+    if (!request || !admin_manage_body(request)) return;
+    request->partitions = count_of(call->body);
+    request->key = admin_query(call, "madeMs");
+    admin_manage_run(request, preparation_reply);
 }
 
 static void delete_partitions(struct admin_call *call) {
@@ -117,6 +133,8 @@ static const struct admin_route routes[] = {
      "Increase the number of partitions of a topic"},
     {"DELETE", TOPIC_PATH "/partitions", ADMIN_DELETE_TOPIC, delete_partitions, 0,
      "Delete a partitioned topic"},
+    {"POST", TOPIC_PATH "/sharedPartitions", ADMIN_TOPIC_POLICY, post_shared_partitions, 0,
+     "For another cluster with this configuration store: prepare the partitions that it adds"},
     {"DELETE", TOPIC_PATH "/sharedPartitions", ADMIN_SUPERUSER, delete_shared_partitions, 0,
      "For another cluster with this configuration store: delete the partitions of a deleted topic"},
     {"POST", TOPIC_PATH "/createMissedPartitions", ADMIN_CREATE_TOPIC, post_missed, 0,

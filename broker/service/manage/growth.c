@@ -6,6 +6,9 @@
 // The new partitions are prepared before their number is stored: they get their logs and
 // subscriptions. So no client knows them after a failure, and the replicators of other clusters
 // repeat the request. A second walk copies what has changed meanwhile, and visits the older ones.
+//
+// Clusters that share a configuration store have one number, so all of them prepare first. Their
+// request has the creation time of the record as its `key`, and ends after the preparation.
 #include "broker/topic/properties.h"
 #include <string.h>
 
@@ -24,6 +27,10 @@ struct growth {
     size_t subscribed;   // how many of the subscriptions exist on the current partition
     bool is_adding;      // it has found fewer partitions; other jobs read this on the first loop
     bool is_preparing;
+    bool has_changed;          // the subscriptions of the first partition differ from `prepared`
+    bool asks_sharers;         // other clusters with this configuration store have yet to prepare
+    unsigned rounds;           // of the preparation
+    const char *made_ms;       // when the record was created
     struct rt_bytes prepared;  // job->scratch as a text, as the new partitions have got it
     struct broker_wait wait;
     struct managed_op storing;
@@ -38,10 +45,11 @@ static void first_partition_done(struct manage_job *job) {
     struct growth *growth = growth_of(job);
     struct rt_buf text = {0};
     broker_json_print(job->scratch, &text);
-    if (growth->is_preparing) {
+    growth->has_changed = !rt_bytes_equal(growth->prepared, rt_buf_bytes(&text));
+    if (growth->is_preparing && job->partitions > 1) {
         growth->prepared = rt_arena_copy(job->arena, rt_buf_bytes(&text));
         job->at = growth->first_new - 1;
-    } else if (rt_bytes_equal(growth->prepared, rt_buf_bytes(&text))) {
+    } else if (!growth->is_preparing && !growth->has_changed) {
         job->partitions = growth->first_new;
     }
     rt_buf_fini(&text);
@@ -268,6 +276,7 @@ static void remote_partition_visit(struct manage_job *job) {
 // THE PREPARATION, then the record, the second walk and the other clusters
 
 static void count_write(struct manage_job *job);
+static void on_first_partition(struct manage_job *job);
 
 static void partitions_walk(struct manage_job *job, manage_fn *last) {
     const struct topic_walk_plan plan = {
@@ -277,15 +286,27 @@ static void partitions_walk(struct manage_job *job, manage_fn *last) {
     topic_walk_start(job, &plan);
 }
 
-static void new_partitions_prepare(struct manage_job *job) {
-    partitions_walk(job, count_write);
+static void first_partition_read(struct manage_job *job) {
+    job->partitions = 1;
+    partitions_walk(job, on_first_partition);
 }
 
-// A first partition that cannot be loaded leaves no logs behind.
+static void new_partitions_prepare(struct manage_job *job) {
+    partitions_walk(job, first_partition_read);
+}
+
+// A first partition that cannot be loaded leaves no logs behind. The rounds are limited, so that a
+// topic whose subscriptions keep changing can grow.
 static void on_first_partition(struct manage_job *job) {
-    if (!json_array_size(job->scratch)) return count_write(job);
+    enum { ROUNDS_MAX = 3 };
+    struct growth *growth = growth_of(job);
     job->partitions = (uint32_t)job->request->partitions;
-    new_topics_create_logs(job, new_partitions_prepare);
+    if (json_array_size(job->scratch) && growth->has_changed && growth->rounds++ < ROUNDS_MAX)
+        return new_topics_create_logs(job, new_partitions_prepare);
+    if (job->request->key) return manage_finish(job);
+    if (!growth->asks_sharers) return count_write(job);
+    growth->asks_sharers = false;
+    remote_partitions_prepare(job, growth->made_ms, first_partition_read);
 }
 
 static void on_copied(struct manage_job *job) {
@@ -328,8 +349,7 @@ static void on_count_changed(struct broker_steps *steps, rt_err err) {
     if (err) return broker_steps_refuse_err(steps, err, NULL);
     if (growth_of(job)->first_new && !growth_of(job)->is_preparing) {
         growth_of(job)->is_preparing = true;
-        job->partitions = 1;
-        return partitions_walk(job, on_first_partition);
+        return first_partition_read(job);
     }
     growth_of(job)->is_preparing = false;
     job->partitions = (uint32_t)job->request->partitions;
@@ -366,11 +386,28 @@ static bool is_surplus(const struct manage_job *job) {
     return count >= GROWTHS_MAX;
 }
 
+// Returns false after ending another cluster's request for a record that this one does not share.
+static bool is_shared(struct manage_job *job) {
+    const char *made_ms = growth_of(job)->made_ms;
+    if (made_ms && strcmp(made_ms, job->request->key) == 0 && job->name.is_persistent) return true;
+    if (broker_partitions_are_current(broker_service_records(job->service)))
+        manage_finish(job);
+    else
+        broker_steps_refuse_err(&job->steps, RT_ETIMEDOUT, NULL);
+    return false;
+}
+
 static void on_record(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
+    if (err && err != RT_ENOTFOUND) return on_count_changed(steps, err);
+    if (!err)
+        growth_of(job)->made_ms =
+            rt_arena_print(job->arena, "%lld", (long long)steps->record.made_ms);
+    if (job->request->key && !is_shared(job)) return;
     if (err) return on_count_changed(steps, err);
     uint32_t stored = broker_partitions_read(steps->record.data).count;
-    if (job->request->partitions <= stored) return count_write(job);
+    if (job->request->partitions <= stored)
+        return (job->request->key ? manage_finish : count_write)(job);
     if (is_surplus(job))
         return manage_refuse(job, BROKER_MANAGE_UNAVAILABLE,
                              "Other calls are adding partitions to the topic. Try again later");
@@ -380,6 +417,7 @@ static void on_record(struct broker_steps *steps, rt_err err) {
 }
 
 static void grow_run(struct manage_job *job) {
+    growth_of(job)->asks_sharers = job->service->config->locations.shared != NULL;
     if (!new_topics_name_fits(job)) return;
     if (job->request->partitions > new_topics_partitions_max(job))
         return manage_refuse(job, BROKER_MANAGE_BAD_GROWTH,

@@ -10,7 +10,7 @@
 #include "broker/topic_identity.h"
 #include "runtime/log.h"
 
-enum { PATIENCE_MS = 5000, RETRY_MS = 100 };
+enum { PATIENCE_MS = 5000, PREPARATION_MS = 30000, RETRY_MS = 100 };
 
 struct remote {
     struct remote_partitions *all;
@@ -26,9 +26,11 @@ struct remote {
 struct remote_partitions {
     struct manage_job *job;
     bool grows;
-    const char *query;   // names the id of a new topic, or the record of a deleted one
-    manage_fn *deleted;  // follows a deletion; NULL: it is none
-    const char *failed;  // a cluster that has not deleted its partitions
+    const char *query;    // names the id of a new topic, or a shared record
+    manage_fn *deleted;   // follows a deletion; NULL: it is none
+    manage_fn *prepared;  // follows a preparation; NULL: it is none
+    const char *failed;   // a cluster that has not deleted or prepared its partitions
+    const char *why;      // its preparation has failed
     struct remote *remotes;
     size_t count, read, running;
     struct rt_timer patience;
@@ -46,7 +48,21 @@ static void failure_log(const struct manage_job *job, const char *cluster, const
 
 // THE REQUESTS, to all clusters at the same time
 
+static void preparation_end(struct remote_partitions *all) {
+    if (!all->failed || all->job->request->is_forced) return all->prepared(all->job);
+    manage_refuse(
+        all->job, BROKER_MANAGE_UNAVAILABLE,
+        "Cluster %s has not created its subscriptions on the new partitions. Try again later: %s",
+        all->failed, all->why);
+}
+
+static void preparation_fail(struct remote *remote, const char *why) {
+    remote->all->failed = remote->name;
+    remote->all->why = why;
+}
+
 static void all_end(struct remote_partitions *all) {
+    if (all->prepared) return preparation_end(all);
     if (!all->failed) return (all->deleted ? all->deleted : manage_finish)(all->job);
     manage_refuse(all->job, BROKER_MANAGE_UNAVAILABLE,
                   "Cluster %s has not confirmed the deletion, which may be done in part. Try "
@@ -137,6 +153,36 @@ static void deletion_send(struct rt_timer *timer) {
                             "");
 }
 
+// Apache's brokers and earlier releases lack this route, too.
+static void on_prepared(struct replication_web_request *request) {
+    struct remote *remote = rt_container_of(request, struct remote, request);
+    struct manage_job *job = remote->all->job;
+    const int status = request->status;
+    remote->is_requesting = false;
+    if (status / 100 != 2 && status != 404 && status != 405) {
+        const char *why =
+            request->lacks_token ? "there is no token for it" : "its admin API does not answer";
+        if (status)
+            why = rt_arena_print(job->arena, "its admin API answered %d %.200s", status,
+                                 rt_arena_text(job->arena, rt_buf_bytes(&request->answer)));
+        failure_log(job, remote->name, why);
+        preparation_fail(remote, why);
+    }
+    rt_buf_fini(&request->answer);
+    request_end(remote->all);
+}
+
+static void preparation_send(struct remote *remote) {
+    struct manage_job *job = remote->all->job;
+    remote->is_requesting = true;
+    remote->request =
+        (struct replication_web_request){.done = on_prepared, .patience_ms = PREPARATION_MS};
+    replication_web_request(&remote->request, job->service->loop, &remote->cluster, "POST",
+                            rt_arena_print(job->arena, "%s/sharedPartitions?madeMs=%s",
+                                           manage_admin_path(job), remote->all->query),
+                            rt_arena_print(job->arena, "%u", job->partitions));
+}
+
 static void patience_fire(struct rt_timer *timer) {
     struct remote_partitions *all = rt_container_of(timer, struct remote_partitions, patience);
     for (size_t i = 0; i < all->count; i++) {
@@ -148,7 +194,7 @@ static void requests_send(struct remote_partitions *all) {
     struct manage_job *job = all->job;
     struct rt_loop *loop = job->service->loop;
     rt_timer_init(&all->patience, loop, patience_fire, "manage.remote_partitions");
-    rt_timer_after(&all->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&all->patience, (all->prepared ? PREPARATION_MS : PATIENCE_MS) * RT_NS_PER_MS);
     all->running = 1;
     for (size_t i = 0; i < all->count; i++) {
         struct remote *remote = &all->remotes[i];
@@ -157,6 +203,8 @@ static void requests_send(struct remote_partitions *all) {
         rt_timer_init(&remote->retry, loop, deletion_send, "manage.remote_deletion");
         if (all->deleted)
             deletion_send(&remote->retry);
+        else if (all->prepared)
+            preparation_send(remote);
         else
             request_send(remote, !all->grows && json_object_size(job->scratch));
     }
@@ -169,6 +217,7 @@ static void cluster_next(struct remote_partitions *all);
 
 static void cluster_skip(struct remote *remote, const char *why) {
     failure_log(remote->all->job, remote->name, why);
+    if (remote->all->prepared) preparation_fail(remote, why);
     remote->cluster.web_url = NULL;
     cluster_next(remote->all);
 }
@@ -177,6 +226,7 @@ static void on_cluster(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct remote_partitions *all = state_of(job);
     struct remote *remote = &all->remotes[all->read++];
+    if (err == RT_ENOTFOUND && all->prepared) return cluster_next(all);
     if (offload_custody_is_denied(job->service->topics->storage->offload))
         return cluster_skip(remote, offload_custody_reason(job->service->topics->storage->offload));
     if (err && err != RT_ENOTFOUND && all->deleted)
@@ -213,7 +263,7 @@ static bool has_failed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (!err || err == RT_ENOTFOUND) return false;
     failure_log(job, "*", "the list of clusters cannot be read");
-    if (state_of(job)->deleted)
+    if (state_of(job)->deleted || state_of(job)->prepared)
         broker_steps_refuse_err(steps, err, NULL);
     else
         manage_finish(job);
@@ -271,9 +321,26 @@ static void clusters_found(struct manage_job *job, json_t *list) {
     if (manage_tenant_path(job)) broker_steps_read(&job->steps, on_tenant);
 }
 
+// Returns this cluster and all that serve the namespace, whether the topic is replicated or not.
+static json_t *serving_clusters(const struct manage_job *job, rt_err err) {
+    json_t *all = json_pack("[s]", job->service->config->cluster);
+    for (unsigned i = 0; i < 2; i++) {
+        json_t *list = list_of(job, err, i ? "allowed_clusters" : "replication_clusters"), *name;
+        size_t at;
+        json_array_foreach(list, at, name) {
+            if (json_is_string(name) && !broker_json_has_text(all, json_string_value(name)))
+                json_array_append(all, name);
+        }
+        json_decref(list);
+    }
+    return all;
+}
+
 static void on_space(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (!has_failed(steps, err)) clusters_found(job, list_of(job, err, "replication_clusters"));
+    if (has_failed(steps, err)) return;
+    clusters_found(job, state_of(job)->prepared ? serving_clusters(job, err)
+                                                : list_of(job, err, "replication_clusters"));
 }
 
 static void space_ask(struct manage_job *job) {
@@ -315,6 +382,13 @@ void remote_partitions_create(struct manage_job *job) {
 void remote_partitions_grow(struct manage_job *job) {
     if (job->request->is_local) return manage_finish(job);
     begin(job, true);
+}
+
+void remote_partitions_prepare(struct manage_job *job, const char *made_ms, manage_fn *next) {
+    job->remote_partitions = rt_arena_zero(job->arena, 1, sizeof(struct remote_partitions));
+    *job->remote_partitions =
+        (struct remote_partitions){.job = job, .grows = true, .query = made_ms, .prepared = next};
+    space_ask(job);
 }
 
 void remote_partitions_delete(struct manage_job *job, const char *made_ms, manage_fn *next) {

@@ -12,6 +12,10 @@
 // replicators of the topic ask it again.
 void remote_partitions_create(struct manage_job *job);
 void remote_partitions_grow(struct manage_job *job);
+// A step of a growth whose record, made at `made_ms`, is in a shared configuration store. Continues
+// with `next` when the clusters that share it have prepared job->partitions. Refuses the job if one
+// fails, unless the request is forced.
+void remote_partitions_prepare(struct manage_job *job, const char *made_ms, manage_fn *next);
 // A step of a deletion whose record, made at `made_ms`, is marked in a shared configuration store.
 // Continues with `next` when the clusters that share it have deleted their partitions. Refuses the
 // job if one does not answer, since nothing could find its partitions after the record is gone.

@@ -86,6 +86,9 @@ static void config_load(struct broker_config *config) {
     *config = (struct broker_config){0};
     cr_assert(!broker_node_config_load(config, &source, &report));
     rt_config_report_fini(&report);
+    // Clusters that share a configuration store have their ledgers there, too.
+    if (config->configuration_store && *config->configuration_store)
+        config->locations.shared = config->locations.ledger_servers = config->configuration_store;
 }
 
 static void broker_boot(struct rt_sim_program *program, struct rt_machine *machine) {

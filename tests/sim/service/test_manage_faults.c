@@ -1,4 +1,6 @@
 // Growths of a topic and deletions of a namespace, while one of two brokers fails.
+#include <stdio.h>
+
 #include "tests/sim/service/managing.h"
 
 #define P "/admin/v2/persistent/public/default/p"
@@ -119,6 +121,117 @@ Test(manage, few_of_the_growths_that_replicators_ask_for_run_at_once) {
     cr_assert_eq(growths[PARTITIONS - 1].error, BROKER_MANAGE_OK);
     cr_assert_eq(expect_subscription("s", 1), PARTITIONS);
     cluster_close();
+}
+
+Test(manage, a_subscription_that_is_made_during_a_growth_is_copied_before_the_number) {
+    struct managing growth = *GROWTH(.broker = topic_open());
+    const unsigned other = 1 - growth.broker;
+    growth_stall(&growth);
+    cr_assert_eq(cluster_admin(growth.broker, "PUT", P "-partition-0/subscription/late", NULL),
+                 204);
+    rt_sim_resume(cluster.brokers[other].sim_node);
+    while (managing_run(REQUEST(DESCRIBE, .broker = other, .topic = "p"))->partitions == 1)
+        cr_assert(!growth.is_done || growth.error == BROKER_MANAGE_OK, "%s", growth.why);
+    cluster_kill(growth.broker);
+    cluster_pass_ms(SESSION_END_MS);
+    cluster_start(growth.broker);
+    cr_assert_eq(expect_subscription("late", 0), PARTITIONS);
+    cluster_close();
+}
+
+// A SHARED CONFIGURATION STORE. Each broker is a cluster of its own.
+
+#define SHARED "/admin/v2/persistent/shop/both/p"
+#define SHARER(name)                                          \
+    "--clusterName=" name, "--metadataStoreUrl=m:2181/" name, \
+        "--configurationMetadataStoreUrl=m:2181", NULL
+enum { EAST, WEST };
+
+struct root {
+    struct meta_record_op op;
+    const char *path;
+    bool is_done;
+};
+
+static void on_root(struct meta_record_op *op, rt_err err) {
+    rt_container_of(op, struct root, op)->is_done = !err;
+}
+
+static void root_create(void *argument) {
+    struct root *root = argument;
+    meta_record_create(broker_service_records(cluster_service(WEST, 0)), &root->op,
+                       rt_bytes_of(root->path), RT_BYTES(NULL, 0), on_root);
+}
+
+static void change(unsigned broker, const char *method, const char *path, const char *body) {
+    int status = cluster_admin(broker, method, path, body);
+    cr_assert_eq(status / 100, 2, "%s %s answers %d", method, path, status);
+    cluster_pass_ms(500);
+}
+
+// Only west has the subscription. A broker that starts afterwards belongs to west.
+static void sharers_open(const char *policies) {
+    static const char *const own[][4] = {{SHARER("east")}, {SHARER("west")}};
+    cluster_open(7, NULL);
+    for (unsigned i = EAST; i <= WEST; i++) {
+        struct root root = {.path = i == EAST ? "/east" : "/west"};
+        cluster_run(cluster_service(WEST, 0)->loop, root_create, &root);
+        cluster_await(&root.is_done);
+        cluster_stop(i);
+        cluster.flags = own[i];
+        cluster_start(i);
+    }
+    change(EAST, "POST", "/admin/v2/clusters/east",
+           "{\"serviceUrl\":\"http://x1:8080\",\"brokerServiceUrl\":\"pulsar://x1:6650\"}");
+    change(WEST, "POST", "/admin/v2/clusters/west",
+           "{\"serviceUrl\":\"http://x2:8080\",\"brokerServiceUrl\":\"pulsar://x2:6650\"}");
+    change(EAST, "PUT", "/admin/v2/tenants/shop", "{\"allowedClusters\":[\"east\",\"west\"]}");
+    change(EAST, "PUT", "/admin/v2/namespaces/shop/both", policies);
+    change(EAST, "PUT", SHARED "/partitions", "1");
+    change(WEST, "PUT", SHARED "/subscription/s", NULL);
+}
+
+static void expect_in_west(unsigned partitions) {
+    char name[MANAGING_NAME_SIZE];
+    const unsigned found =
+        managing_run(REQUEST(DESCRIBE, .broker = WEST, .topic = "shop/both/p"))->partitions;
+    for (unsigned i = 1; i < found; i++) {
+        snprintf(name, sizeof(name), SHARED "-partition-%u/subscription/s/properties", i);
+        cr_assert_eq(cluster_admin(WEST, "GET", name, NULL), 200, "partition %u lacks s", i);
+    }
+    cr_assert_eq(found, partitions);
+}
+
+Test(manage, a_growth_needs_the_clusters_that_share_its_number_unless_it_is_forced) {
+    sharers_open("{\"replication_clusters\":[\"east\",\"west\"]}");
+    cluster_stop(WEST);
+    const int status = cluster_admin(EAST, "POST", SHARED "/partitions", "3");
+    cluster_start(WEST);
+    cluster_pass_ms(SESSION_END_MS);
+    expect_in_west(1);
+    cr_assert_eq(status, 503);
+    change(EAST, "POST", SHARED "/partitions", "3");
+    expect_in_west(3);
+    rt_sim_pause(cluster.brokers[WEST].sim_node);
+    cr_assert_eq(cluster_admin(EAST, "POST", SHARED "/partitions", "4"), 503);
+    change(EAST, "POST", SHARED "/partitions?force=true", "4");
+    cluster_kill(WEST);
+    cluster_close();
+}
+
+Test(manage, a_local_growth_prepares_each_cluster_that_shares_its_number) {
+    static const char *const policies[] = {
+        "{\"replication_clusters\":[\"east\",\"west\"]}",
+        "{\"replication_clusters\":[\"east\"],\"allowed_clusters\":[\"east\",\"west\"]}"};
+    for (unsigned i = 0; i < 2; i++) {
+        sharers_open(policies[i]);
+        change(EAST, "POST", SHARED "/partitions?updateLocalTopicOnly=true", "3");
+        expect_in_west(3);
+        change(WEST, "POST", SHARED "/sharedPartitions?madeMs=1", "4");  // of another record
+        cr_assert(!cluster_topic(WEST, "persistent://shop/both/p-partition-3"));
+        expect_in_west(3);
+        cluster_close();
+    }
 }
 
 // NAMESPACES

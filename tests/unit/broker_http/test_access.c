@@ -191,6 +191,7 @@ static const char *const manage_routes[] = {
     "POST " T "/createMissedPartitions",
     "DELETE " T "/partitions",
     "POST " T "/partitions",
+    "POST " T "/sharedPartitions",
     "PUT " T "/partitions",
     "GET " T "/permissions",
     "DELETE " T "/permissions/:role",

@@ -172,6 +172,7 @@ static void partition_add(const struct step *step) {
     static_assert(PARTITIONS_AT_FIRST < 3 && 3 < PARTITIONS_MAX,
                   "three partitions are more, and fit");
     if (history.has_grown || regions_outage_end()) return;
+    if (uses(OTHER_STORES) && run.regions > 1) faults_await_repair(WEST);  // east has to ask it
     history.has_grown = true;
     publish(step);
     rest_insist(EAST, "POST", "3", TOPIC_PATH "/partitions", DATA_TOPIC);

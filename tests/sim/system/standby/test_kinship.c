@@ -33,6 +33,7 @@ static void partitions_added_in_both_roles(void) {
 
 Test(sim_system, kinship_of_the_first_partition_holds_on_new_ones) {
     script_check(partitions_added_in_both_roles, 2, WITH(PARTITIONS));
+    script_check(partitions_added_in_both_roles, 2, WITH(PARTITIONS) | WITH(OTHER_STORES));
     script_check(partitions_added_in_both_roles, 2, WITH(PARTITIONS) | WITH(TWO_BROKERS));
 }
 
