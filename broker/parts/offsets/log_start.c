@@ -2,6 +2,7 @@
 
 #include "broker/forms/form.h"
 #include "broker/forms/offset_stamp.h"
+#include "broker/parts/offsets/cut_chunks.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
@@ -114,11 +115,22 @@ static void batch_front_ack(struct broker_subscription *subscription, uint64_t o
     rt_free(left);
 }
 
+static struct broker_log_cut cut_of(const struct broker_subscription *subscription) {
+    const struct broker_offsets *self = broker_offsets_of(subscription->topic);
+    const int64_t start = subscription->cursor ? start_of(subscription) : self->deleted_below;
+    return (struct broker_log_cut){
+        .offset = start,
+        .ordinal = self->is_known ? broker_log_start_ordinal(&self->part, start) : 0,
+        .is_fixed = subscription->cursor != NULL};
+}
+
 enum broker_sight broker_log_start_sees(struct broker_subscription *subscription,
                                         const struct managed_entry *entry,
                                         const struct broker_entry_facts *facts) {
     uint32_t count = broker_offsets_count_deleted(subscription->topic, subscription, entry, facts);
     if (!count) return BROKER_SIGHT_SENT;
+    if (later_chunks_count(facts))
+        return broker_cut_chunks_sight(subscription->topic, cut_of(subscription), entry, facts);
     if (count == facts->messages) return BROKER_SIGHT_SKIPPED;
     // Some Pulsar clients never acknowledge a batch of which they have skipped a part.
     bool takes_parts = !subscription->cursor || broker_subscription_feeds_queue(subscription);

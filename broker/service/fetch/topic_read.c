@@ -1,6 +1,7 @@
 #include "broker/service/fetch/topic_read.h"
 
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/cut_chunks.h"
 #include "broker/parts/replication/refill.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/topic/allowance.h"
@@ -267,6 +268,10 @@ static void step_run(struct rt_flush *flush) {
         return allowance_charge(self, self->storage.size_max);
     uint64_t now_ns = rt_loop_now(self->topic->loop);
     if (self->is_over || (fetched->is_at_end && self->is_replay)) return read_finish(self);
+    // A scan for chunks counts as a read of this fetch: the next fetch might have to begin it anew.
+    rt_err err = RT_OK;
+    if (reader->is_blocked && !fetched->count && broker_cut_chunks_are_sought(self->topic, &err))
+        return;
     bool checks = fetched->count || rt_account_is_waiting(&reader->memory_wait);
     uint64_t check_ns = checks ? now_ns + MEMORY_CHECK_MS * RT_NS_PER_MS : UINT64_MAX;
     if (now_ns < self->deadline_ns && !has_enough(self))
@@ -274,6 +279,7 @@ static void step_run(struct rt_flush *flush) {
                            check_ns < self->deadline_ns ? check_ns : self->deadline_ns);
     if (reader->throttled_until_ns > now_ns)
         fetched->throttled_ns = reader->throttled_until_ns - now_ns;
+    if (err) storage_fail(self, err);
     if (!self->has_start)
         read_fail(self, BROKER_REASON_NOT_READY, "The topic is not ready to be read");
     read_finish(self);

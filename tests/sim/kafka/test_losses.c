@@ -146,7 +146,9 @@ static void chunk_append(void *argument) {
                                  {PROTO_METADATA_CHUNK_ID, chunk->id}};
     struct rt_slab *slab = rt_slab_get(rt_loop_slabs(chunk->topic->loop), 32, NULL);
     struct rt_writer w = rt_writer_over(slab->data, 32);
-    rt_write_be32(&w, 10);
+    rt_write_be32(&w, 20);
+    // The producer's name, the sequence id, the time of publishing and the size of the message.
+    rt_write_bytes(&w, RT_BYTES_LITERAL("\x0a\1p\x10\1\x18\1\xe0\1\2"));
     rt_write_varint(&w, PROTO_METADATA_UUID << 3 | PROTO_PB_LENGTH);
     rt_write_bytes(&w, RT_BYTES_LITERAL("\1u"));
     for (size_t i = 0; i < 2; i++) {
@@ -175,6 +177,21 @@ Test(sim_kafka_losses, chunks_are_joined_across_a_lost_entry_of_another_producer
     cr_assert_str_eq(reading_from(4), "4:01");
     entry_fail(2, RT_ECORRUPT);
     cr_assert_str_eq(reading_from(4), "4:01");
+    reading_close();
+}
+
+Test(sim_kafka_losses, a_failed_read_does_not_decide_whether_a_chunk_is_deleted) {
+    BEGIN(SKIPS);
+    chunk_store(0);
+    publish_numbers(1, 9);
+    chunk_store(1);
+    cr_assert_eq(reading_delete_below(10), 10);
+    entry_fail(3, RT_ENOTFOUND);
+    entry_fail(5, RT_EUNREACHABLE);
+    expect_refusal(fetch_here(EARLIEST()), BROKER_REASON_STORAGE);
+    entry_fail(5, RT_OK);
+    cluster_pass_ms(2000);
+    cr_expect_eq(fetch_here(EARLIEST(.wait_ms = 1000))->fetched.count, 2);
     reading_close();
 }
 

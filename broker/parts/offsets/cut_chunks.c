@@ -1,0 +1,257 @@
+#include "broker/parts/offsets/cut_chunks.h"
+
+#include <string.h>
+
+#include "broker/forms/offset_stamp.h"
+#include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/chunk_ties.h"
+#include "broker/parts/offsets/recount.h"
+#include "broker/parts/offsets/state.h"
+#include "broker/storage/log/thinning.h"
+#include "broker/topic/chunks.h"
+#include "runtime/log.h"
+
+enum {
+    SCANS_MAX = 16,  // of a topic; further readers wait
+    // A scan stops at this many incomplete messages. Behind that, only last chunks are hidden.
+    INCOMPLETE_MAX = 1000,
+    READ_COUNT_MAX = 256,
+    READ_BYTES_MAX = 1 << 20,
+    RETRY_MS = 1000,
+    KEPT_MS = 10000
+};
+
+enum scan_state { SCAN_IDLE, SCAN_READS, SCAN_BACKS_OFF, SCAN_AT_CUT };
+
+struct incomplete {
+    struct broker_chunk_key key;
+    struct proto_ml_position first;
+};
+
+struct scan {
+    struct broker_offsets_waiter waiter;
+    struct broker_topic *topic;
+    struct broker_log_cut cut;
+    struct proto_ml_position first, passed;  // the range that it has read
+    uint64_t gone;                           // the log is read behind this ordinal
+    struct rt_buf incomplete;                // struct incomplete
+    enum scan_state state;
+    rt_err err;           // of the last read
+    bool uses_compacted;  // the log does not have its first entry
+    bool has_answered;    // the last question
+    struct managed_read read;
+    struct rt_timer timer;  // is armed unless it reads
+};
+
+static void scan_free(struct scan *self) {
+    struct broker_topic *topic = self->topic;
+    rt_timer_cancel(&self->timer);
+    rt_list_remove(&self->waiter.link);
+    rt_flush_forget(topic->loop, &self->waiter.step);
+    rt_buf_fini(&self->incomplete);
+    rt_free(self);
+    broker_topic_drop(topic);
+}
+
+static void scan_rest(struct scan *self, enum scan_state state) {
+    const uint64_t ms = state == SCAN_BACKS_OFF ? RETRY_MS : KEPT_MS;
+    self->state = state;
+    rt_timer_after(&self->timer, ms * RT_NS_PER_MS);
+}
+
+static void on_timer(struct rt_timer *timer) {
+    struct scan *self = rt_container_of(timer, struct scan, timer);
+    struct broker_topic *topic = self->topic;
+    if (topic->state != BROKER_TOPIC_READY) return scan_free(self);
+    broker_topic_hold(topic);
+    if (self->state == SCAN_BACKS_OFF)
+        scan_rest(self, SCAN_IDLE);
+    else
+        scan_free(self);
+    broker_topic_wake(topic);
+    broker_topic_drop(topic);
+}
+
+static void on_topic_changed(struct rt_flush *step) {
+    struct scan *self = rt_container_of(step, struct scan, waiter.step);
+    if (self->topic->state != BROKER_TOPIC_READY && self->state != SCAN_READS) scan_free(self);
+}
+
+// READING
+
+static struct proto_ml_position position_before(struct proto_ml_position position) {
+    return (struct proto_ml_position){position.ledger, position.entry - 1};
+}
+
+static struct incomplete *incomplete_find(const struct scan *self,
+                                          const struct broker_chunk_key *key) {
+    struct incomplete *items = (struct incomplete *)(void *)self->incomplete.data;
+    for (size_t i = self->incomplete.size / sizeof(*items); i--;) {
+        if (memcmp(&items[i].key, key, sizeof(*key)) == 0) return &items[i];
+    }
+    return NULL;
+}
+
+// Returns false if the scan stops in front of the entry.
+static bool entry_note(struct scan *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    struct broker_offset_stamp stamp;
+    struct broker_chunk chunk;
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker) return true;
+    if (broker_offset_stamp_read(&facts.parts, &stamp) ? stamp.offset >= self->cut.offset
+                                                       : entry->ordinal > self->cut.ordinal)
+        return false;
+    if (!broker_chunk_read(&facts, &chunk)) return true;
+    struct incomplete *known = incomplete_find(self, &chunk.key);
+    const bool is_last = chunk.index + 1 == chunk.key.count;
+    if (known && is_last) {
+        self->incomplete.size -= sizeof(*known);
+        memmove(known, self->incomplete.data + self->incomplete.size, sizeof(*known));
+    } else if (!known && !is_last) {
+        const struct incomplete begun = {chunk.key, entry->position};
+        if (self->incomplete.size == INCOMPLETE_MAX * sizeof(begun)) return false;
+        rt_buf_append(&self->incomplete, RT_BYTES(&begun, sizeof(begun)));
+    }
+    return true;
+}
+
+static void on_read(struct managed_read *read, rt_err err);
+
+// After an error it reads one entry, so that a damaged one is passed alone.
+static void scan_read(struct scan *self) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
+    const struct broker_part *part =
+        self->uses_compacted ? broker_part_of(self->topic, &broker_part_compaction) : NULL;
+    struct broker_compacted *compacted =
+        part ? rt_container_of(part, struct broker_compaction, part)->compacted : NULL;
+    rt_timer_cancel(&self->timer);
+    self->state = SCAN_READS;
+    self->read = (struct managed_read){.count_max = self->err ? 1 : READ_COUNT_MAX,
+                                       .size_max = READ_BYTES_MAX};
+    if (compacted && broker_position_compare(self->passed, compacted->last) < 0)
+        return broker_compacted_read_from(compacted, &self->read,
+                                          broker_position_next(self->passed), on_read);
+    const uint64_t passed = broker_ordinal_upto(spans, self->passed);
+    self->read.first = (passed > self->gone ? passed : self->gone) + 1;
+    if (self->read.first > broker_ledger_list_last(spans)) return scan_rest(self, SCAN_AT_CUT);
+    managed_ledger_read(self->topic->log, &self->read, on_read);
+}
+
+static void failure_note(struct scan *self, rt_err err) {
+    const struct managed_read *read = &self->read;
+    const uint64_t lost = read->first ? broker_offsets_last_lost(self->topic, read, err) : 0;
+    if (lost && (err == RT_ENOTFOUND || read->count_max == 1)) {
+        self->gone = lost;
+        return;
+    }
+    if (!self->err)
+        rt_log_warn("broker", "reading chunks below the log start failed topic=%s err=%s",
+                    self->topic->full, rt_err_name(err));
+    self->err = err;
+    scan_rest(self, SCAN_BACKS_OFF);
+}
+
+static void on_read(struct managed_read *read, rt_err err) {
+    struct scan *self = rt_container_of(read, struct scan, read);
+    if (self->topic->state != BROKER_TOPIC_READY) {
+        managed_read_fini(read);
+        return scan_free(self);
+    }
+    if (err)
+        failure_note(self, err);
+    else
+        self->err = RT_OK;
+    for (unsigned i = 0; !err && i < read->count && self->state == SCAN_READS; i++) {
+        self->passed = read->entries[i].position;
+        if (entry_note(self, &read->entries[i])) continue;
+        self->passed = position_before(self->passed);
+        scan_rest(self, SCAN_AT_CUT);
+    }
+    managed_read_fini(read);
+    if (self->state == SCAN_READS) scan_read(self);
+    if (self->state != SCAN_READS) broker_topic_wake(self->topic);
+}
+
+// QUESTIONS
+
+static struct scan *scan_next(const struct broker_topic *topic, const struct scan *previous) {
+    const struct broker_offsets *offsets = broker_offsets_of(topic);
+    if (!offsets) return NULL;
+    struct rt_list *at = previous ? previous->waiter.link.next : offsets->queries.next;
+    for (; at != &offsets->queries; at = at->next) {
+        struct broker_offsets_waiter *waiter =
+            rt_container_of(at, struct broker_offsets_waiter, link);
+        if (waiter->step.run == on_topic_changed)
+            return rt_container_of(waiter, struct scan, waiter);
+    }
+    return NULL;
+}
+
+// Returns NULL if the topic has no room for another scan.
+static struct scan *scan_get(struct broker_topic *topic, struct broker_log_cut cut,
+                             struct proto_ml_position position, bool uses_compacted) {
+    struct scan *spare = NULL;
+    unsigned count = 0;
+    for (struct scan *at = NULL; (at = scan_next(topic, at)); count++) {
+        if (at->uses_compacted == uses_compacted && at->cut.is_fixed == cut.is_fixed &&
+            (cut.is_fixed ? at->cut.offset == cut.offset : at->cut.offset <= cut.offset) &&
+            broker_position_compare(at->first, position) <= 0)
+            return at;
+        if (!spare && at->state == SCAN_AT_CUT && at->has_answered) spare = at;
+    }
+    if (count == SCANS_MAX && !spare) return NULL;
+    struct scan *self = RT_NEW(struct scan);
+    *self = (struct scan){.topic = topic,
+                          .cut = cut,
+                          .first = position,
+                          .passed = position_before(position),
+                          .uses_compacted = uses_compacted};
+    rt_timer_init(&self->timer, topic->loop, on_timer, "broker.cut_chunks");
+    broker_topic_hold(topic);
+    rt_flush_init(&self->waiter.step, on_topic_changed, "broker.cut_chunks");
+    rt_list_push_back(&broker_offsets_of(topic)->queries, &self->waiter.link);
+    if (count == SCANS_MAX) scan_free(spare);
+    return self;
+}
+
+static enum broker_sight scan_ask(struct scan *self, const struct broker_chunk_key *key,
+                                  struct proto_ml_position position) {
+    const struct incomplete *known = incomplete_find(self, key);
+    const bool has_ended = broker_position_compare(position, self->passed) <= 0 &&
+                           (!known || broker_position_compare(position, known->first) < 0);
+    if (self->state == SCAN_IDLE) scan_read(self);
+    self->has_answered = self->state == SCAN_AT_CUT;
+    if (self->has_answered) scan_rest(self, SCAN_AT_CUT);
+    if (has_ended) return BROKER_SIGHT_SKIPPED;
+    return self->has_answered ? BROKER_SIGHT_SENT : BROKER_SIGHT_WAITS;
+}
+
+enum broker_sight broker_cut_chunks_sight(struct broker_topic *topic, struct broker_log_cut cut,
+                                          const struct managed_entry *entry,
+                                          const struct broker_entry_facts *facts) {
+    struct broker_chunk chunk;
+    if (!broker_chunk_read(facts, &chunk) || chunk.index + 1 == chunk.key.count)
+        return BROKER_SIGHT_SKIPPED;
+    if (topic->state != BROKER_TOPIC_READY) return BROKER_SIGHT_WAITS;
+    // Readers by offset do not look further back, unless a compaction has shortened the distance.
+    if (entry->ordinal && entry->ordinal + BROKER_CHUNK_DISTANCE_MAX < cut.ordinal &&
+        !broker_compaction_replaces_log(topic))
+        return BROKER_SIGHT_SKIPPED;
+    const bool is_gone = managed_ledger_has_dropped(topic->log, entry->ordinal);
+    struct scan *self = scan_get(topic, cut, entry->position, is_gone);
+    if (!self) return BROKER_SIGHT_WAITS;
+    if (self->cut.offset < cut.offset || self->cut.ordinal < cut.ordinal) {
+        self->cut = cut;
+        if (self->state == SCAN_AT_CUT) self->state = SCAN_IDLE;
+    }
+    return scan_ask(self, &chunk.key, entry->position);
+}
+
+bool broker_cut_chunks_are_sought(const struct broker_topic *topic, rt_err *err) {
+    *err = RT_OK;
+    for (const struct scan *at = NULL; (at = scan_next(topic, at));) {
+        if (at->state == SCAN_READS && !at->err) return true;
+        if (at->state != SCAN_AT_CUT && at->err) *err = at->err;
+    }
+    return false;
+}

@@ -1,0 +1,27 @@
+// Finds the chunked messages that a log start cuts. A message is deleted only with its last chunk,
+// and an earlier chunk does not say where that lies. So a SCAN reads from the first chunk that is
+// asked about up to the log start, and notes the messages that have not ended there.
+//
+// Nothing is stored. A scan holds its topic, and is freed some seconds after its last use.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_OFFSETS_CUT_CHUNKS_H
+#define GEMINGA_BROKER_PARTS_OFFSETS_CUT_CHUNKS_H
+
+#include "broker/topic/part.h"
+
+struct broker_log_cut {
+    int64_t offset;    // the log start
+    uint64_t ordinal;  // entries without a stamp are deleted up to this one
+    bool is_fixed;     // a durable subscription is bound to it; else it rises with the topic's
+};
+
+// For an entry below the log start. BROKER_SIGHT_SENT: it is a chunk of a message that does not end
+// there. BROKER_SIGHT_WAITS: that is not known yet, and the topic will be woken.
+enum broker_sight broker_cut_chunks_sight(struct broker_topic *topic, struct broker_log_cut cut,
+                                          const struct managed_entry *entry,
+                                          const struct broker_entry_facts *facts);
+// Whether a scan is reading, and will wake the topic. If not, `*err` says why one has failed.
+bool broker_cut_chunks_are_sought(const struct broker_topic *topic, rt_err *err);
+
+#endif
