@@ -358,42 +358,60 @@ static void disagreement_find(struct lack *lack) {
         lack_note(lack, "the regions agree on the active one", "one has %.200s", rest_text());
 }
 
-static bool letter_may_be_withheld(struct audience_place place) {
+// The global policies give the topics of dead letters no retention.
+static bool letters_are_retained(void) {
+    return uses(RETENTION) && !uses(GLOBAL_POLICIES);
+}
+
+// Whether a backlog of the active region may have dead letters that the standby lacks. The standby
+// may have trimmed those that it has sent back, or that its limits have removed. A promotion brings
+// them back. So does their reader, which subscribes late and begins at the earliest one.
+static bool letters_may_be_lacked(struct audience_place place, unsigned standby) {
     const struct audience_place source = {place.region, place.topic, SHARED};
+    bool has_reader = false, is_withheld = false, is_dropped = false;
     for (const struct message *m = messages; m < messages + message_count; m++) {
-        if (m->topic == place.topic && standby_may_be_withheld(m) &&
-            (m->in[place.region].is_dead_letter || queue_may_be_given_up(m, source)))
+        const bool is_read = m->in[place.region].is_dead_letter;
+        if (m->topic != place.topic || (!is_read && !queue_may_be_given_up(m, source))) continue;
+        has_reader |= is_read;
+        is_withheld |= standby_may_be_withheld(m);
+        is_dropped |= m->in[standby].may_be_dropped;
+    }
+    if (place.region != standby && is_withheld && (uses(TIME_TO_LIVE) || has_reader)) return true;
+    if (letters_are_retained()) return false;
+    if (place.region == standby && standby_may_lack_letters(place)) return true;
+    return is_dropped && (has_reader || standby_is_unproven(standby));
+}
+
+// Parked half messages have dead letters, too, which no client reads.
+static bool parked_may_be_lacked(unsigned topic, unsigned standby) {
+    if (letters_are_retained() || !standby_is_unproven(standby)) return false;
+    for (const struct message *m = messages; m < messages + message_count; m++) {
+        if (m->topic == topic && m->is_half && m->in[standby].may_be_dropped) return true;
+    }
+    return false;
+}
+
+// Returns false if the refusal names another topic.
+static bool named_topic_refill(unsigned standby, const char *topic) {
+    char name[128];
+    snprintf(name, sizeof(name), "/%s:", topic);
+    if (!strstr(rest_text(), name)) return false;
+    if (rest(standby, "DELETE", NULL, TOPIC_PATH "?force=true", topic) == 204)
+        run.verdict->standby_reached[STANDBY_DELETION]++;
+    return true;
+}
+
+static bool lacked_letters_refill(unsigned standby) {
+    char name[64];
+    for (unsigned i = 0; i < 2 * TOPICS; i++) {
+        const struct audience_place place = {i / TOPICS, i % TOPICS, DEAD_LETTERS};
+        if (letters_may_be_lacked(place, standby) &&
+            named_topic_refill(standby, dead_letter_name(place)))
             return true;
     }
-    return false;
-}
-
-// No client reads the copies of dead letters.
-static bool doubted_letters_refill(unsigned region) {
-    char name[128];
-    for (unsigned topic = 0; topic < TOPICS && uses(TIME_TO_LIVE); topic++) {
-        const struct audience_place place = {region, topic, DEAD_LETTERS};
-        snprintf(name, sizeof(name), "/%s:", dead_letter_name(place));
-        if (!audience_exists(place) || !strstr(rest_text(), name)) continue;
-        if (!letter_may_be_withheld(place)) return false;
-        rest(!region, "DELETE", NULL, TOPIC_PATH "?force=true", dead_letter_name(place));
-        return true;
-    }
-    return false;
-}
-
-// Sending dead letters back acknowledges them, so the deposed region may have trimmed them. The
-// global policies give their topics no retention.
-static bool trimmed_letters_refill(unsigned deposed) {
-    char name[128];
-    if (uses(RETENTION) && !uses(GLOBAL_POLICIES)) return false;
     for (unsigned topic = 0; topic < TOPICS; topic++) {
-        const struct audience_place place = {deposed, topic, DEAD_LETTERS};
-        snprintf(name, sizeof(name), "/%s:", dead_letter_name(place));
-        if (!standby_may_lack_letters(place) || !strstr(rest_text(), name)) continue;
-        if (rest(deposed, "DELETE", NULL, TOPIC_PATH "?force=true", dead_letter_name(place)) == 204)
-            run.verdict->standby_reached[STANDBY_DELETION]++;
-        return true;
+        snprintf(name, sizeof(name), "__half.shop.%s-DLQ", topic_names[topic]);
+        if (parked_may_be_lacked(topic, standby) && named_topic_refill(standby, name)) return true;
     }
     return false;
 }
@@ -408,7 +426,7 @@ static bool doubted_topic_refill(unsigned region) {
     const bool is_purged = uses(KAFKA_PURGES) && standby_had_promotion() &&
                            strstr(rest_text(), "the standby has deleted records");
     if (!is_purged && !strstr(rest_text(), "a backlog that the standby lacks")) return false;
-    if (doubted_letters_refill(region) || trimmed_letters_refill(!region)) return false;
+    if (lacked_letters_refill(!region)) return false;
     for (unsigned i = 0; i < TOPICS * PARTITIONS_MAX; i++) {
         const struct step step = {.region = region, .topic = i % TOPICS, .number = 1};
         if (i / TOPICS >= partition_count(step.topic)) continue;
