@@ -3,19 +3,21 @@
 //   1000  varint  the offset of the entry's first message
 //   1001  varint  one more than `timestamp_bound`
 //   1004  varint  1: the entry is a marker that takes no offset; only in standby namespaces
+//   1006  varint  1: `follows_chunk`
 #ifndef GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
 #define GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
 
 #include "broker/forms/entry_facts.h"
 
-enum { BROKER_OFFSET_STAMP_SIZE_MAX = 27 };
+enum { BROKER_OFFSET_STAMP_SIZE_MAX = 30 };
 
 struct broker_offset_stamp {
     int64_t offset;
     // No record of this entry, or of an earlier stamped one in its ledger, has a later timestamp.
     // At least -1.
     int64_t timestamp_bound;
-    bool takes_none;  // `offset` is that of the next entry
+    bool takes_none;     // `offset` is that of the next entry
+    bool follows_chunk;  // this entry, or an earlier stamped one of the same owner, is a chunk
 };
 
 // Returns false if the entry was stored before its topic had offsets.

@@ -7,9 +7,10 @@
 #include "proto/decimal.h"
 
 enum {
-    TIES_MAX = 32,       // then two are joined
-    OPEN_MS = 600000,    // a tie waits this long for the next chunk
-    OPEN_FROM_LOAD = -1  // in the record, in place of a time
+    TIES_MAX = 32,     // then two are joined
+    OPEN_MS = 600000,  // a tie waits this long for the next chunk
+    READ_COUNT_MAX = 1000,
+    READ_BYTES_MAX = 1 << 20
 };
 
 struct broker_chunk_ties {
@@ -35,6 +36,20 @@ static int64_t ledger_of(const struct broker_offsets *self, uint64_t ordinal) {
 
 static uint64_t farthest_before(uint64_t ordinal) {
     return ordinal > BROKER_CHUNK_DISTANCE_MAX ? ordinal - BROKER_CHUNK_DISTANCE_MAX : 0;
+}
+
+static uint64_t last_of(const struct broker_offsets *self) {
+    return broker_ledger_list_last(broker_offsets_spans(self));
+}
+
+// Returns the ordinal behind which the chunks lie of the messages that end behind `passed`.
+static uint64_t reach_of(const struct broker_offsets *self, uint64_t passed) {
+    const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
+    return first > farthest_before(passed) ? first : farthest_before(passed);
+}
+
+static uint64_t last_uncounted(const struct broker_offsets *self) {
+    return broker_segments_begin(&self->segments).ordinal;
 }
 
 static void ties_prune(struct broker_offsets *self) {
@@ -108,7 +123,9 @@ static uint64_t beginning_guess(struct broker_offsets *self, uint32_t key, uint6
         if (tie->key != key || tie->before >= ordinal) continue;
         if (!found || tie->before > found->before) found = tie;
     }
-    if (!found) found = open_find(self, 0, ordinal);
+    const uint64_t reach = reach_of(self, ordinal - 1);
+    if (!found && reach >= self->unnoted.last && reach >= last_uncounted(self))
+        found = open_find(self, 0, ordinal);
     return found ? found->before : farthest_before(ordinal - 1);
 }
 
@@ -125,21 +142,83 @@ void broker_chunk_ties_note(struct broker_offsets *self, struct broker_tied_chun
     tie->until_ms = chunk.is_last ? 0 : now_of(self) + OPEN_MS;
 }
 
-void broker_chunk_ties_widen(struct broker_offsets *self, uint64_t last) {
-    for (size_t i = 0; i < count_of(self); i++) {
-        struct tie *tie = &self->ties->items[i];
-        if (tie->until_ms && tie->last < last) tie->last = last;
-    }
+void broker_chunk_ties_assume(struct broker_offsets *self, uint64_t before) {
+    (void)tie_add(self, (struct tie){before, last_of(self), now_of(self) + OPEN_MS, 0});
+}
+
+static uint64_t unnoted_limit(const struct broker_offsets *self, uint64_t passed) {
+    const struct broker_unnoted *unnoted = &self->unnoted;
+    const uint64_t reach = reach_of(self, passed), uncounted = last_uncounted(self);
+    if (reach < uncounted && (passed < uncounted || now_of(self) < self->began_ms + OPEN_MS))
+        return 0;
+    if (reach >= unnoted->last) return passed;
+    if (now_of(self) < unnoted->until_ms || passed < unnoted->from) return 0;
+    const uint64_t safe = farthest_before(unnoted->upto);
+    return passed < unnoted->last && safe < passed ? safe : passed;
 }
 
 uint64_t broker_chunk_ties_limit(const struct broker_offsets *self, uint64_t passed) {
-    uint64_t limit = passed;
+    uint64_t limit = unnoted_limit(self, passed);
     for (size_t i = 0; i < count_of(self); i++) {
         const struct tie *tie = &self->ties->items[i];
         if (tie->before < limit && (tie->last > passed || tie->until_ms > now_of(self)))
             limit = tie->before;
     }
     return limit > farthest_before(passed) ? limit : farthest_before(passed);
+}
+
+// READING UNNOTED ENTRIES
+
+struct search {
+    struct managed_read read;
+    struct broker_offsets *offsets;
+    uint64_t passed;
+};
+
+static void on_read(struct managed_read *read, rt_err err) {
+    struct search *search = rt_container_of(read, struct search, read);
+    struct broker_offsets *self = search->offsets;
+    struct broker_unnoted *unnoted = &self->unnoted;
+    struct broker_topic *topic = self->part.topic;
+    const bool is_ready = topic->state == BROKER_TOPIC_READY;
+    for (unsigned i = 0; is_ready && !err && i < read->count; i++) {
+        struct broker_entry_facts facts;
+        unnoted->upto = read->entries[i].ordinal;
+        if (!broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts))
+            broker_chunk_ties_note(self, broker_tied_chunk_of(&facts), unnoted->upto);
+    }
+    if (err == RT_ENOTFOUND && read->gone >= read->first) unnoted->upto = read->gone;
+    if (unnoted->upto >= unnoted->last) unnoted->last = unnoted->from;
+    unnoted->is_reading = false;
+    if (is_ready && unnoted->upto >= read->first) {
+        broker_chunk_ties_search(self, search->passed);
+        if (!unnoted->is_reading) broker_topic_trim(topic);
+    }
+    managed_read_fini(read);
+    rt_free(search);
+    broker_topic_drop(topic);
+}
+
+void broker_chunk_ties_search(struct broker_offsets *self, uint64_t passed) {
+    struct broker_unnoted *unnoted = &self->unnoted;
+    const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
+    if (unnoted->is_reading || passed >= unnoted->last || passed <= first ||
+        passed < unnoted->from || passed <= farthest_before(unnoted->upto) ||
+        now_of(self) < unnoted->until_ms ||
+        ledger_of(self, first + 1) == ledger_of(self, passed + 1))
+        return;
+    if (unnoted->upto < passed) unnoted->from = unnoted->upto = passed;
+    const uint64_t left = unnoted->last - unnoted->upto;
+    struct search *search = RT_NEW(struct search);
+    *search = (struct search){
+        .read = {.first = unnoted->upto + 1,
+                 .count_max = left < READ_COUNT_MAX ? (unsigned)left : READ_COUNT_MAX,
+                 .size_max = READ_BYTES_MAX},
+        .offsets = self,
+        .passed = passed};
+    unnoted->is_reading = true;
+    broker_topic_hold(self->part.topic);
+    managed_ledger_read(self->part.topic->log, &search->read, on_read);
 }
 
 // THE TOPIC'S RECORD
@@ -152,15 +231,17 @@ static void tie_write(const struct broker_offsets *self, struct tie tie, struct 
                  before.ledger, before.entry, last.ledger, last.entry, tie.until_ms);
 }
 
-// Only the first chunk in a ledger causes a write, and does not wait for it. So one more tie stands
-// for the messages that begin behind the frontier.
 void broker_chunk_ties_write(struct broker_offsets *self, struct rt_buf *text) {
-    const uint64_t end = self->segments.end.ordinal;
-    if (!self->ties) return;
+    const struct broker_ledger_list *spans = broker_offsets_spans(self);
+    if (self->unnoted.last > broker_ledger_list_first(spans)) {
+        const struct proto_ml_position last = broker_position_of(spans, self->unnoted.last);
+        rt_buf_print(text, "%" PRId64 ":%" PRId64 ",%" PRId64 ";", last.ledger, last.entry,
+                     self->unnoted.until_ms);
+    } else {
+        rt_buf_append(text, RT_BYTES_LITERAL("-;"));
+    }
     ties_prune(self);
     for (size_t i = 0; i < count_of(self); i++) tie_write(self, self->ties->items[i], text);
-    if (self->chunk_ledger >= 0) tie_write(self, (struct tie){end, end, OPEN_FROM_LOAD, 0}, text);
-    self->has_unsaved_chunk = false;
 }
 
 static bool ordinal_take(const struct broker_offsets *self, struct rt_bytes *text,
@@ -173,18 +254,28 @@ static bool ordinal_take(const struct broker_offsets *self, struct rt_bytes *tex
     return true;
 }
 
+static void unnoted_read(struct broker_offsets *self, struct rt_bytes item, int64_t latest_ms) {
+    struct broker_unnoted *unnoted = &self->unnoted;
+    if (rt_bytes_equal(item, RT_BYTES_LITERAL("-"))) return;
+    if (!ordinal_take(self, &item, &unnoted->last) || !proto_decimal_read(item, &unnoted->until_ms))
+        *unnoted = (struct broker_unnoted){
+            .last = last_of(self), .until_ms = latest_ms, .is_unsaved = true};
+    if (unnoted->until_ms < 0 || unnoted->until_ms > latest_ms) unnoted->until_ms = latest_ms;
+}
+
 // The former owner may have continued an open tie. A damaged one stands for the whole log.
 void broker_chunk_ties_read(struct broker_offsets *self, struct rt_bytes text) {
     const int64_t latest_ms = now_of(self) + OPEN_MS;
     (void)proto_text_take(&text, ';');
+    unnoted_read(self, proto_text_take(&text, ';'), latest_ms);
     while (text.size) {
         struct rt_bytes item = proto_text_take(&text, ';');
         struct tie tie = {0};
         if (!ordinal_take(self, &item, &tie.before) || !ordinal_take(self, &item, &tie.last) ||
             !proto_decimal_read(item, &tie.until_ms))
-            tie = (struct tie){.until_ms = OPEN_FROM_LOAD};
+            tie = (struct tie){.until_ms = latest_ms};
         if (tie.until_ms < 0 || tie.until_ms > latest_ms) tie.until_ms = latest_ms;
-        if (tie.until_ms) tie.last = broker_ledger_list_last(broker_offsets_spans(self));
+        if (tie.until_ms) tie.last = last_of(self);
         (void)tie_add(self, tie);
     }
 }

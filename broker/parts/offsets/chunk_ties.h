@@ -5,6 +5,10 @@
 // A closed one is kept only if it crosses the end of a ledger. Ties are stored with the frontier,
 // and where an end is unknown they are too wide.
 //
+// Entries are UNNOTED if the record has no ties for them: those of 0.3, of a salvage, and those
+// that are not counted yet. Each of them is taken for the last chunk of the longest possible
+// message.
+//
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_OFFSETS_CHUNK_TIES_H
 #define GEMINGA_BROKER_PARTS_OFFSETS_CHUNK_TIES_H
@@ -26,8 +30,11 @@ struct broker_tied_chunk broker_tied_chunk_of(const struct broker_entry_facts *f
 // Notes a stored entry, before the segments include it.
 void broker_chunk_ties_note(struct broker_offsets *self, struct broker_tied_chunk chunk,
                             uint64_t ordinal);
-// The entries up to `last` are not all noted, and may continue the open ties.
-void broker_chunk_ties_widen(struct broker_offsets *self, uint64_t last);
+// The entries behind `before` may have chunks that their owner has not recorded.
+void broker_chunk_ties_assume(struct broker_offsets *self, uint64_t before);
+// If unnoted entries keep a ledger that ends at or before `passed`, reads them and trims the topic.
+// After a failed read the next call goes on.
+void broker_chunk_ties_search(struct broker_offsets *self, uint64_t passed);
 // Returns the ordinal up to which the messages that end behind `passed` need no entry.
 uint64_t broker_chunk_ties_limit(const struct broker_offsets *self, uint64_t passed);
 

@@ -177,8 +177,7 @@ static void on_saved(struct broker_offsets_save *save, rt_err err) {
     self->save = NULL;
     rt_free(save);
     if (err) return step_failed(self, "stored", err);
-    self->is_unrecorded = false;
-    self->wants_save = self->has_unsaved_chunk;
+    self->is_unrecorded = self->wants_save = self->unnoted.is_unsaved = false;
     if (self->trims_after_save) broker_topic_trim(self->part.topic);
     self->trims_after_save = false;
     step_soon(self);
@@ -308,7 +307,8 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
     rt_list_init(&self->queries);
     rt_timer_init(&self->timer, topic->loop, on_timer, "broker.offsets");
     rt_timer_init(&self->patience, topic->loop, on_patience, "broker.offsets_patience");
-    self->saved_ledger = self->stored_ledger = self->chunk_ledger = self->stored_timestamp = -1;
+    self->saved_ledger = self->stored_ledger = self->stored_timestamp = -1;
+    self->began_ms = (int64_t)broker_stats_now_ms(topic->topics);
     self->noted_from = INT64_MAX;
     self->survey_goal = broker_ledger_list_last(broker_offsets_spans(self));
     if (broker_offsets_are_recorded(topic))
@@ -421,7 +421,8 @@ static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32
         else
             self->next = self->floor;
     }
-    struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count};
+    struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count,
+                                        self->has_stamped_chunk};
     for (unsigned i = 0; i < 2; i++) {
         const struct broker_timestamp_window *window = &self->windows[i];
         if (window->count && window->timestamp > stamp.timestamp_bound)
@@ -463,6 +464,7 @@ static void offsets_stamp(struct broker_part *part, struct broker_publish *publi
     *note = (struct publish_note){timestamp_bound_of(publish), (uint8_t)self->window, true,
                                   takes_none(publish) && !broker_leap_owes_floor(part->topic, self),
                                   broker_tied_chunk_of(publish->facts)};
+    if (note->chunk.key) self->has_stamped_chunk = true;
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;
@@ -480,15 +482,6 @@ static void entry_stored(struct broker_offsets *self, struct broker_segment entr
     broker_segments_extend(&self->segments, entry, false);
     if (entry.ledger == self->saved_ledger) return;
     self->wants_save = true;
-    if (!self->save && !self->survey) step_soon(self);
-}
-
-static void chunk_stored(struct broker_offsets *self, struct broker_tied_chunk chunk,
-                         const struct broker_publish *publish) {
-    broker_chunk_ties_note(self, chunk, publish->add.ordinal);
-    if (self->chunk_ledger == publish->add.position.ledger) return;
-    self->chunk_ledger = publish->add.position.ledger;
-    self->wants_save = self->has_unsaved_chunk = true;
     if (!self->save && !self->survey) step_soon(self);
 }
 
@@ -512,7 +505,7 @@ static void offsets_stored(struct broker_part *part, struct broker_publish *publ
     // Only an entry that is too large fails alone.
     if (err && err != RT_ETOOBIG && publish->is_appended) copies_take_back(self);
     if (err) return;
-    if (note->chunk.key) chunk_stored(self, note->chunk, publish);
+    if (note->chunk.key) broker_chunk_ties_note(self, note->chunk, publish->add.ordinal);
     int64_t end = publish->offset + (note->takes_none ? 0 : publish->stored.messages);
     entry_stored(self, (struct broker_segment){.ledger = publish->add.position.ledger,
                                                .end = {publish->add.ordinal, end},
@@ -575,10 +568,18 @@ static void expired_ledger_close(const struct broker_offsets *self, uint64_t con
         managed_ledger_roll(self->part.topic->log);
 }
 
+static void unnoted_look_after(struct broker_offsets *self) {
+    broker_chunk_ties_search(self, broker_log_start_ordinal(&self->part, self->deleted_below));
+    if (!self->unnoted.is_unsaved) return;
+    self->wants_save = true;  // or each load would begin the wait for more chunks anew
+    step_soon(self);
+}
+
 static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
     struct broker_offsets *self = offsets_of(part);
     broker_offsets_forget_trimmed(self);
     if (broker_offsets_summary_due(self)) step_soon(self);
+    if (self->is_known && !is_shadow(self)) unnoted_look_after(self);
     *consumed = broker_chunk_ties_limit(self, *consumed);
     expired_ledger_close(self, *consumed);
     if (is_shadow(self) || *consumed <= self->trimmable) return true;

@@ -96,7 +96,7 @@ void broker_offsets_record_read(struct broker_offsets *self) {
     uint64_t ordinal = broker_ordinal_upto(spans, frontier.position);
     segments_read(self, info, (struct broker_offset_point){ordinal, frontier.offset});
     frontier_adopt(self, &frontier, ordinal);
-    broker_chunk_ties_read(self, frontier_text_of(info));
+    if (!is_shadow) broker_chunk_ties_read(self, frontier_text_of(info));
     self->has_origin = true;
     if (!is_missing) return;
     // A broker that knows no offsets has trimmed the log, perhaps with later stamps.

@@ -44,9 +44,15 @@ struct broker_offsets {
     bool wants_save, trims_after_save;
 
     // Chunked messages (chunk_ties.h).
+    bool has_stamped_chunk;          // since the load
     struct broker_chunk_ties *ties;  // NULL: no chunk is known
-    int64_t chunk_ledger;            // has the last chunk that this owner has stored; -1: none
-    bool has_unsaved_chunk;          // no save has begun since the first chunk in that ledger
+    int64_t began_ms;                // the time of the load, or when the topic got offsets
+    struct broker_unnoted {
+        uint64_t last;        // the entries up to this ordinal may have chunks without a tie
+        int64_t until_ms;     // their messages may go on until then
+        uint64_t from, upto;  // those behind `from` have been read and noted up to `upto`
+        bool is_reading, is_unsaved;
+    } unnoted;
 
     // Pages of ledgers (paged.h).
     bool has_counted_pages;  // the summary of one with counted entries may be left

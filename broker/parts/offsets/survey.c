@@ -186,10 +186,10 @@ static void on_probed(struct managed_read *read, rt_err err) {
         if (topic->state == BROKER_TOPIC_LOADING) return survey_end(self, RT_EAGAIN);
         return entries_read(self, first, READ_COUNT_MAX, on_counted);
     }
-    broker_chunk_ties_note(self->offsets, broker_tied_chunk_of(&facts), read->first);
-    broker_chunk_ties_widen(self->offsets, self->last);
     if (read->first == first) self->first_offset = stamp.offset;
     if (read->first < self->last) return entries_read(self, self->last, 1, on_probed);
+    if (stamp.follows_chunk && !managed_ledger_is_shadow(topic->log))
+        broker_chunk_ties_assume(self->offsets, first - 1);
     const struct broker_segment all = {
         .ledger = self->ledger,
         .end = {self->last, stamp.offset + broker_offsets_taken(&facts, &stamp)},

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/config/log_configs.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/topic/entry.h"
@@ -321,6 +322,8 @@ Test(sim_compacted_chunks, the_first_chunks_stay_in_more_ledgers_than_there_are_
     reading_close();
 }
 
+static const char no_retention[] = "{\"retentionTimeInMinutes\":0,\"retentionSizeInMB\":0}";
+
 static void group_commit(int64_t offset) {
     const struct sim_kafka_partition partition = {"t", 0};
     struct sim_kafka_client client = {0};
@@ -335,14 +338,147 @@ static void group_commit(int64_t offset) {
 }
 
 Test(sim_compacted_chunks, a_group_that_commits_between_chunks_keeps_the_first_ones) {
-    static const char none[] = "{\"retentionTimeInMinutes\":0,\"retentionSizeInMB\":0}";
     numbered_begin(2 * LEDGER_ENTRIES - 1);
     chunks_store('a', "012");
     group_commit(21);
-    cr_assert_eq(owner_admin("POST", TOPIC_PATH "/retention", none), 204);
+    cr_assert_eq(owner_admin("POST", TOPIC_PATH "/retention", no_retention), 204);
     cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 12);
     cr_expect_str_eq(reading_from(21), "21:012");
     group_commit(22);
     cr_expect_leq(entries_kept_after(TRIM_MS), 2);
+    reading_close();
+}
+
+// CHUNKS THAT THE RECORD DOES NOT KNOW
+
+Test(sim_compacted_chunks, the_first_chunk_of_an_owner_stays_without_a_write_of_the_record) {
+    numbered_begin(1);
+    cluster_pass_ms(1000);
+    broker_offsets_of(the_topic())->is_at_page = true;  // delays the next write
+    publish("x");
+    chunks_store('a', "0");
+    publish("y");
+    owner_crash();
+    publish("z");
+    cr_assert_eq(reading_delete_below(-1), 5);
+    cluster_pass_ms(TRIM_MS);
+    chunks_store('a', "12");
+    cr_expect_str_eq(reading_from(6), "6:012");
+    cr_assert_eq(reading_delete_below(-1), 7);
+    cr_expect_leq(entries_kept_after(GIVEN_UP_MS), 3);
+    reading_close();
+}
+
+static bool ties_drop(struct managed_op *op, struct managed_draft *draft) {
+    (void)op;
+    struct proto_ml_info *next = &draft->next;
+    struct proto_ml_property *all = rt_arena_zero(draft->arena, next->property_count, sizeof(*all));
+    for (size_t i = 0; i < next->property_count; i++) {
+        all[i] = next->properties[i];
+        if (!rt_bytes_equal(all[i].key, RT_BYTES_LITERAL(BROKER_OFFSETS_MARK))) continue;
+        const uint8_t *end = memchr(all[i].value.data, ';', all[i].value.size);
+        all[i].value.size = (size_t)(end - all[i].value.data) + 1;
+    }
+    next->properties = all;
+    return true;
+}
+
+static void on_ties_dropped(struct managed_op *op, rt_err err) {
+    cr_assert_eq(err, RT_OK);
+    rt_free(op);
+}
+
+static void ties_drop_start(void *log) {
+    managed_ledger_change(log, RT_NEW(struct managed_op), ties_drop, on_ties_dropped);
+}
+
+// Release 0.3 and a salvage write only the frontier. The owner after the next one takes over.
+static void bare_frontier_leave(void) {
+    cr_assert_eq(reading_delete_below(1), 1);  // moves the frontier to the end
+    cluster_pass_ms(1000);
+    cluster_run(the_topic()->loop, ties_drop_start, the_topic()->log);
+    owner_crash();
+    publish("z");
+    owner_crash();
+}
+
+Test(sim_compacted_chunks, a_bare_frontier_makes_a_deletion_look_for_chunks) {
+    numbered_begin(3 * LEDGER_ENTRIES - 1);
+    chunks_store('a', "0");
+    publish("x");
+    chunks_store('a', "12");
+    bare_frontier_leave();
+    cr_assert_eq(reading_delete_below(11), 11);
+    cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 24);
+    cr_assert_eq(reading_delete_below(32), 32);
+    cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 14);
+    cr_expect_eq(strncmp(reading_from(32), "32:012", 6), 0);
+    cr_assert_eq(reading_delete_below(-1), 34);
+    cr_expect_leq(entries_kept_after(TRIM_MS), 1);
+    reading_close();
+}
+
+Test(sim_compacted_chunks, a_bare_frontier_keeps_the_first_chunks_for_a_log_start_and_a_group) {
+    for (int has_group = 0; has_group < 2; has_group++) {
+        numbered_begin(2 * LEDGER_ENTRIES - 1);
+        chunks_store('a', "012");
+        bare_frontier_leave();
+        if (has_group) {
+            group_commit(21);
+            cr_assert_eq(owner_admin("POST", TOPIC_PATH "/retention", no_retention), 204);
+        } else {
+            cr_assert_eq(reading_delete_below(21), 21);
+        }
+        cluster_pass_ms(GIVEN_UP_MS);
+        cr_expect_eq(strncmp(reading_from(21), "21:012", 6), 0, "group %d", has_group);
+        if (has_group)
+            group_commit(22);
+        else
+            cr_assert_eq(reading_delete_below(22), 22);
+        cr_expect_leq(entries_kept_after(TRIM_MS), 1);
+        reading_close();
+    }
+}
+
+Test(sim_compacted_chunks, a_bare_frontier_keeps_an_incomplete_message) {
+    numbered_begin(2);
+    chunks_store('a', "0");
+    publish("x");
+    bare_frontier_leave();
+    cr_assert_eq(reading_delete_below(-1), 5);
+    cluster_pass_ms(TRIM_MS);
+    chunks_store('a', "12");
+    cluster_pass_ms(GIVEN_UP_MS);
+    cr_expect_str_eq(reading_from(6), "6:012");
+    reading_close();
+}
+
+// Leaves the state of a large topic whose count has not got far yet.
+static void count_stall(void *topic) {
+    (void)broker_offsets_require(topic);
+    struct broker_offsets *offsets = broker_offsets_of(topic);
+    offsets->next = BROKER_OFFSETS_WIDE_GAP;
+    offsets->segments.end = (struct broker_offset_point){offsets->survey_goal, offsets->next};
+    offsets->is_known = offsets->is_at_page = true;
+    offsets->is_unrecorded = false;
+    offsets->trimmable = offsets->survey_goal;
+}
+
+Test(sim_compacted_chunks, a_first_chunk_stays_while_the_topic_is_counted_backwards) {
+    const int64_t start = BROKER_OFFSETS_WIDE_GAP + 1;
+    begin(false);
+    publish_numbers(0, LEDGER_ENTRIES - 1);
+    chunks_store('a', "0");
+    cluster_run(the_topic()->loop, count_stall, the_topic());
+    publish("x");
+    group_commit(start);
+    cr_assert_eq(owner_admin("POST", TOPIC_PATH "/retention", no_retention), 204);
+    cr_expect_eq(entries_kept_after(TRIM_MS), 11);
+    broker_offsets_of(the_topic())->is_at_page = false;
+    chunks_store('a', "12");
+    cluster_pass_ms(GIVEN_UP_MS);
+    cr_expect_not_null(strstr(reading_from(start + 1), ":012"));
+    group_commit(start + 2);
+    cr_expect_leq(entries_kept_after(TRIM_MS), 3);
     reading_close();
 }
