@@ -486,7 +486,7 @@ static unsigned taken_in(unsigned at) {
 }
 
 // Active east has the copy of a subscription that west has lost with its topic. West makes another.
-static void namesakes_build(void) {
+static void namesakes_build(bool is_named) {
     pair_build(NULL, NULL);
     regions.traveller.is_plain = true;
     ask(EAST, "POST", SPACE "/standby/enable?to=east", "");
@@ -498,6 +498,7 @@ static void namesakes_build(void) {
     link_cut();
     ask(WEST, "DELETE", TOPIC "?force=true", "");
     ask(WEST, "PUT", TOPIC "/subscription/s", "{\"ledgerId\":-1,\"entryId\":-1}");
+    if (!is_named) return;
     rt_sim_heal_all(regions.sim);
     regions.messages = 10;
     east_publish();
@@ -505,7 +506,7 @@ static void namesakes_build(void) {
 
 Test(sim_replication, own_subscription_of_a_promoted_standby_spares_an_old_copy) {
     for (unsigned is_forced = 0; is_forced < 2; is_forced++) {
-        namesakes_build();
+        namesakes_build(true);
         if (is_forced) link_cut();
         if (is_forced) ask(WEST, "POST", SPACE "/standby/promote?force=true", "");
         if (!is_forced) switch_to(WEST);
@@ -523,7 +524,7 @@ Test(sim_replication, own_subscription_of_a_promoted_standby_spares_an_old_copy)
 // In the second run east's consumer stays connected, so its reports cross the switch.
 Test(sim_replication, old_copy_spares_the_own_subscription_of_a_promoted_standby) {
     for (unsigned stays = 0; stays < 2; stays++) {
-        namesakes_build();
+        namesakes_build(true);
         regions.traveller.at = EAST;
         if (stays) regions.messages = MESSAGES_MAX;
         if (stays) rt_sim_start(regions.traveller.sim_node);
@@ -538,9 +539,33 @@ Test(sim_replication, old_copy_spares_the_own_subscription_of_a_promoted_standby
     }
 }
 
+Test(sim_replication, old_copy_stays_separate_before_both_clusters_have_named_the_conflict) {
+    enum { UNNAMED, PROMOTED_AGAIN, RESET, WAYS };
+    for (unsigned i = 0; i < 2 * WAYS; i++) {
+        const unsigned way = i / 2, first = i % 2;
+        namesakes_build(way != UNNAMED);
+        if (way != UNNAMED) ask(EAST, "POST", SPACE "/standby/switch?to=west", "");
+        link_cut();
+        if (way == UNNAMED) ask(WEST, "POST", SPACE "/standby/promote?force=true", "");
+        pass_s(5);
+        if (way == PROMOTED_AGAIN) ask(EAST, "POST", SPACE "/standby/promote?force=true", "");
+        if (way == RESET) ask(WEST, "POST", TOPIC "/subscription/s/resetcursor/0", "");
+        rt_sim_heal_all(regions.sim);
+        pass_s(60);
+        if (way != PROMOTED_AGAIN) switch_to(EAST);
+        regions.messages = 10;
+        if (way == UNNAMED) east_publish();
+        if (first == WEST) switch_to(WEST);
+        cr_expect_eq(taken_in(first), 10, "run: %u", i);
+        switch_to(!first);
+        cr_expect_eq(taken_in(!first), 10, "run: %u", i);
+        rt_sim_free(regions.sim);
+    }
+}
+
 Test(sim_replication, deletion_in_the_standby_ends_the_conflict_with_an_old_copy) {
     for (unsigned active = EAST; active <= WEST; active++) {
-        namesakes_build();
+        namesakes_build(true);
         switch_to(WEST);
         if (active == EAST) switch_to(EAST);
         ask(!active, "DELETE", TOPIC "/subscription/s", "");

@@ -9,6 +9,7 @@
 #include "broker/storage/log/cursor_numbers.h"
 
 enum { TRAVELS = 1, IS_COMMON = 2, IS_OF_ACTIVE = 4 };
+enum { FLAG_BITS = 3 };  // above them: replication_since plus 1
 
 // Kafka's groups have a kinship of their own, and replicated subscriptions need none.
 static bool has_kinship(const struct broker_subscription *subscription) {
@@ -26,7 +27,8 @@ int64_t replication_kinship_of(const struct broker_subscription *subscription) {
     if (replication_is_apart(subscription)) flags &= ~REPLICATION_GROUP_IS_COMMON;
     const int64_t kinship = (replication_is_group(subscription) ? TRAVELS : 0) |
                             (flags & REPLICATION_GROUP_IS_COMMON ? IS_COMMON : 0) |
-                            (flags & REPLICATION_GROUP_IS_OF_ACTIVE ? IS_OF_ACTIVE : 0);
+                            (flags & REPLICATION_GROUP_IS_OF_ACTIVE ? IS_OF_ACTIVE : 0) |
+                            (replication_since(subscription) + 1) << FLAG_BITS;
     return kinship || subscription->topic->settings.standby ? kinship : -1;
 }
 
@@ -42,6 +44,7 @@ void replication_kinship_copy(struct broker_subscription *subscription, int64_t 
     replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_COPY,
                            kinship & IS_COMMON);
     replication_group_flag(subscription, REPLICATION_GROUP_IS_OF_ACTIVE, kinship & IS_OF_ACTIVE);
+    replication_since_set(subscription, (kinship >> FLAG_BITS) - 1);
     if (!was_common && (kinship & IS_COMMON)) replication_lacks_note_birth(subscription);
     if (was_common && !(kinship & (IS_COMMON | IS_OF_ACTIVE)))
         broker_subscription_reset(subscription,

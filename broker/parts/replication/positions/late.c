@@ -9,6 +9,7 @@
 
 #define LATE "geminga.group.late"
 #define FOLLOWS_SINCE "geminga.group.followsSince"
+#define SINCE "geminga.group.since"
 #define TWIN_LATE "geminga.group.twinLate"
 
 enum { SHARED_FLAGS = REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_OF_ACTIVE };
@@ -67,11 +68,42 @@ void replication_twin_note(struct broker_subscription *subscription,
         managed_cursor_set_number(subscription->cursor, TWIN_LATE, &number);
 }
 
+int64_t replication_since(const struct broker_subscription *subscription) {
+    int64_t epoch = -1;
+    (void)managed_cursor_number(subscription->cursor, SINCE, &epoch);
+    return epoch;
+}
+
+void replication_since_set(struct broker_subscription *subscription, int64_t epoch) {
+    const bool is_valid = epoch >= 0 && (uint64_t)epoch <= BROKER_STANDBY_EPOCH_MAX;
+    managed_cursor_set_number(subscription->cursor, SINCE, is_valid ? &epoch : NULL);
+}
+
+// Kafka's groups and the feeds of queues begin in each cluster by themselves.
+void replication_since_now(struct broker_subscription *subscription, uint64_t least) {
+    const struct broker_standby *record = broker_topic_standby(subscription->topic);
+    if (subscription->is_mirror || broker_label_is_of_leases(rt_bytes_of(subscription->name)) ||
+        broker_subscription_feeds_queue(subscription))
+        return;
+    replication_since_set(subscription,
+                          (int64_t)(record && record->epoch > least ? record->epoch : least));
+}
+
+static bool copy_is_older(const struct broker_subscription *subscription,
+                          const struct report_item *head) {
+    const uint64_t own = epoch_load(subscription, SINCE), told = replication_head_since(head);
+    const bool is_copy = replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COMMON;
+    const bool names_copy = replication_head_kinship(head) == REPORT_IS_COMMON;
+    return head->subscription.class == REPORT_OF_SHARE_GROUP && is_copy != names_copy &&
+           (is_copy ? own < told : told < own);
+}
+
 // A third cluster in the list of the topic has no record. A successor of a deleted subscription has
 // a higher epoch, but so has any subscription behind a promotion. A crash can leave a copy without
 // any mark.
 bool replication_precedes(const struct broker_subscription *subscription,
                           const struct report_item *head, int64_t epoch_min) {
+    if (copy_is_older(subscription, head)) return true;
     const uint64_t late_epoch = head->subscription.late_epoch;
     const struct broker_standby *record =
         late_epoch ? broker_topic_standby(subscription->topic) : NULL;

@@ -8,12 +8,28 @@
 // One that begins to travel in a conflict is late wherever it stands, and also after a reset. Its
 // namesake may be the copy of a subscription that this cluster has lost, and would follow it.
 //
+// Such a conflict need not be known. A copy is never older than its original, so both store the
+// epoch of the namespace SINCE which they travel, and tell it with their kinship. It is 0 for one
+// that a client has made in the active cluster, which may be the successor of its namesake.
+//
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LATE_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LATE_H
 
 #include "broker/parts/replication/positions/report.h"
 #include "broker/topic/subscription.h"
+
+// The field `kinship` of a head has an enum report_kinship in these bits, and that epoch above
+// them.
+enum { REPLICATION_KINSHIP_BITS = 2 };
+
+static inline uint64_t replication_head_kinship(const struct report_item *head) {
+    return head->subscription.kinship & ((1U << REPLICATION_KINSHIP_BITS) - 1);
+}
+
+static inline uint64_t replication_head_since(const struct report_item *head) {
+    return head->subscription.kinship >> REPLICATION_KINSHIP_BITS;
+}
 
 // Returns the epoch of the namespace in which it began to travel, or 0 if it is not late.
 uint64_t replication_late_epoch(const struct broker_subscription *subscription);
@@ -28,7 +44,13 @@ void replication_follower_note(struct broker_subscription *subscription);
 // The subscription was created as a copy of the one that `head` names, or has taken its report.
 void replication_twin_note(struct broker_subscription *subscription,
                            const struct report_item *head);
-// Whether the subscription is older than the late one that `head` or a tombstone names.
+// Returns the epoch since which it travels, or -1 if none is stored.
+int64_t replication_since(const struct broker_subscription *subscription);
+void replication_since_set(struct broker_subscription *subscription, int64_t epoch);  // or -1
+// Stores the present epoch, or `least` if that is higher.
+void replication_since_now(struct broker_subscription *subscription, uint64_t least);
+// Whether the subscription is older than the late one that `head` or a tombstone names, or one of
+// the two is a copy that is older than the other.
 // `epoch_min`: see positions_epoch_min.
 bool replication_precedes(const struct broker_subscription *subscription,
                           const struct report_item *head, int64_t epoch_min);

@@ -193,6 +193,7 @@ void replication_group_moved(struct broker_subscription *subscription, bool goes
 void replication_group_replicate(struct broker_subscription *subscription, bool is_wanted) {
     replication_group_flag(subscription, REPLICATION_GROUP_IS_KEPT, !is_wanted);
     if (is_wanted) replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON, true);
+    if (is_wanted) replication_since_now(subscription, 0);
     if (is_wanted)
         replication_group_flag(
             subscription, REPLICATION_GROUP_IS_TENTATIVE | REPLICATION_GROUP_IS_SEPARATE, false);

@@ -48,6 +48,7 @@ static void travel_begin(struct broker_subscription *subscription) {
     size_t property_count = 0;
     managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
     replication_late_note(subscription);
+    if (replication_since(subscription) < 0) replication_since_now(subscription, 0);
     replication_cursor_flush(subscription->cursor);
     (void)managed_cursor_properties(subscription->cursor, &property_count);
     if (property_count && common && common->note) common->note(common->note_context, subscription);
@@ -69,6 +70,7 @@ bool positions_note_creation(struct broker_subscription *subscription) {
         replication_follower_note(subscription);
         return false;
     }
+    replication_since_set(subscription, 0);
     if (!replication_awaits_promotion(topic) &&
         broker_subscription_acks(subscription)->done <=
             broker_ledger_list_first(managed_ledger_spans(topic->log))) {
