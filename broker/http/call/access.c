@@ -146,8 +146,9 @@ bool admin_rules_are_known(struct admin_call *call, struct rt_bytes topic) {
 static enum broker_operation operation_of(const struct admin_route *route) {
     if (route->need == ADMIN_CREATE_TOPIC) return BROKER_OP_CREATE;
     if (route->need == ADMIN_DELETE_TOPIC) return BROKER_OP_DELETE;
+    const char *last = strrchr(route->pattern, '/');
     bool grows = route->need == ADMIN_TOPIC_POLICY &&
-                 strcmp(strrchr(route->pattern, '/'), "/partitions") == 0;
+                 (strcmp(last, "/partitions") == 0 || strcmp(last, "/sharedPartitions") == 0);
     return grows ? BROKER_OP_ALTER : BROKER_OP_DEFAULT;
 }
 

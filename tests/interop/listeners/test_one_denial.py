@@ -136,6 +136,17 @@ class OneDenial(unittest.TestCase):
         self.assertEqual(consumer.receive().data(), b"open")
         self.assertRaises(pulsar.Timeout, consumer.receive, 50)
 
+    def test_alter_permits_both_calls_with_which_another_cluster_adds_partitions(self):
+        topic = f"persistent/{SPACE}/growing"
+        self.server.ask("PUT", f"{topic}/partitions", 1)
+
+        def statuses():
+            return [teams.request(self.server.http_port, "POST", f"/admin/v2/{topic}/{rest}", body=2, role="west")[0]
+                    for rest in ("sharedPartitions?madeMs=1", "partitions?updateLocalTopicOnly=true")]
+        self.assertEqual(statuses(), [403, 403])
+        self.acl("west", "Allow", "Alter", "growing")
+        self.assertEqual(statuses(), [204, 204])
+
     def test_an_acl_with_a_host_holds_for_that_address(self):
         self.acl("near", "Allow", "Write", "open", host="127.0.0.1")
         self.acl("far", "Allow", "Write", "open", host="192.0.2.1")
