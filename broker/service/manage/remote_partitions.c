@@ -34,6 +34,7 @@ struct remote_partitions {
     struct remote *remotes;
     size_t count, read, running;
     struct rt_timer patience;
+    unsigned waited_ms;
 };
 
 static struct remote_partitions *state_of(struct manage_job *job) {
@@ -183,8 +184,12 @@ static void preparation_send(struct remote *remote) {
                             rt_arena_print(job->arena, "%u", job->partitions));
 }
 
+// A preparation gets more time, unless that would hold up the stop of the broker.
 static void patience_fire(struct rt_timer *timer) {
     struct remote_partitions *all = rt_container_of(timer, struct remote_partitions, patience);
+    all->waited_ms += PATIENCE_MS;
+    if (all->prepared && all->waited_ms < PREPARATION_MS && !all->job->management->is_stopping)
+        return rt_timer_after(timer, PATIENCE_MS * RT_NS_PER_MS);
     for (size_t i = 0; i < all->count; i++) {
         if (all->remotes[i].is_requesting) replication_web_request_cancel(&all->remotes[i].request);
     }
@@ -194,7 +199,7 @@ static void requests_send(struct remote_partitions *all) {
     struct manage_job *job = all->job;
     struct rt_loop *loop = job->service->loop;
     rt_timer_init(&all->patience, loop, patience_fire, "manage.remote_partitions");
-    rt_timer_after(&all->patience, (all->prepared ? PREPARATION_MS : PATIENCE_MS) * RT_NS_PER_MS);
+    rt_timer_after(&all->patience, PATIENCE_MS * RT_NS_PER_MS);
     all->running = 1;
     for (size_t i = 0; i < all->count; i++) {
         struct remote *remote = &all->remotes[i];

@@ -219,6 +219,21 @@ Test(manage, a_growth_needs_the_clusters_that_share_its_number_unless_it_is_forc
     cluster_close();
 }
 
+Test(manage, a_stopping_broker_does_not_wait_for_the_preparation_of_another_cluster) {
+    sharers_open("{\"replication_clusters\":[\"east\"],\"allowed_clusters\":[\"east\",\"west\"]}");
+    struct managing growth = *REQUEST(GROW, .broker = EAST, .topic = "shop/both/p",
+                                      .request.partitions = 3, .request.is_forced = true);
+    growth_stall(&growth);
+    const uint64_t began_ms = cluster_now_ms();
+    cluster_stop(EAST);
+    const unsigned took_ms = (unsigned)(cluster_now_ms() - began_ms);
+    cr_assert_lt(took_ms, 10000, "the stop took %u ms", took_ms);
+    cr_assert_eq(growth.error, BROKER_MANAGE_UNAVAILABLE);
+    rt_sim_resume(cluster.brokers[WEST].sim_node);
+    expect_in_west(1);
+    cluster_close();
+}
+
 Test(manage, a_local_growth_prepares_each_cluster_that_shares_its_number) {
     static const char *const policies[] = {
         "{\"replication_clusters\":[\"east\",\"west\"]}",
