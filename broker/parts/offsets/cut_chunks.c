@@ -37,7 +37,7 @@ struct scan {
     struct rt_buf incomplete;                // struct incomplete
     enum scan_state state;
     rt_err err;           // of the last read
-    bool uses_compacted;  // the log does not have its first entry
+    bool uses_compacted;  // as its readers do
     bool has_answered;    // the last question
     struct managed_read read;
     struct rt_timer timer;  // is armed unless it reads
@@ -98,8 +98,9 @@ static bool entry_note(struct scan *self, const struct managed_entry *entry) {
     struct broker_offset_stamp stamp;
     struct broker_chunk chunk;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker) return true;
-    if (broker_offset_stamp_read(&facts.parts, &stamp) ? stamp.offset >= self->cut.offset
-                                                       : entry->ordinal > self->cut.ordinal)
+    if (broker_offset_stamp_read(&facts.parts, &stamp)
+            ? stamp.offset >= self->cut.offset
+            : !entry->ordinal || entry->ordinal > self->cut.ordinal)
         return false;
     if (!broker_chunk_read(&facts, &chunk)) return true;
     struct incomplete *known = incomplete_find(self, &chunk.key);
@@ -226,9 +227,19 @@ static enum broker_sight scan_ask(struct scan *self, const struct broker_chunk_k
     return self->has_answered ? BROKER_SIGHT_SENT : BROKER_SIGHT_WAITS;
 }
 
-enum broker_sight broker_cut_chunks_sight(struct broker_topic *topic, struct broker_log_cut cut,
+// A scan reads where its reader does: the log may have lost a chunk that the compacted ledger has.
+static bool reads_compacted(const struct broker_subscription *subscription,
+                            const struct managed_entry *entry) {
+    const struct broker_compaction *compaction = broker_compaction_of(subscription->topic);
+    return (subscription->place && compaction && compaction->cursor) ||
+           managed_ledger_has_dropped(subscription->topic->log, entry->ordinal);
+}
+
+enum broker_sight broker_cut_chunks_sight(const struct broker_subscription *subscription,
+                                          struct broker_log_cut cut,
                                           const struct managed_entry *entry,
                                           const struct broker_entry_facts *facts) {
+    struct broker_topic *topic = subscription->topic;
     struct broker_chunk chunk;
     if (!broker_chunk_read(facts, &chunk) || chunk.index + 1 == chunk.key.count)
         return BROKER_SIGHT_SKIPPED;
@@ -237,8 +248,7 @@ enum broker_sight broker_cut_chunks_sight(struct broker_topic *topic, struct bro
     if (entry->ordinal && entry->ordinal + BROKER_CHUNK_DISTANCE_MAX < cut.ordinal &&
         !broker_compaction_replaces_log(topic))
         return BROKER_SIGHT_SKIPPED;
-    const bool is_gone = managed_ledger_has_dropped(topic->log, entry->ordinal);
-    struct scan *self = scan_get(topic, cut, entry->position, is_gone);
+    struct scan *self = scan_get(topic, cut, entry->position, reads_compacted(subscription, entry));
     if (!self) return BROKER_SIGHT_WAITS;
     if (self->cut.offset < cut.offset || self->cut.ordinal < cut.ordinal) {
         self->cut = cut;

@@ -18,7 +18,8 @@ struct broker_log_cut {
 
 // For an entry below the log start. BROKER_SIGHT_SENT: it is a chunk of a message that does not end
 // there. BROKER_SIGHT_WAITS: that is not known yet, and the topic will be woken.
-enum broker_sight broker_cut_chunks_sight(struct broker_topic *topic, struct broker_log_cut cut,
+enum broker_sight broker_cut_chunks_sight(const struct broker_subscription *subscription,
+                                          struct broker_log_cut cut,
                                           const struct managed_entry *entry,
                                           const struct broker_entry_facts *facts);
 // Whether a scan is reading, and will wake the topic. If not, `*err` says why one has failed.

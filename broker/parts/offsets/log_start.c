@@ -130,7 +130,7 @@ enum broker_sight broker_log_start_sees(struct broker_subscription *subscription
     uint32_t count = broker_offsets_count_deleted(subscription->topic, subscription, entry, facts);
     if (!count) return BROKER_SIGHT_SENT;
     if (later_chunks_count(facts))
-        return broker_cut_chunks_sight(subscription->topic, cut_of(subscription), entry, facts);
+        return broker_cut_chunks_sight(subscription, cut_of(subscription), entry, facts);
     if (count == facts->messages) return BROKER_SIGHT_SKIPPED;
     // Some Pulsar clients never acknowledge a batch of which they have skipped a part.
     bool takes_parts = !subscription->cursor || broker_subscription_feeds_queue(subscription);

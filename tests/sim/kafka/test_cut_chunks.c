@@ -7,7 +7,7 @@
 #include "proto/pulsar/metadata_fields.h"
 #include "tests/sim/kafka/reading.h"
 
-enum { METADATA_SIZE = 23, ENTRY_SIZE_MAX = 32 };
+enum { METADATA_SIZE = 25, ENTRY_SIZE_MAX = 32 };
 
 static struct broker_topic *the_topic(void) {
     return cluster_topic(cluster_owner(TOPIC), TOPIC);
@@ -28,6 +28,7 @@ struct half {
     struct broker_publish publish;
     struct broker_topic *topic;
     uint8_t letter;
+    uint16_t serial;
     bool is_stored;
 };
 
@@ -47,7 +48,9 @@ static void half_publish(void *argument) {
     rt_write_varint(&w, PROTO_METADATA_PARTITION_KEY << 3 | PROTO_PB_LENGTH);
     rt_write_bytes(&w, RT_BYTES(name, sizeof(name)));
     rt_write_varint(&w, PROTO_METADATA_UUID << 3 | PROTO_PB_LENGTH);
-    rt_write_bytes(&w, RT_BYTES(name, sizeof(name)));
+    rt_write_u8(&w, 3);
+    rt_write_u8(&w, name[1]);
+    rt_write_be16(&w, half->serial);
     rt_write_varint(&w, PROTO_METADATA_CHUNK_ID << 3 | PROTO_PB_VARINT);
     rt_write_u8(&w, half->letter != name[1]);
     rt_write_u8(&w, half->letter);
@@ -59,13 +62,16 @@ static void half_publish(void *argument) {
 }
 
 // Each character is an entry: "a" and "A" are the first and last chunk of a message, "-" is none.
+// Each "x" begins another message, which never ends.
 static void store(const char *log) {
+    static uint16_t serial;
     for (; *log; log++) {
         if (*log == '-') {
             publish("k=-");
             continue;
         }
         struct half half = {.topic = the_topic(), .letter = (uint8_t)*log};
+        if (*log == 'x') half.serial = ++serial;
         cluster_run(half.topic->loop, half_publish, &half);
         cluster_await(&half.is_stored);
     }
@@ -200,6 +206,17 @@ Test(sim_cut_chunks, a_message_may_end_after_the_deletion) {
     cr_expect_str_eq(RECEIVED(.subscription = "s"), "");
     store("A");
     cr_expect_str_eq(RECEIVED(.subscription = "s"), "aA");
+    reading_close();
+}
+
+Test(sim_cut_chunks, too_many_incomplete_messages_hide_no_chunk_that_is_needed) {
+    enum { INCOMPLETE = 1000, START = INCOMPLETE + 7 };
+    numbered_begin();
+    store("acC");
+    for (int i = 0; i < INCOMPLETE; i++) store("x");
+    store("bdD-AB");
+    cr_assert_eq(reading_delete_below(START), START);
+    cr_expect_eq(fetch_here(EARLIEST())->fetched.count, INCOMPLETE + strlen("abdAB"));
     reading_close();
 }
 

@@ -146,9 +146,11 @@ static void chunk_append(void *argument) {
                                  {PROTO_METADATA_CHUNK_ID, chunk->id}};
     struct rt_slab *slab = rt_slab_get(rt_loop_slabs(chunk->topic->loop), 32, NULL);
     struct rt_writer w = rt_writer_over(slab->data, 32);
-    rt_write_be32(&w, 20);
+    rt_write_be32(&w, 23);
     // The producer's name, the sequence id, the time of publishing and the size of the message.
     rt_write_bytes(&w, RT_BYTES_LITERAL("\x0a\1p\x10\1\x18\1\xe0\1\2"));
+    rt_write_varint(&w, PROTO_METADATA_PARTITION_KEY << 3 | PROTO_PB_LENGTH);
+    rt_write_bytes(&w, RT_BYTES_LITERAL("\1k"));
     rt_write_varint(&w, PROTO_METADATA_UUID << 3 | PROTO_PB_LENGTH);
     rt_write_bytes(&w, RT_BYTES_LITERAL("\1u"));
     for (size_t i = 0; i < 2; i++) {
@@ -193,6 +195,33 @@ Test(sim_kafka_losses, a_failed_read_does_not_decide_whether_a_chunk_is_deleted)
     cluster_pass_ms(2000);
     cr_expect_eq(fetch_here(EARLIEST(.wait_ms = 1000))->fetched.count, 2);
     reading_close();
+}
+
+static void compacted_chunks_expect(rt_err fault) {
+    static const char policy[] =
+        "{\"kafka.cleanup.policy\":\"compact,delete\",\"kafka.retention.ms\":\"-1\"}";
+    BEGIN(SKIPS);
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/subscription/keeps-log", NULL), 204);
+    chunk_store(0);
+    publish("a=1 a=2 a=3 a=4 a=5 a=6 a=7 a=8 a=9");
+    chunk_store(1);
+    cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), 11);
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/properties", policy), 204);
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/compaction", NULL), 204);
+    cluster_pass_ms(5000);
+    cr_assert_eq(reading_delete_below(10), 10);
+    cluster_pass_ms(1000);
+    entry_fail(1, fault);
+    cr_expect_eq(fetch_here(EARLIEST(.reads_compacted = true))->fetched.count, 2);
+    reading_close();
+}
+
+Test(sim_kafka_losses, a_compacted_chunk_is_not_deleted_by_its_loss_in_the_log) {
+    compacted_chunks_expect(RT_ENOTFOUND);
+}
+
+Test(sim_kafka_losses, a_compacted_chunk_does_not_wait_for_the_log) {
+    compacted_chunks_expect(RT_EUNREACHABLE);
 }
 
 // AN OBJECT STORE THAT HANGS
