@@ -188,7 +188,10 @@ static void on_read(struct managed_read *read, rt_err err) {
             broker_chunk_ties_note(self, broker_tied_chunk_of(&facts), unnoted->upto);
     }
     if (err == RT_ENOTFOUND && read->gone >= read->first) unnoted->upto = read->gone;
-    if (unnoted->upto >= unnoted->last) unnoted->last = unnoted->from;
+    if (unnoted->upto >= unnoted->last) {
+        unnoted->last = unnoted->from;
+        unnoted->is_unsaved = true;
+    }
     unnoted->is_reading = false;
     if (is_ready && unnoted->upto >= read->first) {
         broker_chunk_ties_search(self, search->passed);
@@ -203,11 +206,11 @@ void broker_chunk_ties_search(struct broker_offsets *self, uint64_t passed) {
     struct broker_unnoted *unnoted = &self->unnoted;
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
     if (unnoted->is_reading || passed >= unnoted->last || passed <= first ||
-        passed < unnoted->from || passed <= farthest_before(unnoted->upto) ||
+        (passed >= unnoted->from && passed <= farthest_before(unnoted->upto)) ||
         now_of(self) < unnoted->until_ms ||
         ledger_of(self, first + 1) == ledger_of(self, passed + 1))
         return;
-    if (unnoted->upto < passed) unnoted->from = unnoted->upto = passed;
+    if (passed < unnoted->from || passed > unnoted->upto) unnoted->from = unnoted->upto = passed;
     const uint64_t left = unnoted->last - unnoted->upto;
     struct search *search = RT_NEW(struct search);
     *search = (struct search){

@@ -568,8 +568,29 @@ static void expired_ledger_close(const struct broker_offsets *self, uint64_t con
         managed_ledger_roll(self->part.topic->log);
 }
 
-static void unnoted_look_after(struct broker_offsets *self) {
-    broker_chunk_ties_search(self, broker_log_start_ordinal(&self->part, self->deleted_below));
+static bool is_first_ledger_expired(const struct broker_offsets *self) {
+    const struct broker_topic *topic = self->part.topic;
+    const struct broker_ledger_list *spans = broker_offsets_spans(self);
+    const int64_t id = broker_position_of(spans, broker_ledger_list_first(spans) + 1).ledger;
+    const struct broker_ledger_span *span = broker_ledger_list_find(spans, id);
+    const struct proto_ml_ledger *row = managed_ledger_row(topic->log, id);
+    const struct broker_page *page = managed_ledger_page(topic->log, id);
+    if (!span || (!row && !page)) return false;
+    const struct broker_retention retention = broker_topic_retention(topic);
+    const uint64_t end = span->before + span->entries;
+    const int64_t age_ms = (int64_t)broker_stats_now_ms(topic->topics) -
+                           (row ? row->closed_ms : page->first_closed_ms);
+    return (retention.ms >= 0 && age_ms >= retention.ms) || last_expired(self) >= end ||
+           (retention.bytes >= 0 &&
+            managed_ledger_bytes_behind(topic->log, end) >= (uint64_t)retention.bytes);
+}
+
+// Unnoted entries are read only if a ledger would be deleted without them.
+static void unnoted_look_after(struct broker_offsets *self, uint64_t consumed) {
+    const uint64_t start = broker_log_start_ordinal(&self->part, self->deleted_below);
+    const bool cursor_decides =
+        consumed < self->unnoted.last && (consumed < start || is_first_ledger_expired(self));
+    broker_chunk_ties_search(self, cursor_decides ? consumed : start);
     if (!self->unnoted.is_unsaved) return;
     self->wants_save = true;  // or each load would begin the wait for more chunks anew
     step_soon(self);
@@ -579,7 +600,7 @@ static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
     struct broker_offsets *self = offsets_of(part);
     broker_offsets_forget_trimmed(self);
     if (broker_offsets_summary_due(self)) step_soon(self);
-    if (self->is_known && !is_shadow(self)) unnoted_look_after(self);
+    if (self->is_known && !is_shadow(self)) unnoted_look_after(self, *consumed);
     *consumed = broker_chunk_ties_limit(self, *consumed);
     expired_ledger_close(self, *consumed);
     if (is_shadow(self) || *consumed <= self->trimmable) return true;

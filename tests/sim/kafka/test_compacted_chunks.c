@@ -7,6 +7,7 @@
 #include "broker/config/log_configs.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/offsets/state.h"
+#include "broker/storage/log/managed_stats.h"
 #include "broker/topic/entry.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "tests/sim/kafka/reading.h"
@@ -438,6 +439,54 @@ Test(sim_compacted_chunks, a_bare_frontier_keeps_the_first_chunks_for_a_log_star
         cr_expect_leq(entries_kept_after(TRIM_MS), 1);
         reading_close();
     }
+}
+
+Test(sim_compacted_chunks, an_idle_group_at_a_bare_frontier_keeps_no_consumed_ledger) {
+    numbered_begin(4 * LEDGER_ENTRIES);
+    bare_frontier_leave();
+    group_commit(25);
+    cr_assert_eq(owner_admin("POST", TOPIC_PATH "/retention", no_retention), 204);
+    cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 21);
+    reading_close();
+}
+
+static void idle_subscription_leave(void) {
+    numbered_begin(3 * LEDGER_ENTRIES + 5);
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/subscription/idle", NULL), 204);
+    publish_numbers(0, LEDGER_ENTRIES);
+    bare_frontier_leave();
+    cr_assert_eq(entries_kept_after(GIVEN_UP_MS), 46);
+    cr_assert_eq(broker_offsets_of(the_topic())->unnoted.upto, 0, "it has read without need");
+}
+
+Test(sim_compacted_chunks, an_idle_subscription_at_a_bare_frontier_lets_old_ledgers_go) {
+    static const char minute[] = "{\"kafka.retention.ms\":\"60000\"}";
+    idle_subscription_leave();
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/properties", minute), 204);
+    cr_expect_eq(entries_kept_after(TRIM_MS), 16);
+    reading_close();
+}
+
+Test(sim_compacted_chunks, a_failed_search_for_chunks_frees_nothing_and_is_repeated) {
+    idle_subscription_leave();
+    for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_pause(cluster.world.sim_nodes[i]);
+    cr_assert_eq(reading_delete_below(20), 20);
+    cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 46);
+    for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_resume(cluster.world.sim_nodes[i]);
+    cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 26);
+    reading_close();
+}
+
+Test(sim_compacted_chunks, a_deletion_in_front_of_an_idle_subscription_follows_a_limit_of_size) {
+    char limit[64];
+    idle_subscription_leave();
+    (void)snprintf(limit, sizeof(limit), "{\"kafka.retention.bytes\":\"%u\"}",
+                   (unsigned)managed_ledger_bytes_behind(the_topic()->log, LEDGER_ENTRIES + 5));
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/properties", limit), 204);
+    cr_expect_eq(entries_kept_after(TRIM_MS), 36);
+    cr_assert_eq(reading_delete_below(21), 21);
+    cr_expect_eq(entries_kept_after(TRIM_MS), 26);
+    reading_close();
 }
 
 Test(sim_compacted_chunks, a_bare_frontier_keeps_an_incomplete_message) {
