@@ -157,15 +157,6 @@ static void group_delete(const struct arrival *self, struct broker_subscription 
     mirror_delete(subscription);
 }
 
-void arrival_take_tombstone(struct broker_topic *topic, const struct report_item *item) {
-    struct broker_subscription *subscription = tombstone_apply(topic, item);
-    if (!subscription) return;
-    if (!subscription->is_mirror) return broker_topic_unsubscribe(subscription, NULL);
-    if (replication_group_load(subscription).flags &
-        (REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_TENTATIVE))
-        mirror_delete(subscription);
-}
-
 // Resets and deletions come from the active cluster of a standby namespace.
 static bool plain_admit(const struct arrival *self, struct broker_subscription *subscription) {
     struct replication_group group = replication_group_load(subscription);
@@ -194,6 +185,20 @@ static bool is_same(const struct arrival *self, const struct broker_subscription
     return kinship == REPORT_IS_COMMON ||
            (kinship == REPORT_IS_OF_ACTIVE &&
             (replication_group_load(subscription).flags & REPLICATION_GROUP_IS_OF_ACTIVE));
+}
+
+void arrival_take_tombstone(struct broker_topic *topic, const struct report_item *item) {
+    struct broker_subscription *subscription = tombstone_apply(topic, item);
+    if (!subscription) return;
+    const bool follows = replication_group_load(subscription).flags &
+                         (REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_TENTATIVE);
+    if (subscription->is_mirror) {
+        if (follows) mirror_delete(subscription);
+    } else if (follows || !replication_is_group(subscription) ||
+               replication_feeds_here(subscription) ||
+               is_same(&(struct arrival){.head = *item}, subscription)) {
+        broker_topic_unsubscribe(subscription, NULL);
+    }
 }
 
 // A crash or a restore can take the mark from a subscription that has begun to travel in a standby

@@ -6,6 +6,10 @@
 // A tombstone is the number geminga.deleted.CLASS.NAME of the replicator's cursor, and its value is
 // the epoch that the subscription had. The floor is a tombstone without a name, which has the
 // highest epoch of the dropped tombstones.
+//
+// The cluster that has deleted the subscription stores its kinship, too, so that a separate one of
+// that name stays. The other cluster's tombstone stands for a copy of the deleted one.
+#include "broker/catalog/policies/standby.h"
 #include "broker/own_names.h"
 #include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
@@ -15,7 +19,10 @@
 #define PREFIX "geminga.deleted."
 
 #define LATE_PREFIX "geminga.deletedLate."  // beside the tombstone of a late one (late.h)
+#define KINSHIP_PREFIX "geminga.deletedKinship."
 #define FLOOR PREFIX "0."
+
+#define KINSHIP_OF_COPY (REPORT_IS_COMMON | BROKER_STANDBY_EPOCH_MAX << REPLICATION_KINSHIP_BITS)
 
 enum { TOMBSTONES_MAX = 64 };  // of mirrors, and as many of other subscriptions
 
@@ -36,13 +43,21 @@ static void tombstone_set(struct managed_cursor *cursor, const struct report_ite
                           bool is_set) {
     const int64_t epoch = (int64_t)item->subscription.epoch;
     const int64_t late_epoch = (int64_t)item->subscription.late_epoch;
-    struct rt_buf name = {0}, late_name = {0};  // the item may borrow from the cursor
+    const int64_t kinship = (int64_t)item->subscription.kinship;
+    const bool has_kinship = item->subscription.class == REPORT_OF_SHARE_GROUP &&
+                             item->subscription.kinship != KINSHIP_OF_COPY;
+    // The item may borrow from the cursor.
+    struct rt_buf name = {0}, late_name = {0}, kinship_name = {0};
+    (void)name_print(KINSHIP_PREFIX, item, &kinship_name);
     (void)name_print(LATE_PREFIX, item, &late_name);
     managed_cursor_set_number(cursor, name_print(PREFIX, item, &name), is_set ? &epoch : NULL);
     managed_cursor_set_number(cursor, (const char *)late_name.data,
                               is_set && late_epoch ? &late_epoch : NULL);
+    managed_cursor_set_number(cursor, (const char *)kinship_name.data,
+                              is_set && has_kinship ? &kinship : NULL);
     rt_buf_fini(&name);
     rt_buf_fini(&late_name);
+    rt_buf_fini(&kinship_name);
 }
 
 // Returns false if the number is no tombstone.
@@ -95,7 +110,7 @@ static void oldest_drop(struct managed_cursor *cursor, bool of_mirrors) {
     floor_raise(cursor, oldest.subscription.epoch);
 }
 
-// Returns an epoch of the tombstone; -1: there is none.
+// Returns an epoch or the kinship of the tombstone; -1: there is none.
 static int64_t epoch_of(const struct managed_cursor *cursor, const char *prefix,
                         const struct report_item *item) {
     struct rt_buf name = {0};
@@ -108,7 +123,9 @@ static int64_t epoch_of(const struct managed_cursor *cursor, const char *prefix,
 void tombstone_note(struct broker_topic *topic, const struct report_item *item) {
     struct managed_cursor *cursor = cursor_of(topic);
     if (!cursor || !has_tombstones(item)) return;
-    tombstone_set(cursor, item, true);
+    struct report_item own = *item;
+    if (!positions_lead(topic)) own.subscription.kinship = KINSHIP_OF_COPY;
+    tombstone_set(cursor, &own, true);
     oldest_drop(cursor, item->subscription.class == REPORT_OF_MIRROR);
     // A standby stores it later, so that the deletion is stored first.
     if (positions_lead(topic)) replication_cursor_flush(cursor);
@@ -159,6 +176,8 @@ void tombstones_tell(struct broker_topic *topic, struct report_writer *report) {
         if (!number_read(&numbers[i], &item) || subscription_of(topic, &item)) continue;
         const int64_t late_epoch = epoch_of(cursor, LATE_PREFIX, &item);
         item.subscription.late_epoch = late_epoch > 0 ? (uint64_t)late_epoch : 0;
+        const int64_t kinship = epoch_of(cursor, KINSHIP_PREFIX, &item);
+        item.subscription.kinship = kinship >= 0 ? (uint64_t)kinship : KINSHIP_OF_COPY;
         report_add(report, &item);
     }
 }

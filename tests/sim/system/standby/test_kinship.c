@@ -12,6 +12,30 @@ static void promote(unsigned region) {
     CHECK(rest(region, "POST", NULL, STANDBY_PATH "/promote?force=true") == 200);
 }
 
+// "audit" begins to travel with a switch, and "paused" when the mode is turned on again.
+static void roles_change_in_all_ways(void) {
+    subscribe(WEST, "audit", "");
+    switch_to(WEST);
+    CHECK(rest(WEST, "POST", NULL, STANDBY_PATH "/disable?force=true") == 200);
+    time_pass(SECONDS(5));
+    subscribe(EAST, "paused", "");
+    rest_insist(EAST, "POST", NULL, STANDBY_PATH "/enable?to=east");
+    time_pass(SECONDS(5));
+    snapshot_take(EAST);
+    switch_to(WEST);
+    snapshot_start(EAST);
+    time_pass(SECONDS(RECOVERY_S));
+    promote(EAST);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(WEST);
+    for (unsigned r = 0; r < 2; r++)
+        CHECK(shows(r, STATUS_OF("audit"), "true") && shows(r, STATUS_OF("paused"), "true"));
+}
+
+Test(sim_system, kinship_of_a_copy_outlasts_changes_of_roles) {
+    script_check(roles_change_in_all_ways, WITHOUT_DEVICES, 0);
+}
+
 // NEW PARTITIONS
 
 static void partitions_add(unsigned region, const char *count) {
@@ -248,4 +272,75 @@ static void created_in_a_forgotten_epoch(void) {
 Test(sim_system, kinship_of_a_late_subscription_does_not_rest_on_the_epoch_of_a_snapshot) {
     for (forgetful = EAST; forgetful <= WEST; forgetful++)
         script_check(created_in_a_forgotten_epoch, WITHOUT_DEVICES, 0);
+}
+
+// DELETIONS
+
+static void unsubscribe(unsigned region, const char *name) {
+    CHECK(rest(region, "DELETE", NULL, ORDERS "/subscription/%s", name) / 100 == 2);
+}
+
+static unsigned maker;  // of the first "audit"
+
+// West makes another "audit" on standby. Its tombstone is the first that east hears of it.
+static void namesake_deleted(void) {
+    CHECK(takes_message(EAST));
+    subscribe(EAST, "common", "");
+    if (maker == WEST) {
+        switch_to(WEST);
+        subscribe(WEST, "audit", "");
+        switch_to(EAST);
+    }
+    time_pass(SECONDS(3));
+    regions_separate(true);
+    if (maker == WEST) unsubscribe(WEST, "audit");
+    if (maker == EAST) subscribe(EAST, "audit", "");
+    subscribe(WEST, "audit", "");
+    promote(WEST);
+    time_pass(SECONDS(3));
+    unsubscribe(WEST, "audit");
+    unsubscribe(WEST, "common");
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(EAST);
+    CHECK(!shows(EAST, ORDERS "/subscriptions", "common"));
+    CHECK(backlog_of(EAST, "audit"));
+    reader_start((struct audience_place){EAST, 0, READER}, "persistent://" SPACE "/orders", "audit",
+                 audit_take);
+    time_pass(SECONDS(5));
+    CHECK(audited == message_count);
+}
+
+Test(sim_system, kinship_in_a_tombstone_spares_a_separate_subscription) {
+    maker = EAST;
+    script_check(namesake_deleted, WITHOUT_DEVICES, 0);
+}
+
+Test(sim_system, kinship_in_a_tombstone_spares_an_old_copy) {
+    maker = WEST;
+    script_check(namesake_deleted, WITHOUT_DEVICES, 0);
+}
+
+// East has the originals. It deletes one itself, and west deletes its copy of the other.
+static void originals_restored(void) {
+    switch_to(WEST);
+    subscribe(EAST, "gone-first", "");
+    subscribe(EAST, "gone-second", "");
+    switch_to(EAST);
+    switch_to(WEST);
+    time_pass(SECONDS(RECOVERY_S));
+    snapshot_take(EAST);
+    switch_to(EAST);
+    unsubscribe(EAST, "gone-first");
+    switch_to(WEST);
+    unsubscribe(WEST, "gone-second");
+    time_pass(SECONDS(3));
+    snapshot_start(EAST);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(shows(EAST, ORDERS "/subscriptions", "billing"));
+    CHECK(!shows(EAST, ORDERS "/subscriptions", "gone"));
+}
+
+Test(sim_system, kinship_in_a_tombstone_spares_no_restored_original) {
+    script_check(originals_restored, WITHOUT_DEVICES, 0);
 }
