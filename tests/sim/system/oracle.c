@@ -657,8 +657,10 @@ void oracle_back_up(unsigned region) {
 }
 
 void oracle_backup_ends(unsigned region) {
-    EACH_MESSAGE(m) {
-        facts[region].backup[m - messages].is_dead_letter |= m->in[region].is_dead_letter;
+    EACH_MESSAGE(m) {  // No later reset takes an acknowledgement out of the backup.
+        struct presence *saved = &facts[region].backup[m - messages], *now = &m->in[region];
+        saved->is_dead_letter |= now->is_dead_letter;
+        for (unsigned a = 0; a <= ROAMING; a++) saved->fates[a].is_excused |= now->fates[a].is_done;
     }
 }
 
