@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "proto/pulsar/move_names.h"
+#include "tests/sim/system/halves.h"
 #include "tests/sim/system/library.h"
 #include "tests/sim/system/standby/script.h"
 
@@ -390,4 +391,51 @@ Test(sim_system, moves_of_evicted_half_messages_need_a_refill_after_a_promotion)
         "8. east: set a backlog quota (orders, number 630), wait 3000 ms\n"
         "9. east: promote the standby during an outage (orders-eu, number 866)\n";
     cr_expect(text_judge(text).standby_reached[STANDBY_DELETION]);
+}
+
+// HALF MESSAGES that are prepared in east and checked in west
+
+static json_int_t halves_count(unsigned region, const char *state) {
+    rest_insist(region, "GET", NULL, TOPIC_PATH "/halves", "__half.shop.orders");
+    return json_integer_value(rest_json(state, NULL));
+}
+
+static void checks_begin_in_west(void) {
+    for (unsigned number = 958; number < 970; number += 5) halves_prepare(EAST, 0, number);
+    time_pass(SECONDS(3));
+    switch_to(WEST);
+    halves_answer_checks(WEST, 0);
+    time_pass(SECONDS(3));
+}
+
+// The refill is slow, so a check replaces each open message before the replicator reaches it.
+static void check_during_refill(void) {
+    rest_insist(EAST, "PUT", NULL, SPACE_PATH "/property/queue.half.maxChecks/60000");
+    checks_begin_in_west();
+    const json_int_t open = halves_count(WEST, "open");
+    CHECK(open > 0);
+    rest_insist(WEST, "POST", "{\"dispatchThrottlingRateInMsg\":2,\"ratePeriodInSecond\":1}",
+                SPACE_PATH "/replicatorDispatchRate");
+    region_reinstall(EAST, false);
+    time_pass(SECONDS(RECOVERY_S));
+    halves_stop(WEST, 0);
+    rest_insist(WEST, "DELETE", NULL, SPACE_PATH "/replicatorDispatchRate");
+    switch_to(EAST);
+    CHECK(halves_count(EAST, "open") == open);
+}
+
+Test(sim_system, moves_keep_half_messages_that_are_checked_during_a_refill) {
+    script_check(check_during_refill, WITHOUT_JOBS, WITH(QUEUES) | WITH(HALVES));
+}
+
+static void park_in_west(void) {
+    checks_begin_in_west();
+    time_pass(SECONDS(RECOVERY_S));
+    const json_int_t parked = halves_count(WEST, "parked");
+    CHECK(parked > 0);
+    CHECK(halves_count(EAST, "parked") == parked);
+}
+
+Test(sim_system, moves_park_half_messages_in_the_region_that_prepared_them_too) {
+    script_check(park_in_west, WITHOUT_JOBS, WITH(QUEUES) | WITH(HALVES));
 }
