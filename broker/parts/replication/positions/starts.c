@@ -12,6 +12,7 @@
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/refill.h"
+#include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
@@ -270,6 +271,25 @@ static uint64_t copy_floor_find(const struct broker_subscription *partner, uint6
     return 0;
 }
 
+// Reports name no entry that a snapshot covers either. But a restored standby ignores a snapshot
+// from after its backup, and gets no refill if it has lost only markers.
+static struct entry_origin own_floor_find(const struct broker_subscription *partner,
+                                          uint64_t consumed) {
+    const struct broker_topic *topic = partner->topic;
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    struct entry_origin floor = own_find(partner);
+    struct replication_marker marker;
+    uint64_t covered;
+    floor.cluster = rt_bytes_of(topic->topics->spaces.cluster);
+    (void)replicated_subscriptions_snapshot(positions_of(topic)->snapshots, consumed, &marker,
+                                            &covered);
+    if (floor.position.ledger < 0 || covered <= broker_ledger_list_first(spans)) return floor;
+    floor.position = broker_position_next(broker_position_of(spans, covered));
+    const uint64_t date_ms = managed_ledger_date_of(topic->log, floor.position.ledger);
+    if (date_ms > floor.ledger_ms) floor.ledger_ms = date_ms;
+    return floor;
+}
+
 // At the start of the log a subscription may have the compacted messages before it.
 uint64_t floors_find(const struct broker_subscription *subscription, uint64_t consumed,
                      struct entry_origin floors[FLOORS]) {
@@ -280,8 +300,7 @@ uint64_t floors_find(const struct broker_subscription *subscription, uint64_t co
     floors[OWN] = floors[COPY] = (struct entry_origin){.position = {-1, -1}};
     if (!partner || consumed < first || (consumed == first && broker_compaction_of(topic)))
         return 0;
-    floors[OWN] = own_find(partner);
-    floors[OWN].cluster = rt_bytes_of(topic->topics->spaces.cluster);
+    floors[OWN] = own_floor_find(partner, consumed);
     return copy_floor_find(partner, consumed, &floors[COPY]);
 }
 

@@ -416,3 +416,32 @@ Test(sim_system, forks_both_regions_are_lost_and_promoted_in_turn) {
         "30000 ms\n";
     text_check(text);
 }
+
+// The restore takes only markers from west, so no refill follows. East's last snapshot names one of
+// them, and the promotion puts west's subscription back.
+Test(sim_system, forks_snapshot_that_a_restored_standby_ignores_repeats_nothing) {
+    static char text[] =
+        "seed 9600423:\n"
+        "  features: a standby, deduplication, retention, replication, replicated subscriptions\n"
+        "   1. east: publish, mostly in the active region (orders-eu, number 841)\n"
+        "   2. east: back up the standby, and restore it (orders, number 519), faults for 8000 ms\n"
+        "   3. east: consume all on every subscription (orders-eu, number 790), wait 3500 ms\n"
+        "   4. west: switch the namespace (orders, number 156)\n"
+        "   5. east: promote the standby during an outage (orders, number 342), wait 12000 ms\n"
+        "   6. east: switch the namespace (orders-eu, number 167)\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_POSITION]);
+}
+
+// The same without a promotion: the restore itself takes the acknowledgements.
+Test(sim_system, forks_standby_that_has_lost_only_markers_gets_its_positions_again) {
+    static char text[] =
+        "seed 9600423:\n"
+        "  features: a standby, deduplication, retention, replication, replicated subscriptions\n"
+        "   1. east: consume (orders, number 1)\n"
+        "   2. east: publish, mostly in the active region (orders-eu, number 841)\n"
+        "   3. west: back up the running region (orders, number 7), wait 3000 ms\n"
+        "   4. east: consume all on every subscription (orders-eu, number 790), wait 3500 ms\n"
+        "   5. east: back up the standby, and restore it (orders, number 7), wait 12000 ms\n"
+        "   6. east: switch the namespace (orders-eu, number 167)\n";
+    cr_expect(text_judge(text).standby_reached[STANDBY_POSITION]);
+}
