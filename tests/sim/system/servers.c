@@ -23,6 +23,7 @@ struct broker {
     struct broker_config config;
     struct broker_node *node;
     struct broker_node_owner owner;
+    const struct rt_machine *machine;
     struct rt_loop *loop;
     struct rt_task stop, stopped;
     struct rt_sim_event restart;
@@ -179,6 +180,7 @@ static void broker_boot(struct rt_sim_program *program, struct rt_machine *machi
     const char *host = rt_sim_node_name(self->sim_node);
     struct broker_admin *admin = NULL;
     struct rt_why why = {{0}};
+    self->machine = machine;
     self->loop = rt_machine_loop(machine, 0);
     config_load(self, machine);
     const struct broker_admin_options admin_options = {
@@ -203,6 +205,8 @@ static void broker_crashed(struct rt_sim_program *program) {
     struct broker *self = rt_container_of(program, struct broker, program);
     self->is_serving = self->is_stopping = self->is_over = false;
     self->node = NULL;
+    if (self->machine) store_disown_late(self->machine);
+    self->machine = NULL;
     listener_crashed(self->region, (unsigned)(self - regions[self->region].brokers));
     self->config = (struct broker_config){0};
 }

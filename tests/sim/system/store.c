@@ -16,6 +16,7 @@ struct object {
     size_t part_begin;  // and its place
     bool is_there, is_upload, is_disowned;
     bool is_backed_up[REGIONS];
+    const struct rt_machine *late_writer;  // has begun it after the deletion of its key, or NULL
 };
 
 static struct {
@@ -24,8 +25,9 @@ static struct {
     uint64_t repaired_ns;
     uint64_t
         failed_read_ns;  // the latest end of a read of an offloaded object that a fault has hit
-    unsigned count;
+    unsigned count, deleted_count;
     struct object objects[OBJECTS_MAX];
+    char deleted[OBJECTS_MAX][NAME_SIZE];  // also names that had no object
 } store;
 
 struct request {
@@ -57,6 +59,13 @@ static bool is_claim(const char *name) {
     return strstr(name, OFFLOAD_CLAIM_PREFIX) != NULL;
 }
 
+static bool was_deleted(const char *name) {
+    for (unsigned i = 0; i < store.deleted_count; i++) {
+        if (strcmp(store.deleted[i], name) == 0) return true;
+    }
+    return false;
+}
+
 static void object_finish(struct object *object) {
     struct object *former = object_find(object->name);
     if (former) former->is_there = false;
@@ -69,6 +78,7 @@ static struct object *object_begin(const struct request *request) {
     struct object *object = &store.objects[store.count++];
     memcpy(object->name, request->name, NAME_SIZE);
     object->is_upload = true;
+    if (was_deleted(object->name)) object->late_writer = rt_loop_machine(request->fetch->loop);
     for (size_t i = 0; i < request->fetch->header_count; i++) {
         const char *header = request->fetch->headers[i];
         if (strstr(header, "x-amz-meta-") == header) rt_buf_print(&object->fields, "%s\n", header);
@@ -197,6 +207,8 @@ static void request_serve(struct request *request) {
     } else if (strcmp(method, "DELETE") == 0) {
         struct object *object = object_find(request->name);
         if (object) object->is_there = false;
+        if (store.deleted_count < OBJECTS_MAX && !was_deleted(request->name))
+            memcpy(store.deleted[store.deleted_count++], request->name, NAME_SIZE);
         request->reply->status = 204;
     } else {
         object_read(request);
@@ -270,6 +282,15 @@ void store_restore(unsigned region) {
 
 void store_disown(void) {
     for (unsigned i = 0; i < store.count; i++) store.objects[i].is_disowned = true;
+}
+
+void store_disown_late(const struct rt_machine *writer) {
+    for (struct object *at = store.objects; at < store.objects + store.count; at++) {
+        if (at->late_writer != writer) continue;
+        if (at->is_there) trace("store: %s has outlived its late writer", at->name);
+        at->late_writer = NULL;
+        at->is_disowned = true;
+    }
 }
 
 const char *store_last_below(const char *prefix, const char *folder) {

@@ -259,6 +259,9 @@ uint64_t store_failed_read_end(void);
 void store_back_up(unsigned region);
 void store_restore(unsigned region);
 void store_disown(void);
+// A broker's process has ended. Only it knew the objects that it wrote after their keys were
+// deleted, so these are left to the operator's scan for orphans.
+void store_disown_late(const struct rt_machine *writer);
 // Returns what follows PREFIX/FOLDER/ in the name of the object that was written there last.
 const char *store_last_below(const char *prefix, const char *folder);
 void store_erase_backups(void);
