@@ -59,11 +59,15 @@ static uint64_t parking_ms(const struct broker_halves *self, const struct half_i
 // message, the replicator would skip both the copy and the record that it replaces.
 static rt_err origin_remove(struct broker_entry_facts *facts, struct rt_buf *out) {
     const struct rt_bytes source = RT_BYTES_LITERAL(BROKER_SOURCE_PROPERTY);
-    const struct broker_entry_edit edit = {.removed = &source,
+    struct rt_buf fields = {0};
+    queue_entry_address_origin(facts, &fields);
+    const struct broker_entry_edit edit = {.fields = rt_buf_bytes(&fields),
+                                           .removed = &source,
                                            .removed_count = 1,
                                            .dropped_fields =
                                                BROKER_METADATA_BIT(PROTO_METADATA_REPLICATED_FROM)};
     rt_err err = broker_entry_edit(&facts->parts, &edit, out);
+    rt_buf_fini(&fields);
     return err ? err : broker_entry_facts(rt_buf_bytes(out), facts);
 }
 

@@ -21,6 +21,15 @@ static void conflict_report(struct broker_halves *self, const struct half_messag
                  size, (const char *)message->id.data, (int)sender.size, (const char *)sender.data);
 }
 
+static rt_err verdict_append(struct broker_halves *self, struct rt_bytes id,
+                             const struct half_append *wanted) {
+    struct rt_buf entry = {0};
+    half_record_write(id, &wanted->record, &entry);
+    rt_err err = companion_append(self, wanted, rt_buf_bytes(&entry));
+    rt_buf_fini(&entry);
+    return err;
+}
+
 // CLIENTS
 
 // An application must not take a chunk or a message of a transaction for a prepared one, so these
@@ -45,6 +54,16 @@ static void faults_report(struct broker_halves *self, const struct half_message 
                     "reason=%s producer=%.*s",
                     self->part.topic->full, message->fault, (int)producer.size,
                     (const char *)producer.data);
+}
+
+// A copy from here may have opened the message again in the cluster that sends this rollback. So
+// the verdict becomes a record of this cluster, which is replicated. It lies before the sender's
+// entry, so that a crash cannot keep only that one. A log that refuses it refuses that larger entry
+// too.
+static void rollback_adopt(struct broker_halves *self, struct rt_bytes id,
+                           struct half_record *record) {
+    const struct half_append own = {.record = *record};
+    if (!verdict_append(self, id, &own)) record->kind = HALF_RECORD_REPEAT;
 }
 
 enum broker_turn companion_publish(struct broker_part *part, struct broker_publish *publish,
@@ -78,6 +97,8 @@ enum broker_turn companion_publish(struct broker_part *part, struct broker_publi
     case HALF_WAITS:
     case HALF_FULL: self->has_waiters = true; return BROKER_TURN_WAITS;
     }
+    if (publish->producer->is_replicator && wanted.record.kind == HALF_RECORD_ROLLBACK)
+        rollback_adopt(self, message.id, &wanted.record);
     faults_report(self, &message, publish->producer->name);
     wanted.fault = message.fault;
     (void)companion_append_begin(self, &wanted);
@@ -120,7 +141,6 @@ void broker_halves_decide(struct broker_halves *self, struct broker_half_verdict
     const struct half_message message = {.id = verdict->id,
                                          .request = verdict->commits ? HALF_COMMIT : HALF_ROLLBACK};
     struct half_append wanted = {.verdict = verdict};
-    struct rt_buf entry = {0};
     if (!self->is_serving) return companion_verdict_finish(self, verdict, RT_EAGAIN);
     if (broker_settings_are_passive(&self->part.topic->settings))
         return companion_verdict_finish(self, verdict, RT_EREADONLY);
@@ -138,9 +158,7 @@ void broker_halves_decide(struct broker_halves *self, struct broker_half_verdict
         return companion_verdict_finish(self, verdict, RT_OK);
     if (!half_items_find(&self->table.items, wanted.record.key))
         return companion_verdict_finish(self, verdict, RT_ENOTFOUND);
-    half_record_write(verdict->id, &wanted.record, &entry);
-    rt_err err = companion_append(self, &wanted, rt_buf_bytes(&entry));
-    rt_buf_fini(&entry);
+    rt_err err = verdict_append(self, verdict->id, &wanted);
     if (err) companion_verdict_finish(self, verdict, err);
 }
 

@@ -20,6 +20,21 @@ struct rt_bytes queue_entry_field(const struct broker_entry_facts *facts, uint32
     return found;
 }
 
+void queue_entry_address_origin(const struct broker_entry_facts *facts, struct rt_buf *fields) {
+    if (!facts->is_replicated) return;
+    const struct rt_bytes origin = queue_entry_field(facts, PROTO_METADATA_REPLICATED_FROM);
+    struct rt_reader r = rt_reader_over(facts->parts.metadata);
+    struct proto_pb_item item;
+    bool has_list = false;
+    while (proto_pb_next(&r, &item)) {
+        if (item.number != PROTO_METADATA_REPLICATE_TO || item.wire != PROTO_PB_LENGTH) continue;
+        if (rt_bytes_equal(item.bytes, origin)) return;
+        has_list = true;
+    }
+    struct rt_writer w = rt_writer_into(fields);
+    if (has_list) broker_field_write_bytes(&w, PROTO_METADATA_REPLICATE_TO, origin);
+}
+
 // MESSAGES OF A BATCH
 
 static bool is_replaced(const struct queue_move_edit *edit, struct rt_bytes name) {
@@ -187,6 +202,7 @@ rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queu
     else if (!replaces_producer(stamp, facts))
         own_producer_replace(&fields, facts->producer);
     if (facts->is_chunk && edit->uuid_suffix) uuid_extend(&fields, facts, edit->uuid_suffix);
+    queue_entry_address_origin(facts, &fields.encoded);
     stamp_set(&fields, stamp, facts);
     struct broker_entry_edit changes = {.added = edit->added,
                                         .added_count = edit->added_count,

@@ -33,4 +33,8 @@ rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queu
 // Returns a field of the entry's metadata that is a text or bytes; empty: it has none.
 struct rt_bytes queue_entry_field(const struct broker_entry_facts *facts, uint32_t number);
 
+// For a copy that drops the origin of a replicated entry. If the entry names its clusters, this
+// appends the field that adds the origin to them. Producers need not name their own cluster.
+void queue_entry_address_origin(const struct broker_entry_facts *facts, struct rt_buf *fields);
+
 #endif

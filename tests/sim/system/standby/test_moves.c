@@ -102,7 +102,8 @@ static struct sender {
     struct client_producer_owner owner;
     struct client_send send;
     char topic[80];
-    const char *text;  // NULL: it is stored
+    const char *text;               // NULL: it is stored
+    struct client_payload payload;  // without the text
 } senders[MESSAGES], *sender = senders;
 
 static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
@@ -114,8 +115,8 @@ static void on_producer(struct client_producer_owner *owner, client_result resul
                         const char *why) {
     struct sender *self = rt_container_of(owner, struct sender, owner);
     if (result) rule_broken("the script", "the producer has ended: %s", why);
-    const struct client_payload payload = {.data = rt_bytes_of(self->text)};
-    CHECK(!client_producer_send(self->producer, &payload, &self->send, on_sent));
+    self->payload.data = rt_bytes_of(self->text);
+    CHECK(!client_producer_send(self->producer, &self->payload, &self->send, on_sent));
 }
 
 static void sender_open(struct rt_task *task) {
@@ -438,4 +439,68 @@ static void park_in_west(void) {
 
 Test(sim_system, moves_park_half_messages_in_the_region_that_prepared_them_too) {
     script_check(park_in_west, WITHOUT_JOBS, WITH(QUEUES) | WITH(HALVES));
+}
+
+#define HALF_PATH "/admin/v2/persistent/" SPACE "/__half.shop.orders/halves/m"
+
+// The message has no checker, so its age parks it.
+static void half_prepare(bool names_west) {
+    const struct proto_pulsar_property id = {rt_bytes_of("half.id"), rt_bytes_of("m")};
+    const struct rt_bytes west = rt_bytes_of(region_names[WEST]);
+    rest_insist(EAST, "PUT", NULL, SPACE_PATH "/property/queue.half.maxAge/60s");
+    topic_create("orders");
+    subscribe(EAST, "s", "");
+    worker_start_idle();
+    sender->payload = (struct client_payload){.properties = &id,
+                                              .properties_count = 1,
+                                              .replicate_to = &west,
+                                              .replicate_to_count = names_west};
+    publish("__half.shop.orders", "moved");
+    rt_sim_crash(worker, RT_SIM_KILL);
+    CHECK(halves_count(WEST, "open") == 1);
+}
+
+static void roll_back_while_cut_off(void) {
+    half_prepare(false);
+    way_block(EAST, true);
+    way_block(WEST, true);
+    time_pass(SECONDS(3));
+    rest_insist(EAST, "POST", NULL, HALF_PATH "/rollback");
+    CHECK(standby_promote(WEST));
+    time_pass(SECONDS(90));
+    CHECK(halves_count(WEST, "parked") == 1);
+    way_block(WEST, false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(halves_count(EAST, "parked") == 1);
+    way_block(EAST, false);
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(EAST);
+    CHECK(shows(WEST, HALF_PATH, "rolledBack"));
+    CHECK(shows(EAST, HALF_PATH, "rolledBack"));
+}
+
+Test(sim_system, moves_keep_a_rollback_that_crosses_a_copy_of_its_message) {
+    script_check(roll_back_while_cut_off, WITHOUT_JOBS, 0);
+}
+
+static void park_addressed(void) {
+    half_prepare(true);
+    switch_to(WEST);
+    time_pass(SECONDS(90));
+    CHECK(halves_count(WEST, "parked") == 1);
+    CHECK(halves_count(EAST, "parked") == 1);
+}
+
+static void commit_addressed(void) {
+    half_prepare(true);
+    switch_to(WEST);
+    rest_insist(WEST, "POST", NULL, HALF_PATH "/commit");
+    switch_to(EAST);
+    CHECK(backlog_has_moved(WEST, "orders", "s"));
+    CHECK(backlog_has_moved(EAST, "orders", "s"));
+}
+
+Test(sim_system, moves_reach_the_origin_of_a_message_that_names_its_clusters) {
+    script_check(park_addressed, WITHOUT_JOBS, 0);
+    script_check(commit_addressed, WITHOUT_JOBS, 0);
 }
