@@ -217,8 +217,9 @@ static void kind(const struct view *view, json_t *out,
                                 ? "rocketmqOffset"
                                 : "kafkaOffset",
                             json_integer(broker_mirror_state(subscription).offset));
-    const int64_t kinship = replication_kinship_of(subscription);
-    if (kinship >= 0) json_object_set_new(out, "kinship", json_integer(kinship));
+    const struct replication_kinship kinship = replication_kinship_of(subscription);
+    if (kinship.flags >= 0) json_object_set_new(out, "kinship", json_integer(kinship.flags));
+    if (kinship.since >= 0) json_object_set_new(out, "kinshipSince", json_integer(kinship.since));
     field_bool(out, "durable", cursor != NULL);
     field_bool(out, "isDurable", cursor != NULL);
     field_bool(out, "replicated", is_replicated(cursor));

@@ -135,13 +135,19 @@ static void properties_set(struct topic_call *self, struct broker_subscription *
     if (admin_query_is_true(call, "replicated", false)) broker_subscription_replicate(subscription);
 }
 
-// A broker that adds partitions passes on the kinship of the first one. Returns -1 without one.
-static int64_t kinship_of(struct admin_call *call) {
-    const char *text = admin_query(call, "kinship");
-    int64_t kinship;
-    return text && admin_is_superuser(call) && proto_decimal_read(rt_bytes_of(text), &kinship)
-               ? kinship
+// Returns -1 without the parameter.
+static int64_t superuser_number(struct admin_call *call, const char *name) {
+    const char *text = admin_query(call, name);
+    int64_t number;
+    return text && admin_is_superuser(call) && proto_decimal_read(rt_bytes_of(text), &number)
+               ? number
                : -1;
+}
+
+// A broker that adds partitions passes on the kinship of the first one.
+static struct replication_kinship kinship_of(struct admin_call *call) {
+    return (struct replication_kinship){superuser_number(call, "kinship"),
+                                        superuser_number(call, "kinshipSince")};
 }
 
 static void on_made(struct broker_wait *wait, rt_err err) {

@@ -5,14 +5,14 @@
 #include "broker/parts/replication/positions/report.h"
 
 static const uint8_t golden[] = {
-    1,                                                  // version
-    1,    1,  's', 1,  9,   1,  33, 4,                  // subscription
+    2,                                                  // version
+    1,    1,  's', 1,  9,   1,  33, 4,  3,              // subscription
     0x82, 1,  'w', 1,  0,   1,                          // position
     0x83, 1,  'e', 14, 100, 6,  2,                      // acknowledged
     4,    10, 8,   0,  0,   0,  0,  0,  0,  0,  6,  3,  // partial
     5,    12, 2,   1,  77,                              // retry
-    6,    7,  55,  44, 8,   42, 9,  43, 10, 16, 45, 11, 1,  'g',
-    2,    9,  0,   0,  0,   12, 18, 5,  13, 18, 5,  30, 14, 20,  // count, counted, keeps
+    6,    7,  55,  44, 8,   42, 9,  43, 10, 16, 45, 11, 1,  'g', 2,
+    9,    0,  0,   0,  0,   12, 18, 5,  13, 18, 5,  30, 14, 20,  // count, counted, keeps
     15,   8,  45,  16, 21,  17, 70, 18, 70};                     // floor, purged, roll call, roll
 
 static const uint8_t words[] = {0, 0, 0, 0, 0, 0, 0, 6};
@@ -21,7 +21,7 @@ static size_t items_make(struct report_item *items) {
     const struct rt_bytes east = RT_BYTES_LITERAL("e");
     const struct report_item all[] = {
         {REPORT_SUBSCRIPTION, .bytes = RT_BYTES_LITERAL("s"),
-         .subscription = {REPORT_OF_MIRROR, 9, 1, 33, 4}},
+         .subscription = {REPORT_OF_MIRROR, 9, 1, 33, 4, 3}},
         {REPORT_POSITION, .origin = {RT_BYTES_LITERAL("w"), {-1, -1}, 0}},
         {REPORT_ACKED, {east, {7, 3}, 100}, .count = 2},
         {REPORT_PARTIAL, {east, {7, 5}, 100}, RT_BYTES(words, sizeof(words)), .count = 3},
@@ -57,7 +57,7 @@ static size_t report_check(struct rt_bytes report, rt_err *err) {
         cr_assert(!entry_origin_compare_ledgers(&item.origin, &same->origin));
         cr_assert_eq(item.origin.position.entry, same->origin.position.entry);
         cr_assert(rt_bytes_equal(item.bytes, same->bytes));
-        for (unsigned i = 0; i < 5; i++) cr_assert_eq(item.numbers[i], same->numbers[i]);
+        for (unsigned i = 0; i < 6; i++) cr_assert_eq(item.numbers[i], same->numbers[i]);
     }
     return count;
 }
@@ -82,14 +82,14 @@ Test(broker_reports, truncated_report_has_only_whole_items) {
 }
 
 Test(broker_reports, items_that_make_no_sense_are_refused) {
-    const struct rt_bytes wrong[] = {RT_BYTES_LITERAL("\1\23"),              // of no kind
-                                     RT_BYTES_LITERAL("\1\3\2\1"),           // without a cluster
-                                     RT_BYTES_LITERAL("\1\x83\1e\2\0\2\0"),  // no entries
-                                     RT_BYTES_LITERAL("\1\x83\1e\2\0\1\1"),  // entry -1
-                                     RT_BYTES_LITERAL("\1\x84\1e\2\0\2\1\1\3")};  // no whole word
+    const struct rt_bytes wrong[] = {RT_BYTES_LITERAL("\2\23"),              // of no kind
+                                     RT_BYTES_LITERAL("\2\3\2\1"),           // without a cluster
+                                     RT_BYTES_LITERAL("\2\x83\1e\2\0\2\0"),  // no entries
+                                     RT_BYTES_LITERAL("\2\x83\1e\2\0\1\1"),  // entry -1
+                                     RT_BYTES_LITERAL("\2\x84\1e\2\0\2\1\1\3")};  // no whole word
     struct report_reader reader;
     struct report_item item;
-    cr_expect_eq(report_open(&reader, RT_BYTES_LITERAL("\2")), RT_EUNSUPPORTED);
+    cr_expect_eq(report_open(&reader, RT_BYTES_LITERAL("\1")), RT_EUNSUPPORTED);
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         cr_assert(!report_open(&reader, wrong[i]));
         cr_expect_eq(report_next(&reader, &item), RT_EPROTO, "%zu", i);

@@ -58,14 +58,13 @@ const char *arrival_mark(const struct arrival *self) {
 static void group_note_copy(const struct arrival *self, struct broker_subscription *subscription) {
     static const int64_t yes = 1;
     const bool is_of_group = subscription->is_mirror || broker_label_is_of_leases(self->head.bytes);
-    const bool is_tentative =
-        is_of_group && replication_head_kinship(&self->head) != REPORT_IS_COMMON;
+    const bool is_tentative = is_of_group && self->head.subscription.kinship != REPORT_IS_COMMON;
     replication_group_flag(
         subscription,
         (is_tentative ? REPLICATION_GROUP_IS_TENTATIVE : REPLICATION_GROUP_IS_COMMON) |
             REPLICATION_GROUP_IS_COPY | (subscription->is_mirror ? REPLICATION_GROUP_ADVANCES : 0),
         true);
-    replication_since_now(subscription, replication_head_since(&self->head));
+    replication_since_now(subscription, self->head.subscription.since);
     if (!subscription->is_mirror)
         managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
     replication_cursor_flush(subscription->cursor);
@@ -177,7 +176,7 @@ static bool plain_admit(const struct arrival *self, struct broker_subscription *
 
 // Whether the sender says that its subscription and this one are one.
 static bool is_same(const struct arrival *self, const struct broker_subscription *subscription) {
-    const uint64_t kinship = replication_head_kinship(&self->head);
+    const uint64_t kinship = self->head.subscription.kinship;
     // A copy that has not heard of the conflict yet still says so in reports that cross a switch.
     if (self->has_items && positions_lead(subscription->topic) &&
         replication_is_apart(subscription) && replication_late_epoch(subscription))

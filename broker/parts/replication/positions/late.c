@@ -91,9 +91,9 @@ void replication_since_now(struct broker_subscription *subscription, uint64_t le
 
 static bool copy_is_older(const struct broker_subscription *subscription,
                           const struct report_item *head) {
-    const uint64_t own = epoch_load(subscription, SINCE), told = replication_head_since(head);
+    const uint64_t own = epoch_load(subscription, SINCE), told = head->subscription.since;
     const bool is_copy = replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COMMON;
-    const bool names_copy = replication_head_kinship(head) == REPORT_IS_COMMON;
+    const bool names_copy = head->subscription.kinship == REPORT_IS_COMMON;
     return head->subscription.class == REPORT_OF_SHARE_GROUP && is_copy != names_copy &&
            (is_copy ? own < told : told < own);
 }

@@ -9,7 +9,7 @@
 // namesake may be the copy of a subscription that this cluster has lost, and would follow it.
 //
 // Such a conflict need not be known. A copy is never older than its original, so both store the
-// epoch of the namespace SINCE which they travel, and tell it with their kinship. It is 0 for one
+// epoch of the namespace SINCE which they travel, and tell it in their reports. It is 0 for one
 // that a client has made in the active cluster, which may be the successor of its namesake.
 //
 // Loop: the topic's.
@@ -18,18 +18,6 @@
 
 #include "broker/parts/replication/positions/report.h"
 #include "broker/topic/subscription.h"
-
-// The field `kinship` of a head has an enum report_kinship in these bits, and that epoch above
-// them.
-enum { REPLICATION_KINSHIP_BITS = 2 };
-
-static inline uint64_t replication_head_kinship(const struct report_item *head) {
-    return head->subscription.kinship & ((1U << REPLICATION_KINSHIP_BITS) - 1);
-}
-
-static inline uint64_t replication_head_since(const struct report_item *head) {
-    return head->subscription.kinship >> REPLICATION_KINSHIP_BITS;
-}
 
 // Returns the epoch of the namespace in which it began to travel, or 0 if it is not late.
 uint64_t replication_late_epoch(const struct broker_subscription *subscription);

@@ -1,11 +1,11 @@
 #include "broker/parts/replication/positions/report.h"
 
-enum { VERSION = 1, HAS_LEDGER = 0x80 };
+enum { VERSION = 2, HAS_LEDGER = 0x80 };
 
 static const struct {
     bool has_origin, has_bytes;
     unsigned numbers;
-} shapes[REPORT_KIND_END] = {[REPORT_SUBSCRIPTION] = {.has_bytes = true, .numbers = 5},
+} shapes[REPORT_KIND_END] = {[REPORT_SUBSCRIPTION] = {.has_bytes = true, .numbers = 6},
                              [REPORT_POSITION] = {.has_origin = true},
                              [REPORT_ACKED] = {.has_origin = true, .numbers = 1},
                              [REPORT_PARTIAL] = {true, true, 1},
@@ -14,7 +14,7 @@ static const struct {
                              [REPORT_REQUEST] = {.numbers = 1},
                              [REPORT_CONFIRMATION] = {.numbers = 1},
                              [REPORT_START] = {.has_origin = true, .numbers = 1},
-                             [REPORT_ABSENT] = {.has_bytes = true, .numbers = 5},
+                             [REPORT_ABSENT] = {.has_bytes = true, .numbers = 6},
                              [REPORT_KEEPS] = {.numbers = 1},
                              [REPORT_PURGED] = {.numbers = 1},
                              [REPORT_ROLL_CALL] = {.numbers = 1},

@@ -50,9 +50,9 @@ struct report_item {
     // SUBSCRIPTION, ABSENT: its name. PARTIAL: be64 words with a bit for each message that is left.
     struct rt_bytes bytes;
     union {
-        uint64_t numbers[5];
+        uint64_t numbers[6];
         struct {
-            uint64_t class, epoch, kinship, moved_ms, late_epoch;
+            uint64_t class, epoch, kinship, moved_ms, late_epoch, since;
         } subscription;
         struct {
             uint64_t failures, cause, due_ms;

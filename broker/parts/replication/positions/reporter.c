@@ -64,7 +64,7 @@ struct report_item reporter_head(const struct broker_subscription *subscription)
     if ((group.flags & REPLICATION_GROUP_IS_COMMON) && !replication_is_apart(subscription))
         item.subscription.kinship = REPORT_IS_COMMON;
     const int64_t since = replication_since(subscription);
-    if (since > 0) item.subscription.kinship |= (uint64_t)since << REPLICATION_KINSHIP_BITS;
+    if (since > 0) item.subscription.since = (uint64_t)since;
     return item;
 }
 

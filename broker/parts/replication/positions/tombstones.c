@@ -22,7 +22,9 @@
 #define KINSHIP_PREFIX "geminga.deletedKinship."
 #define FLOOR PREFIX "0."
 
-#define KINSHIP_OF_COPY (REPORT_IS_COMMON | BROKER_STANDBY_EPOCH_MAX << REPLICATION_KINSHIP_BITS)
+// The stored kinship has an enum report_kinship in these bits, and the epoch `since` above them.
+enum { KINSHIP_BITS = 2 };
+#define KINSHIP_OF_COPY ((int64_t)(REPORT_IS_COMMON | BROKER_STANDBY_EPOCH_MAX << KINSHIP_BITS))
 
 enum { TOMBSTONES_MAX = 64 };  // of mirrors, and as many of other subscriptions
 
@@ -38,14 +40,20 @@ static const char *name_print(const char *prefix, const struct report_item *item
     return (const char *)name->data;
 }
 
+static void kinship_read(int64_t stored, struct report_item *item) {
+    item->subscription.kinship = (uint64_t)stored & ((1U << KINSHIP_BITS) - 1);
+    item->subscription.since = (uint64_t)stored >> KINSHIP_BITS;
+}
+
 // Stores the tombstone, or removes it.
 static void tombstone_set(struct managed_cursor *cursor, const struct report_item *item,
                           bool is_set) {
     const int64_t epoch = (int64_t)item->subscription.epoch;
     const int64_t late_epoch = (int64_t)item->subscription.late_epoch;
-    const int64_t kinship = (int64_t)item->subscription.kinship;
-    const bool has_kinship = item->subscription.class == REPORT_OF_SHARE_GROUP &&
-                             item->subscription.kinship != KINSHIP_OF_COPY;
+    const uint64_t since = item->subscription.since;
+    const int64_t kinship = (int64_t)(item->subscription.kinship | since << KINSHIP_BITS);
+    const bool has_kinship =
+        item->subscription.class == REPORT_OF_SHARE_GROUP && kinship != KINSHIP_OF_COPY;
     // The item may borrow from the cursor.
     struct rt_buf name = {0}, late_name = {0}, kinship_name = {0};
     (void)name_print(KINSHIP_PREFIX, item, &kinship_name);
@@ -124,7 +132,7 @@ void tombstone_note(struct broker_topic *topic, const struct report_item *item) 
     struct managed_cursor *cursor = cursor_of(topic);
     if (!cursor || !has_tombstones(item)) return;
     struct report_item own = *item;
-    if (!positions_lead(topic)) own.subscription.kinship = KINSHIP_OF_COPY;
+    if (!positions_lead(topic)) kinship_read(KINSHIP_OF_COPY, &own);
     tombstone_set(cursor, &own, true);
     oldest_drop(cursor, item->subscription.class == REPORT_OF_MIRROR);
     // A standby stores it later, so that the deletion is stored first.
@@ -177,7 +185,7 @@ void tombstones_tell(struct broker_topic *topic, struct report_writer *report) {
         const int64_t late_epoch = epoch_of(cursor, LATE_PREFIX, &item);
         item.subscription.late_epoch = late_epoch > 0 ? (uint64_t)late_epoch : 0;
         const int64_t kinship = epoch_of(cursor, KINSHIP_PREFIX, &item);
-        item.subscription.kinship = kinship >= 0 ? (uint64_t)kinship : KINSHIP_OF_COPY;
+        kinship_read(kinship >= 0 ? kinship : KINSHIP_OF_COPY, &item);
         report_add(report, &item);
     }
 }
