@@ -177,7 +177,8 @@ static void on_saved(struct broker_offsets_save *save, rt_err err) {
     self->save = NULL;
     rt_free(save);
     if (err) return step_failed(self, "stored", err);
-    self->is_unrecorded = self->wants_save = self->unnoted.is_unsaved = false;
+    self->is_unrecorded = false;
+    self->wants_save = self->unnoted.is_unsaved;  // a search has ended during the save
     if (self->trims_after_save) broker_topic_trim(self->part.topic);
     self->trims_after_save = false;
     step_soon(self);
@@ -188,6 +189,7 @@ static void save_start(struct broker_offsets *self) {
     rt_timer_cancel(&self->patience);
     self->save = RT_NEW(struct broker_offsets_save);
     self->save->done = on_saved;
+    self->unnoted.is_unsaved = false;
     self->saved_ns = rt_loop_now(self->part.topic->loop);
     broker_offsets_save_start(self, self->save);
 }

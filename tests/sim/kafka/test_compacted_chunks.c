@@ -6,6 +6,7 @@
 
 #include "broker/config/log_configs.h"
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/chunk_ties.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/entry.h"
@@ -474,6 +475,29 @@ Test(sim_compacted_chunks, a_failed_search_for_chunks_frees_nothing_and_is_repea
     cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 46);
     for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_resume(cluster.world.sim_nodes[i]);
     cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 26);
+    reading_close();
+}
+
+static void save_and_search(void *topic) {
+    struct broker_offsets *offsets = broker_offsets_of(topic);
+    offsets->wants_save = true;
+    rt_timer_after(&offsets->timer, 0);
+    broker_chunk_ties_search(offsets, 42);
+}
+
+Test(sim_compacted_chunks, a_search_that_ends_during_a_save_is_stored_too) {
+    idle_subscription_leave();
+    struct broker_topic *topic = the_topic();
+    (void)reading_from(42);  // opens the ledger, which needs the metadata service
+    rt_sim_pause(cluster.world.service.sim_node);
+    cluster_run(topic->loop, save_and_search, topic);
+    cluster_pass_ms(1000);
+    cr_assert(broker_offsets_of(topic)->save);
+    cr_assert_eq(broker_offsets_of(topic)->unnoted.last, 42);
+    rt_sim_resume(cluster.world.service.sim_node);
+    owner_crash();
+    publish("x");
+    cr_expect_eq(broker_offsets_of(the_topic())->unnoted.last, 42);
     reading_close();
 }
 
