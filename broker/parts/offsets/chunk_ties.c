@@ -5,6 +5,7 @@
 #include "broker/parts/offsets/state.h"
 #include "broker/topic/chunks.h"
 #include "proto/decimal.h"
+#include "runtime/log.h"
 
 enum {
     TIES_MAX = 32,     // then two are joined
@@ -188,12 +189,19 @@ static void on_read(struct managed_read *read, rt_err err) {
             broker_chunk_ties_note(self, broker_tied_chunk_of(&facts), unnoted->upto);
     }
     if (err == RT_ENOTFOUND && read->gone >= read->first) unnoted->upto = read->gone;
+    const bool has_failed = unnoted->upto < read->first;
+    if (is_ready && has_failed && !unnoted->has_failed)
+        rt_log_warn("broker",
+                    "a search for chunks failed, so old ledgers are kept topic=%s ledger=%" PRId64
+                    " err=%s",
+                    topic->full, ledger_of(self, read->first), rt_err_name(err));
+    unnoted->has_failed = has_failed;
     if (unnoted->upto >= unnoted->last) {
         unnoted->last = unnoted->from;
         unnoted->is_unsaved = true;
     }
     unnoted->is_reading = false;
-    if (is_ready && unnoted->upto >= read->first) {
+    if (is_ready && !has_failed) {
         broker_chunk_ties_search(self, search->passed);
         if (!unnoted->is_reading) broker_topic_trim(topic);
     }

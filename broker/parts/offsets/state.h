@@ -52,6 +52,7 @@ struct broker_offsets {
         int64_t until_ms;     // their messages may go on until then
         uint64_t from, upto;  // those behind `from` have been read and noted up to `upto`
         bool is_reading, is_unsaved;
+        bool has_failed;  // the last read has; only the first failure in a row is logged
     } unnoted;
 
     // Pages of ledgers (paged.h).

@@ -470,11 +470,13 @@ Test(sim_compacted_chunks, an_idle_subscription_at_a_bare_frontier_lets_old_ledg
 
 Test(sim_compacted_chunks, a_failed_search_for_chunks_frees_nothing_and_is_repeated) {
     idle_subscription_leave();
+    cluster.sought = "a search for chunks failed";
     for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_pause(cluster.world.sim_nodes[i]);
     cr_assert_eq(reading_delete_below(20), 20);
     cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 46);
     for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_resume(cluster.world.sim_nodes[i]);
     cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 26);
+    cr_expect_eq(cluster.sought_count, 1);
     reading_close();
 }
 

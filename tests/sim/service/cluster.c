@@ -177,13 +177,19 @@ static void user_boot(struct rt_sim_program *program, struct rt_machine *machine
     cluster.user_loop = rt_machine_loop(machine, 0);
 }
 
+static void on_log_line(const char *text) {
+    if (cluster.sought && strstr(text, cluster.sought)) cluster.sought_count++;
+}
+
 void cluster_open(uint64_t seed, const char *const *flags) {
     struct world *world = &cluster.world;
     memset(&cluster, 0, sizeof(cluster));
     cluster.flags = flags;
     world->options = (struct world_options){.seed = seed, .is_calm = true};
-    world->sim = rt_sim_new(&(struct rt_sim_options){
-        .seed = seed, .log_to_stderr = getenv("GEMINGA_TEST_LOG") != NULL});
+    world->sim =
+        rt_sim_new(&(struct rt_sim_options){.seed = seed,
+                                            .log_to_stderr = getenv("GEMINGA_TEST_LOG") != NULL,
+                                            .on_log_line = on_log_line});
     world_service_init(world);
     cr_assert(world_found(world));
     for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) {

@@ -35,6 +35,8 @@ struct cluster {
     struct rt_sim_program user;
     struct rt_sim_node *user_node;  // for clients
     struct rt_loop *user_loop;
+    const char *sought;  // log lines with this text are counted; NULL: none
+    unsigned sought_count;
 };
 extern struct cluster cluster;
 
