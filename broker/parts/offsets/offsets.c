@@ -14,6 +14,7 @@
 #include "broker/parts/offsets/survey.h"
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/managed_trim.h"
 #include "broker/storage/log/pages/rows.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
@@ -582,9 +583,9 @@ static bool is_first_ledger_expired(const struct broker_offsets *self) {
     const uint64_t end = span->before + span->entries;
     const int64_t age_ms = (int64_t)broker_stats_now_ms(topic->topics) -
                            (row ? row->closed_ms : page->first_closed_ms);
-    return (retention.ms >= 0 && age_ms >= retention.ms) || last_expired(self) >= end ||
-           (retention.bytes >= 0 &&
-            managed_ledger_bytes_behind(topic->log, end) >= (uint64_t)retention.bytes);
+    const int64_t left = (int64_t)managed_ledger_bytes_behind(topic->log, end);
+    return !managed_retention_keeps(retention.ms, retention.bytes, age_ms, left) ||
+           last_expired(self) >= end;
 }
 
 // Unnoted entries are read only if a ledger would be deleted without them.

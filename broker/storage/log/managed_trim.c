@@ -1,13 +1,18 @@
 // Deletes ledgers that consumers and retention need no more.
+#include "broker/storage/log/managed_trim.h"
+
 #include "broker/storage/log/managed_tail.h"
 #include "broker/storage/log/pages/internal.h"
 #include "broker/storage/log/thinning.h"
 
+bool managed_retention_keeps(int64_t ms, int64_t bytes, int64_t age_ms, int64_t left) {
+    return (ms < 0 || age_ms < ms) && (bytes < 0 || left < bytes);
+}
+
 static bool is_retained(const struct managed_options *options, int64_t closed_ms, int64_t now_ms,
                         int64_t left) {
-    bool is_old = options->retention_ms >= 0 && now_ms - closed_ms >= options->retention_ms;
-    bool is_much = options->retention_bytes >= 0 && left >= options->retention_bytes;
-    return !is_old && !is_much;
+    return managed_retention_keeps(options->retention_ms, options->retention_bytes,
+                                   now_ms - closed_ms, left);
 }
 
 // Without the pages.
