@@ -364,8 +364,9 @@ static bool letters_are_retained(void) {
 }
 
 // Whether a backlog of the active region may have dead letters that the standby lacks. The standby
-// may have trimmed those that it has sent back, or that its limits have removed. A promotion brings
-// them back. So does their reader, which subscribes late and begins at the earliest one.
+// may have trimmed the dead letters that it has sent back, or that its limits have removed. A
+// promotion brings them back. So does their reader, which subscribes late and begins at the
+// earliest one.
 static bool letters_may_be_lacked(struct audience_place place, unsigned standby) {
     const struct audience_place source = {place.region, place.topic, SHARED};
     bool has_reader = false, is_withheld = false, is_dropped = false;
