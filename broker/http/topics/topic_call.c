@@ -329,7 +329,9 @@ void topic_next(struct topic_call *self) {
 static void on_ended(struct broker_ending *ending, rt_err err) {
     struct topic_call *self = rt_container_of(ending, struct topic_call, ending);
     if (err == RT_EAGAIN) return load(self);  // another operation has closed it
-    if (err) return topic_refuse(self, 500, "Failed to close the topic: %s", rt_err_text(err));
+    if (err)
+        return topic_refuse(self, broker_manage_status(bulk_end_error(err)),
+                            "Failed to close the topic: %s", rt_err_text(err));
     topic_next(self);
 }
 
@@ -438,8 +440,8 @@ static void on_many_ended(struct bulk_end *bulk) {
     struct topic_call *self = rt_container_of(bulk, struct topic_call, bulk);
     if (bulk->err == RT_ECANCELED) return topic_refuse(self, 503, "The broker is stopping");
     if (bulk->err)
-        return topic_refuse(self, 500, "Failed to close some of the topics: %s",
-                            rt_err_text(bulk->err));
+        return topic_refuse(self, broker_manage_status(bulk_end_error(bulk->err)),
+                            "Failed to close some of the topics: %s", rt_err_text(bulk->err));
     self->is_done = bulk->is_done;
     self->then(self);
 }

@@ -32,6 +32,11 @@ bool bulk_topic_is_replicated(const struct broker_topic *topic) {
     return false;
 }
 
+enum broker_manage_error bulk_end_error(rt_err err) {
+    const enum broker_manage_error error = broker_manage_error_of_load(err);
+    return error == BROKER_MANAGE_UNAVAILABLE ? error : BROKER_MANAGE_FAILED;
+}
+
 // BACK ON THE FIRST LOOP
 
 static void on_back(struct rt_task *task) {

@@ -2,6 +2,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_MANAGE_BULK_END_H
 #define GEMINGA_BROKER_SERVICE_MANAGE_BULK_END_H
 
+#include "broker/service/manage/errors.h"
 #include "broker/service/service.h"
 #include "runtime/arena.h"
 
@@ -25,6 +26,10 @@ struct bulk_end {
     size_t at, workers;
 };
 void bulk_end(struct broker_service *service, struct rt_arena *arena, struct bulk_end *bulk);
+
+// Returns the error for a topic that could not be closed or deleted, or loaded for that. It is
+// never BROKER_MANAGE_NOT_FOUND, which callers take for a finished deletion.
+enum broker_manage_error bulk_end_error(rt_err err);
 
 // Whether a topic has a replicator's cursor, and so perhaps messages that another cluster lacks.
 bool bulk_topic_is_replicated(const struct broker_topic *topic);

@@ -169,7 +169,7 @@ static void on_own_deleted(struct bulk_end *bulk) {
     if (bulk->has_replicated) return refuse_replicated(job);
     if (bulk->err == RT_EEXIST) return refuse_source(job, job->full);
     if (!bulk->err) return topic_walk_start(job, &plan);
-    manage_refuse(job, BROKER_MANAGE_FAILED, "Failed to close some of the topics: %s",
+    manage_refuse(job, bulk_end_error(bulk->err), "Failed to close some of the topics: %s",
                   rt_err_text(bulk->err));
 }
 

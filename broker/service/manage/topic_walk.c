@@ -1,5 +1,6 @@
 #include "broker/service/manage/topic_walk.h"
 
+#include "broker/service/manage/bulk_end.h"
 #include "broker/service/manage/owner.h"
 
 struct topic_walk {
@@ -71,7 +72,7 @@ static void on_deleted(struct broker_ending *ending, rt_err err) {
     struct manage_job *job = rt_container_of(ending, struct topic_walk, ending)->job;
     if (err == RT_EAGAIN) return owner_find(job);
     if (!err) return topic_walk_next(job);
-    manage_refuse(job, BROKER_MANAGE_FAILED, "Failed to close the topic: %s", rt_err_text(err));
+    manage_refuse(job, bulk_end_error(err), "Failed to close the topic: %s", rt_err_text(err));
 }
 
 void topic_walk_delete(struct manage_job *job) {

@@ -381,7 +381,10 @@ static void thinning_plan_draw(struct plan *plan, uint64_t seed) {
 
 Test(sim_system, thinning_behind_delayed_messages_loses_nothing, .timeout = 100000,
      .description = TEST_SEEDED) {
-    struct test_seeds seeds = test_seeds_begin(THINNING_SEEDS, NULL, 0);
+    static const uint64_t known[] = {
+        9600489,  // a topic is loaded for its deletion over a dead connection to its bookie
+    };
+    struct test_seeds seeds = test_seeds_begin(THINNING_SEEDS, known, COUNT_OF(known));
     unsigned thinned[2] = {0}, failures = 0;
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
         struct plan plan;
