@@ -138,11 +138,14 @@ static void walk_next(void) {
     struct rt_bytes path = rt_bytes_of(process.path);
     bool is_of_intents = contains(path, MANAGED_INTENTS_PATH);
     bool is_intent = is_of_intents && path.size > strlen(MANAGED_INTENTS_PATH "/f");
-    // Brokers take bundles and store their load at times of their own.
-    bool comes_and_goes = contains(path, "/ledgers/") || contains(path, "/namespace/") ||
-                          contains(path, "/loadbalance/");
+    // Ledgers, and the pages that list them, follow the number of messages. Brokers take bundles
+    // and store their load at times of their own.
+    bool comes_and_goes = contains(path, "/ledgers/") || contains(path, BROKER_PAGES_ROOT) ||
+                          contains(path, "/namespace/") || contains(path, "/loadbalance/");
+    // An intent is what remains of a deleted ledger, so it counts only if it is asked for.
+    bool counts_intents = tool.counted && strcmp(tool.counted, MANAGED_INTENTS_PATH) == 0;
     process.record_count += tool.counted && contains(path, tool.counted) && !comes_and_goes &&
-                            is_intent == is_of_intents;
+                            (counts_intents ? is_intent : !is_of_intents);
     // Brokers delete the rules of a namespace ten minutes after its end.
     bool is_of_space = (contains(path, SPACE) || contains(path, "shop%2Fmain")) &&
                        !contains(path, "/admin/access/");

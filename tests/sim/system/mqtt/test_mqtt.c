@@ -34,6 +34,8 @@ Test(sim_system, mqtt_keeps_its_rules_where_features_meet, .timeout = 100000,
         14778,    // SUBSCRIBE comes before the watch has reported a new partition
         1020370,  // a former owner's report would create a hold that has ended
         9200987,  // the load manager moves a shard while QoS 0 waits behind a full window
+        9600332,  // a topic gets a page of ledgers between the two counts of records
+        9600486,  // the same, without a policy for offloads
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
