@@ -28,6 +28,8 @@
     X(BROKER_GAP_PARTNER, "partners", "clusters that take messages only")                       \
     X(BROKER_GAP_COPY, "copies",                                                                \
       "standbys that lack deletions and older retained messages until 'geminga restore adopt'") \
+    X(BROKER_GAP_POSITIONS, "positions",                                                        \
+      "standbys that take no positions until their refill ends")                                \
     X(BROKER_GAP_LOST, "lostMessages", "topics with messages that the active cluster has lost")
 
 enum broker_gap_kind {

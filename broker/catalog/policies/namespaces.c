@@ -166,7 +166,11 @@ void broker_namespaces_doubt(struct broker_namespaces *namespaces, json_t *doubt
 static bool standby_keep(struct broker_namespace *namespace, const struct broker_standby *read) {
     const struct broker_standby none = {0},
                                 *known = namespace->standby ? namespace->standby : &none;
-    if (namespace->standby) namespace->standby->beat = read->beat;  // which changes no role
+    if (namespace->standby) {  // these change no role
+        namespace->standby->beat = read->beat;
+        namespace->standby->resumed_beat = read->resumed_beat;
+        namespace->standby->refilled_beat = read->refilled_beat;
+    }
     if (!broker_standby_is_later(read, known) && !broker_standby_is_later(known, read) &&
         read->is_draining == known->is_draining && read->is_restored == known->is_restored &&
         read->copy_beat == known->copy_beat && read->leap_epoch == known->leap_epoch)

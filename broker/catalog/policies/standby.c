@@ -34,7 +34,10 @@ rt_err broker_standby_from_json(const json_t *record, struct broker_standby *sta
         !epoch_take(json_object_get(record, "deposedEpoch"), &read.deposed_epoch) ||
         !beat_take(json_object_get(record, "beat"), &read.beat) ||
         !beat_take(json_object_get(record, "resumedBeat"), &read.resumed_beat) ||
+        !beat_take(json_object_get(record, "refilledBeat"), &read.refilled_beat) ||
         !beat_take(json_object_get(record, "copyBeat"), &read.copy_beat) ||
+        !beat_take(json_object_get(record, "formerEpoch"), &read.former_epoch) ||
+        !beat_take(json_object_get(record, "formerBeat"), &read.former_beat) ||
         !epoch_take(json_object_get(record, "leapEpoch"), &read.leap_epoch) ||
         !origin_take(json_object_get(record, "originMs"), &read.origin_ms) ||
         read.forced_epoch > read.epoch || (json_string_length(active) && !read.epoch))
@@ -55,15 +58,17 @@ rt_err broker_standby_decode(struct rt_bytes data, struct broker_standby *standb
 }
 
 json_t *broker_standby_to_json(const struct broker_standby *standby) {
-    return json_pack("{s:o, s:I, s:I, s:I, s:b, s:b, s:b, s:I, s:I, s:I, s:I, s:I}", "active",
-                     broker_json_text(rt_bytes_of(standby->active)), "epoch",
+    return json_pack("{s:o, s:I, s:I, s:I, s:b, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
+                     "active", broker_json_text(rt_bytes_of(standby->active)), "epoch",
                      (json_int_t)standby->epoch, "forcedEpoch", (json_int_t)standby->forced_epoch,
                      "deposedEpoch", (json_int_t)standby->deposed_epoch, "isDraining",
                      standby->is_draining, "isPeerAway", standby->is_peer_away, "isRestored",
                      standby->is_restored, "beat", (json_int_t)standby->beat, "resumedBeat",
-                     (json_int_t)standby->resumed_beat, "copyBeat", (json_int_t)standby->copy_beat,
-                     "leapEpoch", (json_int_t)standby->leap_epoch, "originMs",
-                     (json_int_t)standby->origin_ms);
+                     (json_int_t)standby->resumed_beat, "refilledBeat",
+                     (json_int_t)standby->refilled_beat, "copyBeat", (json_int_t)standby->copy_beat,
+                     "formerEpoch", (json_int_t)standby->former_epoch, "formerBeat",
+                     (json_int_t)standby->former_beat, "leapEpoch", (json_int_t)standby->leap_epoch,
+                     "originMs", (json_int_t)standby->origin_ms);
 }
 
 bool broker_standby_is_later(const struct broker_standby *a, const struct broker_standby *b) {
@@ -78,6 +83,29 @@ bool broker_standby_is_ahead(const struct broker_standby *a, const struct broker
     return broker_standby_is_later(a, b) || (!broker_standby_is_later(b, a) && a->beat > b->beat);
 }
 
+static bool follows(const struct broker_standby *standby, const char *local) {
+    return standby->active[0] && strcmp(standby->active, local) != 0;
+}
+
+bool broker_standby_end_refill(struct broker_standby *own, const struct broker_standby *active) {
+    if (own->refilled_beat == own->resumed_beat || active->resumed_beat != own->resumed_beat ||
+        broker_standby_is_later(own, active) || broker_standby_is_later(active, own))
+        return false;
+    own->refilled_beat = own->resumed_beat;
+    return true;
+}
+
+void broker_standby_note_former(struct broker_standby *next, const struct broker_standby *own,
+                                const char *local) {
+    next->former_epoch = follows(own, local) ? own->epoch : own->former_epoch;
+    next->former_beat = follows(own, local) ? own->beat : own->former_beat;
+}
+
+static bool is_before_former(const struct broker_standby *own, const struct broker_standby *later) {
+    return own->epoch == later->former_epoch ? own->beat < later->former_beat
+                                             : own->epoch < later->former_epoch;
+}
+
 static struct broker_standby epoch_enter(const struct broker_standby *own,
                                          const struct broker_standby *later, const char *local) {
     struct broker_standby next = {.epoch = later->epoch, .forced_epoch = later->forced_epoch};
@@ -87,6 +115,11 @@ static struct broker_standby epoch_enter(const struct broker_standby *own,
     is_deposed &= later->forced_epoch > own->epoch || later->epoch == own->epoch;
     next.deposed_epoch = is_deposed ? own->epoch : 0;
     memcpy(next.active, later->active, sizeof(next.active));
+    if (strcmp(next.active, local) == 0)
+        broker_standby_note_former(&next, own, local);
+    else if (is_before_former(own, later) ||
+             (follows(own, local) && broker_standby_awaits_refill(own)))
+        next.resumed_beat = later->beat;
     return next;
 }
 
@@ -97,6 +130,7 @@ struct broker_standby broker_standby_follow(const struct broker_standby *own,
     const bool is_active = strcmp(next.active, local) == 0;
     if (!is_active && (own->is_restored || ahead->beat > next.beat + 1))
         next.resumed_beat = ahead->beat;
+    if (!is_active) (void)broker_standby_end_refill(&next, ahead);
     next.is_restored = is_active && (own->is_restored || ahead->beat);
     next.is_draining = next.is_peer_away = false;
     if (next.leap_epoch < ahead->leap_epoch) next.leap_epoch = ahead->leap_epoch;

@@ -3,8 +3,8 @@
 // docs/failover.md. Pure.
 //
 //   {"active": "east", "epoch": 3, "forcedEpoch": 2, "deposedEpoch": 0, "isDraining": false,
-//    "isPeerAway": false, "isRestored": false, "beat": 52, "resumedBeat": 0, "copyBeat": 0,
-//    "leapEpoch": 2, "originMs": 1767225600000}
+//    "isPeerAway": false, "isRestored": false, "beat": 52, "resumedBeat": 0, "refilledBeat": 0,
+//    "copyBeat": 0, "formerEpoch": 2, "formerBeat": 9, "leapEpoch": 2, "originMs": 1767225600000}
 //
 // The first three members, the beat and the leap travel between the clusters, and the later record
 // wins (broker_standby_is_ahead). The others say what this cluster is doing.
@@ -45,8 +45,13 @@ struct broker_standby {
     bool is_restored;
     uint64_t beat;  // in this epoch; 0: the active cluster has not taken the record yet
     // Of a standby: the first beat that it got after it had missed some, or was restored; 0: none.
-    // Of the active cluster: the last such beat for which it has loaded all topics.
+    // Of the active cluster: the last such beat for which it has refilled all topics.
     uint64_t resumed_beat;
+    // The last such beat of whose refill the standby has heard. The active cluster stores it later.
+    uint64_t refilled_beat;
+    // Of the active cluster: its last epoch and beat as the standby. If the other cluster returns
+    // with less, that was put back to a snapshot.
+    uint64_t former_epoch, former_beat;
     // Of the active cluster. 0: its standby is no copy (broker/storage/offload/custody.h).
     // Otherwise the number changes whenever that copy resumes.
     uint64_t copy_beat;
@@ -71,6 +76,16 @@ bool broker_standby_is_ahead(const struct broker_standby *a, const struct broker
 // Returns the record of the cluster `local` after it has heard of one that is ahead.
 struct broker_standby broker_standby_follow(const struct broker_standby *own,
                                             const struct broker_standby *ahead, const char *local);
+
+// Of a standby's record: whether it may lack messages that it once had.
+static inline bool broker_standby_awaits_refill(const struct broker_standby *standby) {
+    return standby->is_restored || standby->resumed_beat != standby->refilled_beat;
+}
+// Changes a standby's record and returns true if the active cluster's shows the end of that refill.
+bool broker_standby_end_refill(struct broker_standby *own, const struct broker_standby *active);
+// Sets the former epoch and beat of a record that makes the cluster `local` the active one.
+void broker_standby_note_former(struct broker_standby *next, const struct broker_standby *own,
+                                const char *local);
 
 uint64_t broker_standby_latest_epoch(const struct broker_standby *standby);  // or its leap epoch
 // Returns the record behind a planned change: a switch, or turning the mode on or off.

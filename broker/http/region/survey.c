@@ -194,6 +194,14 @@ static void copy_note(struct region_survey *self, const struct broker_standby *s
                          .count = is_copy});
 }
 
+static void refill_note(struct region_survey *self, const struct broker_standby *standby) {
+    region_tally_gap(self->tally,
+                     &(struct broker_gap){.kind = BROKER_GAP_POSITIONS,
+                                          .space = rt_bytes_of(self->space),
+                                          .subject = rt_bytes_of(self->request->site->cluster),
+                                          .count = broker_standby_awaits_refill(standby)});
+}
+
 static void on_standby(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     struct broker_standby standby;
@@ -204,6 +212,7 @@ static void on_standby(struct meta_record_op *op, rt_err err) {
     if (!is_damaged) {
         bool is_active = strcmp(standby.active, self->request->site->cluster) == 0;
         copy_note(self, &standby, is_active);
+        if (!is_active) refill_note(self, &standby);
         field_text(out, "state", rt_bytes_of(state_of(&standby, is_active)));
         field_text(out, "active", rt_bytes_of(standby.active));
         field_int(out, "epoch", standby.epoch);

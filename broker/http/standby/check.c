@@ -13,6 +13,7 @@
 #include "broker/parts/offsets/equal.h"
 #include "broker/parts/queues/halves/halves.h"
 #include "broker/parts/queues/scheduled/scheduled.h"
+#include "broker/parts/replication/positions/moves.h"
 #include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/figures.h"
 #include "broker/service/definitions/definitions.h"
@@ -27,6 +28,7 @@ static const struct check {
     bool
         wants_no_halves;  // open half messages and delayed ones do not survive a change of the mode
     bool wants_no_lack;
+    bool wants_refill;    // of a standby that has resumed with the beat in `barrier`
     bool passes_floors;   // of a restore, before the mode is on
     bool wants_no_doubt;  // of the cluster's role
     // Also before positions are handed over: a subscription without its settings takes no retries.
@@ -34,6 +36,7 @@ static const struct check {
     bool lists_ends, tells_subscriptions;  // in place of a check
 } checks[] = {
     {"open", .of_topic = BROKER_STANDBY_OPEN},
+    {"refilled", .of_topic = BROKER_STANDBY_OPEN, .wants_refill = true},
     {"sure", .of_topic = BROKER_STANDBY_OPEN, .wants_no_doubt = true},
     {"near", .of_topic = BROKER_STANDBY_NEAR, .wants_no_lack = true, .wants_definitions = true},
     {"connected", .of_topic = BROKER_STANDBY_CONNECTED},
@@ -68,6 +71,13 @@ static void objection_note(struct check_call *self, const char *subject, const c
     if (!why || json_object_get(self->topic.result, "objection")) return;
     const char *text = rt_arena_print(self->topic.call.arena, "%s: %s", subject, why);
     json_object_set_new(self->topic.result, "objection", broker_json_text(rt_bytes_of(text)));
+}
+
+static uint64_t barrier_of(struct admin_call *call) {
+    const char *text = admin_query(call, "barrier");
+    int64_t barrier = 0;
+    if (text) (void)proto_decimal_read(rt_bytes_of(text), &barrier);
+    return (uint64_t)barrier;
 }
 
 // ONE BUNDLE
@@ -115,6 +125,8 @@ static void each_check(struct topic_call *call) {
     }
     if (self->check->wants_no_doubt && topic->settings.standby == BROKER_STANDBY_ASKS)
         objection_note(self, topic->full, "its broker still doubts its role");
+    if (self->check->wants_refill)
+        objection_note(self, topic->full, replication_refill_poll(topic, barrier_of(&call->call)));
     if (self->check->passes_floors)
         objection_note(self, topic->full, broker_offsets_pass_floor(topic));
     if (self->check->wants_no_lack) objection_note(self, topic->full, broker_standby_lack(topic));
@@ -249,13 +261,6 @@ static void bundle_next(struct check_call *self) {
     broker_owners_ask(site->owners, site->topics->loop, &self->owner);
 }
 
-static uint64_t barrier_of(struct admin_call *call) {
-    const char *text = admin_query(call, "barrier");
-    int64_t barrier = 0;
-    if (text) (void)proto_decimal_read(rt_bytes_of(text), &barrier);
-    return (uint64_t)barrier;
-}
-
 static void definitions_check(struct check_call *self) {
     struct admin_call *call = &self->topic.call;
     const char *peer = admin_query(call, "peer");
@@ -284,8 +289,9 @@ static const struct check *check_find(struct admin_call *call) {
     for (size_t i = 0; word && i < sizeof(checks) / sizeof(checks[0]); i++) {
         if (strcmp(word, checks[i].word) == 0) return &checks[i];
     }
-    admin_refuse(call, 400,
-                 "Give check=open|sure|near|connected|sent|alone|fed|settled|ends|told|whole");
+    admin_refuse(
+        call, 400,
+        "Give check=open|refilled|sure|near|connected|sent|alone|fed|settled|ends|told|whole");
     return NULL;
 }
 

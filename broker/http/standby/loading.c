@@ -1,5 +1,6 @@
 #include "broker/http/standby/loading.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "broker/partitions.h"
@@ -7,16 +8,20 @@
 #include "runtime/log.h"
 
 enum { RETRY_S = 60, LIST_PATIENCE_MS = 15000 };
+// The first check makes the replicators connect again, so a second one follows after this pause.
+enum { RECHECK_MS = 1000 };
 
 struct standby_loading {
     struct standby_job job;
     // By namespace: the second of the loop in which a failed loading is repeated, or 0. A namespace
     // is absent until its topics are compared.
     json_t *retries;
-    json_t *waiting;  // by namespace: the standby's `resumedBeat`
+    json_t *waiting;           // by namespace: the standby's `resumedBeat`
+    json_int_t quiet_until_s;  // about refills that have not ended
 
     char *space;  // NULL: it is idle
     uint64_t epoch, resumed_beat;
+    bool has_checked;
     char failure[600];  // the first one; "": none
     // The current request, to the own admin API.
     struct broker_peer_request request;
@@ -37,7 +42,7 @@ static json_int_t now_s(const struct standby_loading *self) {
 }
 
 static bool loads_all(const struct standby_loading *self) {
-    return self->resumed_beat && self->resumed_beat != self->job.record.resumed_beat;
+    return self->resumed_beat && self->resumed_beat != self->job.record.refilled_beat;
 }
 
 static void failure_note(struct standby_loading *self, const char *subject, const char *why) {
@@ -58,10 +63,19 @@ static void loading_free(struct standby_loading *self) {
 
 static void space_begin(struct standby_loading *self);
 
+static void wait_report(struct standby_loading *self) {
+    if (now_s(self) < self->quiet_until_s) return;
+    self->quiet_until_s = now_s(self) + RETRY_S;
+    rt_log_warn("broker", "the standby takes no positions until it is refilled namespace=%s why=%s",
+                self->space, self->failure);
+}
+
 static void space_end(struct standby_job *job) {
     struct standby_loading *self = loading_of(job);
     if (self->is_closing) return loading_free(self);
-    if (self->failure[0]) {
+    if (self->failure[0] && loads_all(self)) {
+        wait_report(self);
+    } else if (self->failure[0]) {
         rt_log_warn("broker", "the standby may lack topics that no client uses namespace=%s why=%s",
                     self->space, self->failure);
         json_object_set_new(self->retries, self->space, json_integer(now_s(self) + RETRY_S));
@@ -78,11 +92,27 @@ static void on_failed(struct standby_job *job, int status, const char *why) {
     space_end(job);
 }
 
+static bool is_due(const struct standby_loading *self) {
+    return self->job.record.epoch == self->epoch && standby_is_active_here(&self->job) &&
+           loads_all(self);
+}
+
+// It makes the topics tell their positions again, so the standby has to take them by then.
+static void answer_store(struct standby_job *job) {
+    struct standby_loading *self = loading_of(job);
+    struct broker_standby wanted = job->record;
+    wanted.refilled_beat =
+        (uint64_t)json_integer_value(json_object_get(job->answer, "refilledBeat"));
+    if (job->trouble[0] || !is_due(self) || wanted.refilled_beat != self->resumed_beat)
+        return space_end(job);
+    standby_store(job, &wanted, answer_store);
+}
+
 static void beat_store(struct standby_job *job) {
     const struct standby_loading *self = loading_of(job);
     struct broker_standby wanted = job->record;
-    if (wanted.epoch != self->epoch || !standby_is_active_here(job) || !loads_all(self))
-        return space_end(job);
+    if (!is_due(self)) return space_end(job);
+    if (wanted.resumed_beat == self->resumed_beat) return standby_tell(job, answer_store);
     wanted.resumed_beat = self->resumed_beat;
     standby_store(job, &wanted, beat_store);
 }
@@ -129,8 +159,11 @@ static void on_checked(struct broker_peer_request *request) {
     json_t *findings = NULL;
     if (broker_peer_is_ok(request) && !broker_json_parse(request->body, &findings, NULL))
         why = json_string_value(json_object_get(findings, "objection"));
-    if (why) failure_note(self, self->subject, why);
+    const bool repeats = why && !self->has_checked;
+    if (why && !repeats) failure_note(self, self->subject, why);
     json_decref(findings);
+    self->has_checked = true;
+    if (repeats) return standby_pause(&self->job, RECHECK_MS, request_next);
     standby_pause(&self->job, 0, self->failure[0] ? space_end : beat_store);
 }
 
@@ -162,8 +195,9 @@ static void request_next(struct standby_job *job) {
     }
     self->subject = "the check";
     ask(self, "GET",
-        rt_arena_print(&self->arena, "/admin/v2/namespaces/%s/standby/check?check=open",
-                       self->space),
+        rt_arena_print(&self->arena,
+                       "/admin/v2/namespaces/%s/standby/check?check=refilled&barrier=%" PRIu64,
+                       self->space, self->resumed_beat),
         on_checked);
 }
 
@@ -237,6 +271,7 @@ static void space_begin(struct standby_loading *self) {
     self->job.space = self->space = rt_strdup(space);
     self->resumed_beat = (uint64_t)json_integer_value(json_object_get(self->waiting, space));
     self->failure[0] = '\0';
+    self->has_checked = false;
     json_object_del(self->waiting, self->space);
     standby_pause(&self->job, 0, record_load);
 }
@@ -252,9 +287,9 @@ void standby_loading_note(struct standby_loading *self, const struct standby_job
         return;
     }
     if (self->space && strcmp(self->space, round->space) == 0) return;
-    const bool has_resumed = resumed && (uint64_t)resumed != round->record.resumed_beat;
-    if (retry &&
-        (json_integer_value(retry) ? now_s(self) < json_integer_value(retry) : !has_resumed))
+    const bool has_resumed = resumed && (uint64_t)resumed != round->record.refilled_beat;
+    if (retry && !has_resumed &&
+        (!json_integer_value(retry) || now_s(self) < json_integer_value(retry)))
         return;
     json_object_set_new(self->retries, round->space, json_integer(0));
     json_object_set_new(self->waiting, round->space, json_integer(resumed));

@@ -2,7 +2,8 @@
 // of a loaded topic creates that topic in the standby, or finds out what the standby has lost.
 //
 // - A standby that has resumed (the record's `resumed_beat`) may lack messages of any topic. All
-//   are loaded, and the active cluster's record then names that beat.
+//   are loaded, and asked in each round until they are refilled. The active cluster's record then
+//   names that beat, and the standby takes positions again.
 // - After a silence, and when a broker begins to lead, only the topics that the standby does not
 //   list are loaded.
 //

@@ -141,6 +141,7 @@ static void promote(struct standby_job *job) {
         wanted = (struct broker_standby){
             .epoch = epoch, .forced_epoch = epoch, .leap_epoch = epoch, .beat = 1};
         snprintf(wanted.active, sizeof(wanted.active), "%s", job->site->cluster);
+        broker_standby_note_former(&wanted, &job->record, job->site->cluster);
     }
     wanted.is_draining = wanted.is_restored = false;
     wanted.is_peer_away = job->trouble[0] != '\0';

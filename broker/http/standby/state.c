@@ -128,9 +128,12 @@ static void record_take(struct standby_job *job) {
     if (broker_standby_is_ahead(&theirs, &job->record))
         return standby_adopt(job, &theirs, body, record_take);
     struct broker_standby wanted = job->record;
+    if (standby_is_active_here(job)) return state_reply(job);
+    if (wanted.is_restored)
+        wanted.resumed_beat = wanted.beat;
+    else if (!broker_standby_end_refill(&wanted, &theirs))
+        return state_reply(job);
     wanted.is_restored = false;
-    wanted.resumed_beat = wanted.beat;
-    if (!job->record.is_restored || standby_is_active_here(job)) return state_reply(job);
     standby_store(job, &wanted, record_take);
 }
 

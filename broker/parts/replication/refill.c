@@ -344,7 +344,8 @@ struct replication_claimed replication_claim_print(const struct broker_subscript
         position_print(loss->kept, text);
         rt_buf_print(text, "%" PRIu64 " %" PRIu64 " ", loss->kept_ms, loss->source_ms);
     }
-    return (struct replication_claimed){claim.last_copy, replication_log_end(cursor->topic)};
+    return (struct replication_claimed){claim.last_copy, replication_log_end(cursor->topic),
+                                        (uint64_t)claim.epoch, (uint64_t)claim.beat};
 }
 
 static void losses_take(struct rt_bytes *text, struct replication_adoptions *losses) {
@@ -488,6 +489,14 @@ bool replication_claim_note_loss(struct broker_subscription *cursor,
     return true;
 }
 
+// A standby that has started from a snapshot awaits its refill only once it has the next beat.
+static bool has_missed_beats(const struct broker_topic *topic, const struct claim *claim) {
+    const struct broker_standby *record = broker_topic_standby(topic);
+    return topic->settings.standby == BROKER_STANDBY_FOLLOWS &&
+           !broker_standby_awaits_refill(record) && record->epoch == (uint64_t)claim->epoch &&
+           record->beat + 1 < (uint64_t)claim->beat;
+}
+
 // Without the record, copies would not get the offsets that they name.
 bool replication_claim_refuses(const struct broker_topic *topic,
                                const struct broker_producer *producer, struct rt_buf *why) {
@@ -495,7 +504,7 @@ bool replication_claim_refuses(const struct broker_topic *topic,
     struct claim claim;
     if (!claim_read(producer, &claim)) return false;
     rt_buf_clear(why);
-    if (!record || record->epoch < (uint64_t)claim.epoch) {
+    if (!record || record->epoch < (uint64_t)claim.epoch || has_missed_beats(topic, &claim)) {
         rt_buf_print(why, IS_EARLY "%c", 0);
         return true;
     }

@@ -123,6 +123,7 @@ bool replication_has_claim(const struct broker_subscription *cursor,
 struct replication_claimed {
     struct broker_dedup_last copy;  // the last one
     struct proto_ml_position end;
+    uint64_t epoch, beat;  // of the standby record
 };
 struct replication_claimed replication_claim_print(const struct broker_subscription *cursor,
                                                    struct proto_ml_position confirmed,

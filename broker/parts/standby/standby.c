@@ -12,6 +12,7 @@
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/feeds.h"
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/moves.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/settling.h"
@@ -455,6 +456,8 @@ static const char *sent_objection(struct standby *self) {
     const char *lost =
         self->role == BROKER_STANDBY_FOLLOWS ? backlog_objection(topic, UINT64_MAX, NULL) : NULL;
     if (lost) return lost;
+    if (replication_awaits_refill(topic))
+        return "it takes no positions until the active cluster has refilled all topics";
     managed_ledger_stats(topic->log, &stats);
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log)) + stats.pending_adds;
     if (!self->knows_own_last || last < self->own_last) self->own_last = last;

@@ -7,7 +7,8 @@
 
 static const char record_text[] =
     "{\"active\":\"east\",\"epoch\":3,\"forcedEpoch\":2,\"deposedEpoch\":1,\"isDraining\":true,"
-    "\"isPeerAway\":false,\"isRestored\":true,\"beat\":52,\"resumedBeat\":40,\"copyBeat\":7,"
+    "\"isPeerAway\":false,\"isRestored\":true,\"beat\":52,\"resumedBeat\":40,\"refilledBeat\":30,"
+    "\"copyBeat\":7,\"formerEpoch\":2,\"formerBeat\":9,"
     "\"leapEpoch\":2,\"originMs\":1767225600000}";
 static const char tails_text[] =
     "{\"cluster\":\"west\",\"found\":3,\"tails\":"
@@ -59,6 +60,23 @@ Test(standby_records, any_two_records_have_one_winner) {
     for (size_t i = 0; i < (size_t)COUNT * COUNT; i++)
         cr_assert_eq(broker_standby_is_later(&ascending[i / COUNT], &ascending[i % COUNT]),
                      i / COUNT > i % COUNT, "%zu and %zu", i / COUNT, i % COUNT);
+}
+
+Test(standby_records, only_a_cluster_that_has_lost_its_state_awaits_a_refill) {
+    struct broker_standby east = {"east", .epoch = 2, .beat = 9};
+    struct broker_standby west = {"west", .epoch = 8, .forced_epoch = 8, .beat = 1};
+    broker_standby_note_former(&west, &east, "west");
+    const struct broker_standby deposed = broker_standby_follow(&east, &west, "east");
+    cr_assert_not(broker_standby_awaits_refill(&deposed));
+    east.beat--;
+    east = broker_standby_follow(&east, &west, "east");
+    cr_assert(broker_standby_awaits_refill(&east));
+    west.epoch = west.forced_epoch = 10;
+    east = broker_standby_follow(&east, &west, "east");
+    cr_assert(broker_standby_awaits_refill(&east));
+    west.resumed_beat = west.beat++;
+    east = broker_standby_follow(&east, &west, "east");
+    cr_assert_not(broker_standby_awaits_refill(&east));
 }
 
 enum { MINUTE_MS = 60000, MINUTE_TICKS = MINUTE_MS / BROKER_STANDBY_TICK_MS };

@@ -90,6 +90,7 @@ const char *handover_poll(struct positions *self, bool is_of_switch) {
     uint64_t now_ns = rt_loop_now(topic->loop);
     // A topic keeps this row when its replication ends.
     if (!topic->settings.replicates && !replication_has_partners(topic)) return NULL;
+    refill_wait_retell(self);
     // The handover of a switch also serves a command that turns the mode on, but not the reverse.
     if (is_of_switch && !self->is_of_switch) self->handover = HANDOVER_NONE;
     bool is_late =

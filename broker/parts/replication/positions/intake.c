@@ -178,8 +178,13 @@ static void section_read(struct intake *self, const struct report_item *head) {
     struct section *section = &self->section;
     struct report_reader ahead = self->reader;
     struct report_item item;
+    const bool is_held = refill_wait_holds(topic_of(self), head);
     section->arrival = (struct arrival){.cluster = first_of(self)->cluster, .head = *head};
     for (; !report_next(&ahead, &item) && is_of_section(item.kind); self->reader = ahead) {
+        if (is_held && item.kind != REPORT_START && item.kind != REPORT_DELETED) {
+            self->positions->has_dropped = true;
+            continue;
+        }
         item_take(self, &item);
         section->arrival.has_items = true;
     }

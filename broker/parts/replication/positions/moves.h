@@ -26,6 +26,14 @@ bool replication_moves_have_arrived(struct broker_subscription *source, bool ask
 // replicator with this cursor may send such an entry. If not, it is woken when it may.
 bool replication_move_may_be_told(const struct broker_subscription *cursor, uint64_t ordinal);
 
+// A RESTORED STANDBY has lost copies whose targets nobody remembers (refill_wait.c).
+
+// Whether the topic is of a standby that takes no positions until its namespace is refilled.
+bool replication_awaits_refill(const struct broker_topic *topic);
+// In the active cluster: returns why the standby that has resumed with this beat may still lack
+// messages that it once had, valid in this turn. NULL: it lacks none.
+const char *replication_refill_poll(struct broker_topic *topic, uint64_t resumed_beat);
+
 // THE SERVICE asks the owners of the targets.
 
 // How Apache's libraries end the names of their retry and dead letter topics.

@@ -245,6 +245,7 @@ static void tick_fire(struct rt_timer *timer) {
     self->has_travellers = false;
     positions_replicate_all(topic);
     floors_note_copies(self);
+    refill_wait_retell(self);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!ready_of(at)) continue;
         self->has_travellers = true;

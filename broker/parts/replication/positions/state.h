@@ -216,6 +216,11 @@ void held_drop(struct traveller *self);
 void held_send(struct positions *self);     // the cleared reports, which precede all later ones
 void moves_forget(struct positions *self);  // drops all that waits, and what has arrived
 
+// refill_wait.c
+// Whether a standby takes only the head of this section now.
+bool refill_wait_holds(const struct broker_topic *topic, const struct report_item *head);
+void refill_wait_retell(struct positions *self);  // if such a wait has ended since the last call
+
 // feeds.c
 void feed_note_copy(struct broker_subscription *feed);  // the standby has just made it
 

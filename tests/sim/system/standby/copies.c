@@ -31,10 +31,6 @@ bool copies_may_all_lack(unsigned region) {
     return !holders[region].has_ns[!region];
 }
 
-bool copies_may_await_refill(unsigned region) {
-    return holders[region].has_ns[!region] < holders[region].lost_ns;
-}
-
 bool copies_began_anew(void) {
     return has_begun_anew;
 }

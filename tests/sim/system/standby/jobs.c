@@ -228,18 +228,9 @@ void jobs_note_switch(void) {
     may_lack_definitions[EAST] = may_lack_definitions[WEST] = false;
 }
 
-// A region that has lost a dead letter may hear of the job's acknowledgement before its refill.
-static bool may_lack_letter(unsigned region, const struct job *job) {
-    if (!copies_may_await_refill(region)) return false;
-    if (job->expires || job->may_be_in_batch) return copies_were_lost_since(region, job->sent_ns);
-    return job->failures == FAILS_ALWAYS && job->rejections &&
-           copies_were_lost_since(region, job->rejected_ns);
-}
-
-void jobs_note_loss(unsigned region) {
+void jobs_note_loss(void) {
     for (struct job *job = jobs; job < jobs + job_count; job++)
         job->may_be_lost |=
-            may_lack_letter(!region, job) ||
             !copies_exist((struct origin){job->region, job->sent_ns, job->confirmed_ns, NULL});
 }
 

@@ -24,7 +24,7 @@ static bool backup_provide(const struct step *step, unsigned region) {
 static void loss_note(bool has_backup) {
     copies_note_loss(lost, has_backup);
     standby_note_loss();
-    jobs_note_loss(lost);
+    jobs_note_loss();
     // The backup may lack the subscriptions, and a worker would make separate ones on the standby.
     if (has_backup && copies_may_all_lack(lost)) jobs_stop_in(lost);
     devices_note_loss(lost);

@@ -35,8 +35,7 @@ struct origin copies_origin_of(const struct message *message);
 bool copies_exist_in(unsigned region, struct origin origin);
 bool copies_exist(struct origin origin);    // in any region
 bool copies_may_all_lack(unsigned region);  // it is new, and nothing has shown that it is filled
-bool copies_may_await_refill(unsigned region);  // since it last lost its disks
-bool copies_began_anew(void);                   // a region or one of its topics has
+bool copies_began_anew(void);               // a region or one of its topics has
 bool copies_were_lost_since(unsigned region, uint64_t time_ns);
 // Whether it was restored to a time before the other region lost its disks.
 bool copies_loss_is_forgotten(unsigned region);
@@ -93,7 +92,7 @@ void jobs_stop_worker(void);
 void jobs_stop_in(unsigned region);
 void jobs_note_promotion(unsigned to);
 void jobs_note_switch(void);
-void jobs_note_loss(unsigned region);
+void jobs_note_loss(void);
 // Whether a job is older than a promotion that has deposed the region, or than the next switch.
 bool jobs_may_be_trimmed_by_deposed(unsigned region);
 void jobs_prepare_anew(unsigned region);  // in a new standby

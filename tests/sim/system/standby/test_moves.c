@@ -273,6 +273,82 @@ Test(sim_system, moves_hold_the_expiry_of_their_source_up) {
     script_check(expiry_script, WITHOUT_JOBS, 0);
 }
 
+// RESTORES. The backup has the message in its source, and the target is refilled slowly.
+
+static struct loss {
+    unsigned region;
+    bool has_snapshot;  // in place of a backup
+} loss;
+
+static void restored_source_make(void) {
+    const unsigned other = !loss.region;
+    topic_create("t");
+    topic_create("copies");
+    rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "t", "s");
+    worker_start_idle();
+    publish("t", "moved");
+    rt_sim_crash(worker, RT_SIM_KILL);
+    if (loss.has_snapshot)
+        snapshot_take(loss.region);
+    else
+        CHECK(backup_take(loss.region));
+    worker_start();
+    publish("copies", "first");
+    publish("copies", "copy");
+    worker_run(inboxes_ack);
+    rt_sim_crash(worker, RT_SIM_KILL);
+    CHECK(!is_owed(EAST) && !is_owed(WEST));
+    rest_insist(other, "POST", "{\"dispatchThrottlingRateInByte\":1,\"ratePeriodInSecond\":3600}",
+                TOPIC_PATH "/replicatorDispatchRate", "copies");
+    halt(loss.region, loss.has_snapshot ? DISKS_RESTORE : DISKS_ERASE);
+    if (other == WEST) CHECK(standby_promote(WEST));
+    if (!loss.has_snapshot) {
+        store_disown();
+        backup_restore(loss.region, 1);
+    }
+    start(loss.region);
+    adopt(loss.region);
+    rest_insist(other, "PUT", NULL, TOPIC_PATH "/unload", "t");
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(is_owed(loss.region));
+    CHECK(shows(loss.region, STATUS_PATH, "\"kind\":\"positions\""));
+}
+
+static void second_loss_script(void) {
+    restored_source_make();
+    halt(!loss.region, DISKS_ERASE);
+    CHECK(standby_promote(loss.region));
+    CHECK(is_owed(loss.region));
+}
+
+static void refill_script(void) {
+    restored_source_make();
+    snapshot_take(loss.region);  // for its restart
+    time_pass(SECONDS(120));
+    CHECK(is_owed(loss.region));
+    rest_insist(!loss.region, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", "copies");
+    time_pass(SECONDS(15));
+    CHECK(!is_owed(loss.region));
+    CHECK(!shows(loss.region, STATUS_PATH, "\"kind\":\"positions\""));
+    switch_to(loss.region);
+}
+
+static void losses_check(void (*script)(void)) {
+    move = (struct move){.source = "t"};
+    for (unsigned i = 0; i < 4; i++) {
+        loss = (struct loss){i % 2, i / 2};
+        script_check(script, WITHOUT_JOBS, 0);
+    }
+}
+
+Test(sim_system, moves_stay_in_a_restored_source_if_the_other_region_is_lost_too) {
+    losses_check(second_loss_script);
+}
+
+Test(sim_system, moves_leave_a_restored_source_when_the_refill_has_ended) {
+    losses_check(refill_script);
+}
+
 // DEAD LETTERS THAT AN OPERATOR SENDS BACK. Their subscription has no consumer.
 
 static bool has_letter(unsigned region) {

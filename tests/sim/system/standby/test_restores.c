@@ -679,7 +679,7 @@ Test(sim_system, restores_a_new_standby_gets_retry_counts_after_their_settings) 
         "   2. east: prepare, mostly in the active region (orders, number 910), wait 3500 ms\n"
         "   3. east: consume (orders, number 573), wait 3500 ms\n"
         "   4. east: the metadata lose power (for 30000 ms, number 403)\n"
-        "   5. east: install the standby anew (orders, number 456), wait 3500 ms\n"
+        "   5. east: install the standby anew (orders, number 456), wait 2500 ms\n"
         "   6. east: switch the namespace (orders, number 956)\n"
         "   7. west: consume all on every subscription (orders, number 857)\n"
         "   8. east: publish, mostly in the active region (orders-eu, number 121), wait 3500 ms\n"

@@ -72,7 +72,7 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
     unsigned long long reached[STANDBY_REACHED_KINDS] = {0}, failures = 0;
     unsigned switched = 0, promoted = 0, backed_up = 0, restored = 0;
     static const uint64_t known[] = {
-        9600814,  // both regions lose a dead letter, and one has heard that its job is gone
+        9600814,  // the region with a dead letter is lost while it refills the one with the job
         9200212,  // the regions are separated between a half message's copy and its record `moved`
         9200699,  // subscriptions reach a new standby before it has made its own
         9200738,  // the same in only one partition
