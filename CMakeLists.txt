@@ -7,6 +7,7 @@ list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 include(Options)
 include(Warnings)
 include(Dependencies)
+include(Precompiled)
 include(Targets)
 include(Checks)
 

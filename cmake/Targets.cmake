@@ -15,11 +15,7 @@ function(gem_library name)
     add_library(${name} STATIC ${arg_SOURCES})
     target_compile_options(${name} PRIVATE ${GEMINGA_WARNINGS})
     gem_link(${name} ${arg_DEPENDS})
-    cmake_path(RELATIVE_PATH CMAKE_CURRENT_SOURCE_DIR BASE_DIRECTORY "${PROJECT_SOURCE_DIR}"
-        OUTPUT_VARIABLE folder)
-    if(NOT folder MATCHES "^(runtime|tests)(/|$)")
-        gem_ban_calls(${name})
-    endif()
+    gem_ban_calls(${name})
 endfunction()
 
 # gem_planted_bugs(LIBRARY SOURCE…) builds these sources a second time, with the bugs of runtime/planted.h.
@@ -32,12 +28,18 @@ function(gem_planted_bugs library)
     target_link_libraries(${name} PUBLIC ${library})
 endfunction()
 
-# Puts runtime/banned.h in front of every file of a target.
+# Puts runtime/banned.h in front of every file of a target outside runtime/ and tests/.
 function(gem_ban_calls name)
-    set(banned "${PROJECT_SOURCE_DIR}/runtime/banned.h")
-    target_compile_options(${name} PRIVATE -include "${banned}")
-    get_target_property(sources ${name} SOURCES)
-    set_property(SOURCE ${sources} APPEND PROPERTY OBJECT_DEPENDS "${banned}")
+    cmake_path(RELATIVE_PATH CMAKE_CURRENT_SOURCE_DIR BASE_DIRECTORY "${PROJECT_SOURCE_DIR}"
+        OUTPUT_VARIABLE folder)
+    if(TARGET gem_precompiled AND folder MATCHES "^(meta|bookie|broker|cli)(/|$)")
+        target_precompile_headers(${name} REUSE_FROM gem_precompiled)
+    elseif(NOT folder MATCHES "^(runtime|tests)(/|$)")
+        set(banned "${PROJECT_SOURCE_DIR}/runtime/banned.h")
+        target_compile_options(${name} PRIVATE -include "${banned}")
+        get_target_property(sources ${name} SOURCES)
+        set_property(SOURCE ${sources} APPEND PROPERTY OBJECT_DEPENDS "${banned}")
+    endif()
 endfunction()
 
 # Objects that can be part of a shared library, where only what its header declares is visible.
