@@ -126,7 +126,9 @@ void handover_take_answer(struct positions *self, uint64_t id) {
 
 void replication_positions_interrupt(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
-    if (self) self->was_interrupted = true;
+    if (!self) return;
+    self->was_interrupted = true;
+    moves_forget_commits(self);  // the standby may return without the copies
 }
 
 const char *replication_positions_tell(struct broker_topic *topic) {

@@ -397,10 +397,14 @@ bool replication_move_may_be_told(const struct broker_subscription *cursor, uint
     return !waits;
 }
 
+void moves_forget_commits(struct positions *self) {
+    wait_abandon(self->part.topic, &self->commits.wait);
+    self->commits.arrived = 0;
+}
+
 void moves_forget(struct positions *self) {
     struct broker_topic *topic = self->part.topic;
-    wait_abandon(topic, &self->commits.wait);
-    self->commits.arrived = 0;
+    moves_forget_commits(self);
     report_writer_fini(&self->cleared);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (traveller_find(at)) held_drop(traveller_find(at));

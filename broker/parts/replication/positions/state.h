@@ -215,6 +215,7 @@ void moves_ask_for_deletion(struct traveller *self);
 void held_drop(struct traveller *self);
 void held_send(struct positions *self);     // the cleared reports, which precede all later ones
 void moves_forget(struct positions *self);  // drops all that waits, and what has arrived
+void moves_forget_commits(struct positions *self);  // the same, only for half messages
 
 // refill_wait.c
 // Whether a standby takes only the head of this section now.

@@ -333,6 +333,33 @@ static void refill_script(void) {
     switch_to(loss.region);
 }
 
+static void trimming_script(void) {
+    topic_create("copies");
+    rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "copies", "s");
+    restored_source_make();
+    worker_start();
+    publish("t", "moved later");
+    worker_run(inboxes_ack);
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", "t");
+    time_pass(SECONDS(10));
+    rt_sim_crash(worker, RT_SIM_KILL);
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/trim", "t");
+    time_pass(SECONDS(150));
+    CHECK(is_owed(WEST));
+    rest_insist(EAST, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", SUBSCRIPTION_PATH, "t", "all");
+    CHECK(!backlog_has_moved(EAST, "t", "all"));
+    snapshot_take(EAST);  // for its restart
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", "copies");
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!is_owed(WEST));
+}
+
+Test(sim_system, moves_leave_a_restored_source_although_the_active_region_has_trimmed_them) {
+    move = (struct move){.source = "t"};
+    loss = (struct loss){.region = WEST};
+    script_check_without_retention(trimming_script, WITHOUT_JOBS, 0);
+}
+
 static void losses_check(void (*script)(void)) {
     move = (struct move){.source = "t"};
     for (unsigned i = 0; i < 4; i++) {
@@ -579,4 +606,44 @@ static void commit_addressed(void) {
 Test(sim_system, moves_reach_the_origin_of_a_message_that_names_its_clusters) {
     script_check(park_addressed, WITHOUT_JOBS, 0);
     script_check(commit_addressed, WITHOUT_JOBS, 0);
+}
+
+static void replication_throttle(const char *topic) {
+    rest_insist(EAST, "POST", "{\"dispatchThrottlingRateInByte\":1,\"ratePeriodInSecond\":3600}",
+                TOPIC_PATH "/replicatorDispatchRate", topic);
+    time_pass(SECONDS(2));
+}
+
+static void replication_release(const char *topic) {
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", topic);
+    time_pass(SECONDS(15));
+}
+
+// The snapshot has all that the companion has sent, so only the target is refilled.
+static void lose_committed_copy(void) {
+    half_prepare(false);
+    replication_throttle("orders");
+    worker_start_idle();
+    publish("orders", "first");
+    publish("orders", "second");
+    rt_sim_crash(worker, RT_SIM_KILL);
+    replication_throttle("__half.shop.orders");
+    rest_insist(EAST, "POST", NULL, HALF_PATH "/commit");
+    time_pass(SECONDS(3));
+    snapshot_take(WEST);
+    replication_release("orders");
+    CHECK(backlog_has_moved(WEST, "orders", "s"));
+    replication_throttle("orders");
+    snapshot_start(WEST);
+    replication_release("__half.shop.orders");
+    CHECK(!backlog_has_moved(WEST, "orders", "s"));
+    halt(EAST, DISKS_ERASE);
+    CHECK(standby_promote(WEST));
+    time_pass(SECONDS(RECOVERY_S));
+    const bool is_kept = halves_count(WEST, "parked") || backlog_has_moved(WEST, "orders", "s");
+    CHECK(is_kept);
+}
+
+Test(sim_system, moves_of_half_messages_await_the_refill_of_their_target) {
+    script_check(lose_committed_copy, WITHOUT_JOBS, 0);
 }
