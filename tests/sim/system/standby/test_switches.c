@@ -422,6 +422,24 @@ Test(sim_system, switches_the_status_asks_the_standby_for_its_definitions) {
     script_check(status_right_after_a_restore, WITHOUT_DEVICES, WITH(TWO_BROKERS));
 }
 
+// A subscription without its settings would drop the retry counts of the handover.
+static void setting_is_on_its_way(void) {
+    static const char objection[] = "its definitions have not all arrived";
+    regions_separate(true);
+    rest_insist(EAST, "PUT", NULL, SPACE_PATH "/property/queue.half.checkInterval/7s");
+    CHECK(shows(EAST, STANDBY_PATH "/check?check=near&peer=west&barrier=1", objection));
+    time_pass(SECONDS(3));
+    CHECK(shows(EAST, STANDBY_PATH "/check?check=near&peer=west&barrier=1", objection));
+    CHECK(shows(WEST, STANDBY_PATH "/check?check=sent&peer=east&barrier=1", objection));
+    regions_separate(false);
+    switch_to(WEST);
+    CHECK(shows(WEST, SPACE_PATH "/properties", "7s"));
+}
+
+Test(sim_system, switches_await_definitions_before_they_hand_positions_over) {
+    script_check(setting_is_on_its_way, WITHOUT_DEVICES, 0);
+}
+
 // East gets the removal before it hears of the promotion.
 static void setting_removed_after_a_promotion(void) {
     const char *path = SPACE_PATH "/property/queue.half.checkInterval";
