@@ -376,6 +376,34 @@ Test(sim_system, moves_leave_a_restored_source_when_the_refill_has_ended) {
     losses_check(refill_script);
 }
 
+static void eviction_check(const char *type) {
+    restored_source_make();
+    rest_insist(WEST, "POST",
+                "{\"limitSize\":1,\"limitTime\":1,\"policy\":\"consumer_backlog_eviction\"}",
+                TOPIC_PATH "/backlogQuota?backlogQuotaType=%s", "t", type);
+    rest_insist(WEST, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}", SUBSCRIPTION_PATH, "t", "own");
+    time_pass(SECONDS(10));
+    CHECK(is_owed(WEST) && backlog_has_moved(WEST, "t", "own"));
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", "copies");
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!backlog_has_moved(WEST, "t", "own"));
+}
+
+static void evict_by_size(void) {
+    eviction_check("destination_storage");
+}
+
+static void evict_by_age(void) {
+    eviction_check("message_age");
+}
+
+Test(sim_system, moves_are_not_evicted_before_the_refill_has_ended) {
+    move = (struct move){.source = "t"};
+    loss = (struct loss){.region = WEST};
+    script_check(evict_by_size, WITHOUT_JOBS, 0);
+    script_check(evict_by_age, WITHOUT_JOBS, 0);
+}
+
 // DEAD LETTERS THAT AN OPERATOR SENDS BACK. Their subscription has no consumer.
 
 static bool has_letter(unsigned region) {
