@@ -157,6 +157,20 @@ static void configs_compare(struct replication_remote_topic *self) {
     ask(self, TOPIC_CONFIGURING);
 }
 
+// Both clusters give the same advice, since the active one may have the only copy of messages.
+static void standby_mismatch_end(struct replication_remote_topic *self, uint32_t count) {
+    enum { NAME_ROOM = 128 };  // a name that is cut off could be that of another topic
+    const struct broker_name *name = &self->topic->name;
+    struct rt_bytes shown = name->full;
+    if (self->partitions) shown.size -= name->local.size - broker_partitions_local(name).size;
+    if (shown.size > NAME_ROOM) shown = RT_BYTES_LITERAL("it");
+    snprintf(self->why, sizeof(self->why),
+             "the topic has %u partitions there and %u here; delete %.*s in the standby with "
+             "--force, and it is filled again",
+             count, self->partitions, (int)shown.size, (const char *)shown.data);
+    end(self, self->why);
+}
+
 // With more partitions there, each of those here still has its counterpart.
 static void partitions_compare(struct replication_remote_topic *self) {
     uint32_t count = broker_partitions_read(rt_buf_bytes(&self->request.answer)).count;
@@ -169,6 +183,7 @@ static void partitions_compare(struct replication_remote_topic *self) {
                    "update-partitioned-topic'");
     if (are_alike && count >= self->partitions) return configs_check(self);
     if (are_alike && self->creates) return ask(self, TOPIC_GROWING);
+    if (!are_alike && self->topic->settings.standby) return standby_mismatch_end(self, count);
     snprintf(self->why, sizeof(self->why), "the topic has %u partitions there and %u here; %s",
              count, self->partitions,
              are_alike ? "make them equal with 'topics update-partitioned-topic' there"

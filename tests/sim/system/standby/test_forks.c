@@ -445,3 +445,38 @@ Test(sim_system, forks_standby_that_has_lost_only_markers_gets_its_positions_aga
         "   6. east: switch the namespace (orders-eu, number 167)\n";
     cr_expect(text_judge(text).standby_reached[STANDBY_POSITION]);
 }
+
+// A TOPIC THAT HAS CHANGED since the standby's snapshot
+
+static void localize(unsigned region) {
+    rest_insist(region, "POST", region == EAST ? "[\"east\"]" : "[\"west\"]",
+                TOPIC_PATH "/replication", "t");
+    time_pass(SECONDS(3));
+}
+
+static void partition_after_snapshot(void) {
+    static const char advice[] = "delete persistent://" SPACE "/t in the standby";
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH, "t");
+    rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "t", "s");
+    time_pass(SECONDS(5));
+    snapshot_take(WEST);
+    localize(EAST);
+    localize(WEST);
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "?force=true", "t");
+    rest_insist(WEST, "DELETE", NULL, TOPIC_PATH "?force=true", "t");
+    rest_insist(EAST, "PUT", "2", TOPIC_PATH "/partitions", "t");
+    rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "t", "s");
+    snapshot_start(WEST);
+    rest_insist(WEST, "GET", NULL, TOPIC_PATH "/stats", "t");
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(shows(WEST, STATUS_PATH, advice));
+    CHECK(shows(EAST, STATUS_PATH, advice));
+    rest_insist(WEST, "DELETE", NULL, TOPIC_PATH "?force=true", "t");
+    time_pass(SECONDS(RECOVERY_S));
+    switch_to(WEST);
+    CHECK(rest(WEST, "GET", NULL, TOPIC_PATH "/stats", "t-partition-1") == 200);
+}
+
+Test(sim_system, forks_of_partitions_are_to_be_deleted_in_the_standby) {
+    script_check(partition_after_snapshot, WITHOUT_DEVICES, 0);
+}
