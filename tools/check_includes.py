@@ -67,7 +67,8 @@ APART = {
                      "clock.h", "offsets/end_marker.h", "replication/shadow_access.h",
                      "replication/refill.h", "dedup/losses.h", "standby/standby.h",
                      "replication/positions/lacks.h", "replication/positions/group_state.h", "delayed/delaying.h",
-                     "replication/positions/moves.h", "replication/positions/feeds.h"),
+                     "replication/positions/moves.h", "replication/positions/feeds.h",
+                     "replication/positions/terminated.h", "replication/migration.h"),
     "broker/coordinators": (),
     "broker/listeners": (),
 }

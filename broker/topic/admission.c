@@ -259,7 +259,9 @@ static struct broker_refusal refusal_of(const struct broker_topic *topic,
                                         const struct broker_producer *producer) {
     if (topic->state != BROKER_TOPIC_READY)
         return (struct broker_refusal){BROKER_REASON_NOT_READY, "The topic is being closed"};
-    if (topic->log && managed_ledger_is_terminated(topic->log)) return terminated;
+    // The clusters of a standby namespace compare their messages when a replicator connects.
+    const bool compares = producer->is_replicator && topic->settings.standby;
+    if (topic->log && managed_ledger_is_terminated(topic->log) && !compares) return terminated;
     // Each entry of a replicator is checked, since some may be encrypted.
     if (topic->settings.requires_encryption && !producer->is_encrypted && !producer->is_replicator)
         return (struct broker_refusal){BROKER_REASON_NOT_ENCRYPTED,

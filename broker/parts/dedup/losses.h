@@ -4,11 +4,8 @@
 #ifndef GEMINGA_BROKER_PARTS_DEDUP_LOSSES_H
 #define GEMINGA_BROKER_PARTS_DEDUP_LOSSES_H
 
+#include "broker/topic/marker_entry.h"
 #include "broker/topic/topic.h"
-
-// The type of a replicator's marker that counts as the message whose position it names
-// (../replication/stand_in.h). It has no payload.
-enum { BROKER_STAND_IN_MARKER = 32 };
 
 // Whether another cluster still has messages that this topic had confirmed and does not have.
 bool broker_dedup_has_lost(const struct broker_topic *topic);

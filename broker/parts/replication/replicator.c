@@ -8,6 +8,7 @@
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/parts/replication/positions/terminated.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/parts/replication/stand_in.h"
@@ -175,9 +176,9 @@ void broker_replicator_rewind(struct broker_replicator *self) {
 
 void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns) {
     // The copies of a queue learn from their connections whether they can reach each other. So
-    // does the active cluster that its standby has lost the topic.
-    bool is_busy =
-        self->in_flight || self->has_entries || self->is_reading || self->queue_id || self->leads;
+    // does the active cluster that its standby has lost the topic, or has terminated it.
+    bool is_busy = self->in_flight || self->has_entries || self->is_reading || self->queue_id ||
+                   self->leads || self->says_terminated;
     if (self->state != REPLICATOR_STARTED || is_busy || replicator_has_backlog(self) ||
         rt_loop_now(self->loop) - self->busy_ns < idle_ns)
         return;
@@ -334,7 +335,11 @@ void broker_replicator_follow_topic(struct broker_replicator *self) {
     bool claims =
         self->leads && !has_led &&
         (self->topic->subscriptions || replication_has_claim(self->cursor, self->confirmed));
-    if (self->queue_id == queue_id && !claims && !is_deposed) return roll_call_consider(self);
+    const bool was_terminated = self->says_terminated;
+    self->says_terminated = replication_is_terminated_here(self->topic);
+    if (self->queue_id == queue_id && !claims && !is_deposed &&
+        was_terminated == self->says_terminated)
+        return roll_call_consider(self);
     if (self->queue_id != queue_id) self->queue = REPLICATED_QUEUE_UNREFUSED;
     self->queue_id = queue_id;
     broker_replicator_renew(self);
@@ -397,7 +402,9 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
                           broker_subscription_acks(self->cursor)->done <=
                               broker_ledger_list_first(managed_ledger_spans(self->topic->log));
     const bool refills = self->refill.state != REFILL_OVER && refill_is_taken(self);
-    if ((self->leads || refills) && broker_replicator_has_additions(self))
+    // The receipt of a dropped marker would end the standstill of a refused message.
+    if ((self->leads || refills) && broker_replicator_has_additions(self) &&
+        !replication_is_terminated_there(self->topic))
         result = replicator_subscriptions_send(self);
     if (result) return replicator_fail(self, client_result_text(result));
     roll_call_consider(self);
@@ -450,6 +457,10 @@ static size_t stored_add(const struct broker_replicator *self, const char *key,
     return pair->value.size != 0;
 }
 
+static struct proto_pulsar_property flag_of(const char *key) {
+    return (struct proto_pulsar_property){rt_bytes_of(key), RT_BYTES_LITERAL("true")};
+}
+
 // `expects_topic`: a topic that is missing there has been deleted since it was compared. The next
 // attempt creates it as a copy, which the deletion of this topic would remove, too.
 static void producer_open(struct broker_replicator *self, bool expects_topic) {
@@ -463,15 +474,14 @@ static void producer_open(struct broker_replicator *self, bool expects_topic) {
                                  self->confirmed_ms, &log);
     if (broker_replicator_claims(self))
         self->claimed = replication_claim_print(self->cursor, self->confirmed, &claim);
-    struct proto_pulsar_property properties[8];
+    struct proto_pulsar_property properties[9];
     size_t count = 0;
     char run[24];
     snprintf(run, sizeof(run), "%" PRId64 " ", self->run);
     properties[count++] = (struct proto_pulsar_property){RT_BYTES_LITERAL(REPLICATION_RUN_PROPERTY),
                                                          rt_bytes_of(run)};
-    if (expects_topic)
-        properties[count++] = (struct proto_pulsar_property){
-            RT_BYTES_LITERAL(REPLICATION_EXPECTS_TOPIC), RT_BYTES_LITERAL("true")};
+    if (expects_topic) properties[count++] = flag_of(REPLICATION_EXPECTS_TOPIC);
+    if (self->says_terminated) properties[count++] = flag_of(REPLICATION_TERMINATED_PROPERTY);
     if (claim.size)
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(REPLICATION_CLAIM_PROPERTY), rt_buf_bytes(&claim)};
@@ -598,6 +608,7 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
     if (cursor->cursor) replicator_unanswered_recover(self);
     if (cursor->cursor) replication_compacted_open(&self->compacted, cursor, false);
     self->leads = replication_leads(cursor);
+    self->says_terminated = replication_is_terminated_here(self->topic);
     self->unchecked_epoch = replication_unchecked_epoch(cursor);
     self->doubted = (struct proto_ml_position){-1, -1};
     self->refill = replication_refill_load(cursor);

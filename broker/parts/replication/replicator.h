@@ -95,6 +95,7 @@ struct broker_replicator {
     struct proto_ml_position doubted;    // the kept message for which it has claimed again
     int64_t run, partner_run;            // of this broker, and of the last producer from there
     bool suspects_loss;                  // in the active cluster, until that has accepted a claim
+    bool says_terminated;                // its producer has REPLICATION_TERMINATED_PROPERTY
     struct replication_claimed claimed;  // by its producer
     struct replication_refill refill;
     struct {  // the offsets of the last entry without a stamp that a standby was to get

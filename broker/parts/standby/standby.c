@@ -9,10 +9,12 @@
 #include "broker/parts/dedup/losses.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/mover.h"
+#include "broker/parts/replication/migration.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/feeds.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/moves.h"
+#include "broker/parts/replication/positions/terminated.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/settling.h"
@@ -133,6 +135,12 @@ static bool standby_refuses(const struct broker_topic *topic,
                             const struct broker_producer *producer,
                             struct broker_refusal *refusal) {
     const struct standby *self = topic->settings.standby ? standby_of(topic) : NULL;
+    struct broker_migration target;
+    if (self && broker_migration_of(topic, &target)) {
+        *refusal =
+            (struct broker_refusal){BROKER_REASON_TERMINATED, "Topic was already terminated"};
+        return true;
+    }
     if (self && unsent_keeper_is_ahead(producer)) {
         *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, REPLICATION_FORGOT_TAILS};
         return true;
@@ -435,6 +443,11 @@ static const char *backlog_objection(const struct broker_topic *topic, uint64_t 
     return NULL;
 }
 
+static const char *near_objection(const struct broker_topic *topic) {
+    const char *why = backlog_objection(topic, NEAR_ENTRIES, "its replication backlog is large");
+    return why ? why : replication_terminated_objection(topic);
+}
+
 static const char *connection_objection(const struct broker_topic *topic) {
     struct broker_replication_view view;
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
@@ -475,8 +488,7 @@ const char *broker_standby_objection(struct broker_topic *topic, enum broker_sta
     if (topic->state != BROKER_TOPIC_READY) return "it is being closed";
     if (check == BROKER_STANDBY_OPEN)
         return topic->settings.standby == BROKER_STANDBY_FOLLOWS ? "it is still on standby" : NULL;
-    if (check == BROKER_STANDBY_NEAR)
-        return backlog_objection(topic, NEAR_ENTRIES, "its replication backlog is large");
+    if (check == BROKER_STANDBY_NEAR) return near_objection(topic);
     if (check == BROKER_STANDBY_CONNECTED) return connection_objection(topic);
     if (check == BROKER_STANDBY_FED) return replication_feeds_pass_copies(topic);
     if (!record) return "its broker has not yet read the standby record";
