@@ -445,7 +445,7 @@ static const char *backlog_objection(const struct broker_topic *topic, uint64_t 
 
 static const char *near_objection(const struct broker_topic *topic) {
     const char *why = backlog_objection(topic, NEAR_ENTRIES, "its replication backlog is large");
-    return why ? why : replication_terminated_objection(topic);
+    return why ? why : replication_terminated_objection(topic, true);
 }
 
 static const char *connection_objection(const struct broker_topic *topic) {

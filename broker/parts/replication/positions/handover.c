@@ -109,7 +109,8 @@ const char *handover_poll(struct positions *self, bool is_of_switch) {
         return self->has_only_old_partners ? NULL : "positions wait for the other cluster";
     if (self->handover == HANDOVER_CHECKS && !is_checked(self, chases))
         return "the offsets of consumer groups are being fetched";
-    if (replication_is_terminated(topic)) return replication_terminated_objection(topic);
+    if (replication_is_terminated(topic))
+        return replication_terminated_objection(topic, is_of_switch);
     if (self->handover == HANDOVER_CHECKS) self->handover = HANDOVER_SENDS;
     if (self->handover == HANDOVER_SENDS) handover_send(self);
     handover_request_if_told(self);

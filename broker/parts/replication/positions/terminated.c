@@ -25,15 +25,22 @@ bool replication_is_terminated(const struct broker_topic *topic) {
 }
 
 // The standby may have missed the creation or a reset of the subscription, or trimmed its backlog.
-const char *replication_terminated_objection(const struct broker_topic *topic) {
+// So it must not accept producers after a switch either.
+const char *replication_terminated_objection(const struct broker_topic *topic, bool is_of_switch) {
     if (topic->settings.standby == BROKER_STANDBY_FOLLOWS || !replication_is_terminated(topic) ||
         !replication_has_partners(topic))
         return NULL;
+    bool has_any = false;
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (replication_position_travels(at) && broker_subscription_backlog(at) &&
-            !(at->is_mirror && broker_mirror_is_of_log_start(at)))
+        if (!replication_position_travels(at) ||
+            (at->is_mirror && broker_mirror_is_of_log_start(at)))
+            continue;
+        has_any = true;
+        if (broker_subscription_backlog(at))
             return "a cluster has terminated it, so no positions travel; consume or skip its "
                    "backlogs in the active cluster";
     }
-    return NULL;
+    if (!is_of_switch || !has_any || replication_is_terminated_there(topic)) return NULL;
+    return "it is terminated, but the standby has not said so of its copy; terminate it in both "
+           "clusters once its messages have arrived";
 }

@@ -14,7 +14,7 @@ bool replication_is_terminated_here(const struct broker_topic *topic);
 // False while the other cluster's replicator is not connected.
 bool replication_is_terminated_there(const struct broker_topic *topic);
 bool replication_is_terminated(const struct broker_topic *topic);  // in either cluster
-// Returns why a switch has to wait for such a topic, or NULL.
-const char *replication_terminated_objection(const struct broker_topic *topic);
+// Returns why a handover has to wait for such a topic, or NULL.
+const char *replication_terminated_objection(const struct broker_topic *topic, bool is_of_switch);
 
 #endif

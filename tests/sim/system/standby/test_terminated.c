@@ -25,6 +25,19 @@ static void refusal_check(const char *remedy) {
     CHECK(strstr(rest_text(), "/orders: ") && strstr(rest_text(), remedy));
 }
 
+// The other region would accept messages for subscriptions that it may lack.
+static void switch_from(unsigned region) {
+    const unsigned other = region == EAST ? WEST : EAST;
+    backlogs_skip(region);
+    if (!(terminating >> other & 1)) {
+        CHECK(rest(region, "POST", NULL, STANDBY_PATH "/switch?to=%s&timeout=8",
+                   region_names[other]) == 503);
+        CHECK(strstr(rest_text(), "/orders: ") && strstr(rest_text(), "terminate it in both"));
+        rest_insist(other, "POST", NULL, TOPIC_PATH "/terminate", "orders");
+    }
+    switch_to(other);
+}
+
 static bool awaits_refill(void) {
     return shows(WEST, STATUS_PATH, "\"kind\":\"positions\"");
 }
@@ -37,8 +50,7 @@ static void restore_script(void) {
     adopt(WEST);
     time_pass(SECONDS(RECOVERY_S));
     CHECK(!awaits_refill());
-    backlogs_skip(EAST);
-    switch_to(WEST);
+    switch_from(EAST);
 }
 
 static void switch_script(void) {
@@ -47,11 +59,9 @@ static void switch_script(void) {
     backlogs_skip(EAST);
     subscribe(EAST, "late", "");
     refusal_check("consume or skip");
-    backlogs_skip(EAST);
-    switch_to(WEST);
+    switch_from(EAST);
     time_pass(SECONDS(10));
-    backlogs_skip(WEST);
-    switch_to(EAST);
+    switch_from(WEST);
 }
 
 static void lack_mend(void) {
@@ -88,7 +98,7 @@ Test(sim_system, terminated_topics_let_the_wait_for_a_refill_end) {
         script_check(restore_script, WITHOUT_JOBS, 0);
 }
 
-Test(sim_system, terminated_topics_hold_a_switch_up_only_with_a_backlog) {
+Test(sim_system, terminated_topics_are_switched_without_a_backlog_or_producers) {
     for (terminating = 1; terminating <= 3; terminating++)
         script_check(switch_script, WITHOUT_JOBS, 0);
 }
