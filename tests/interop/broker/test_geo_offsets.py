@@ -128,6 +128,8 @@ class EqualOffsets(ValueRegions):
         self.heal()
         self.assertEqual(self.expect_equal("abc"), [0, first, first + 1])
         self.assertEqual(east.offset_at(topic, east.batches(topic)[1][0].max_timestamp + 1), first)
+        # East has missed the beat of the second promotion. The mode cannot end before west has checked its topics.
+        wait_until("east takes positions again", lambda: east.ask("GET", f"{SPACE}/standby")["refilledBeat"])
 
 
 class OldTimestamps(ValueRegions):
