@@ -26,7 +26,7 @@ bool replication_moves_have_arrived(struct broker_subscription *source, bool ask
 // replicator with this cursor may send such an entry. If not, it is woken when it may.
 bool replication_move_may_be_told(const struct broker_subscription *cursor, uint64_t ordinal);
 
-// A RESTORED STANDBY has lost copies whose targets nobody remembers (refill_wait.c).
+// A RESTORED STANDBY has lost copies whose targets no broker remembers (refill_wait.c).
 
 // Whether the topic is of a standby that takes no positions until its namespace is refilled.
 bool replication_awaits_refill(const struct broker_topic *topic);
