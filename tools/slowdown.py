@@ -8,7 +8,7 @@ noise rarely changes it.
 import sys
 from pathlib import Path
 
-OBJECT_MS = 122  # about the mean, with gcc 12 on two cores of an AMD EPYC
+OBJECT_MS = 115  # about the mean, with gcc 12 on two cores of an AMD EPYC
 SLOWDOWN_MAX = 3
 
 

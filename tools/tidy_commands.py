@@ -2,7 +2,7 @@
 """Writes BUILD/tidy/compile_commands.json for clang-tidy: tidy_commands.py BUILD
 
 A file that many programs compile, such as tests/unit/runner.c, is named once. Flags that only gcc knows are left out,
-and so is its precompiled header.
+and so are its precompiled headers.
 """
 
 import json
@@ -22,7 +22,7 @@ def write_commands(build: Path) -> set[str]:
     """Returns the files that the build compiles."""
     commands = {entry["file"]: entry | {"command": for_clang(entry["command"])}
                 for entry in json.loads((build / "compile_commands.json").read_text())
-                if "/gem_precompiled.dir/cmake_pch" not in entry["file"]}
+                if ".dir/cmake_pch" not in entry["file"]}
     (build / "tidy").mkdir(exist_ok=True)
     (build / "tidy/compile_commands.json").write_text(json.dumps(list(commands.values())))
     return set(commands)

@@ -41,3 +41,4 @@ gem_library(gem_broker_admin
         gem_autorecovery gem_broker_transactions gem_broker_console gem_broker_websocket gem_broker_compaction gem_broker_avro gem_broker_auth gem_broker_schemas gem_broker_load_manager gem_broker_owners gem_broker_config gem_broker_parts gem_broker_topic gem_meta_client gem_runtime gem::jansson)
 
 gem_folders(console)
+gem_administrative(gem_broker_admin EXCEPT "^(call|metrics|search|stats|topics)/")
