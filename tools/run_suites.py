@@ -274,7 +274,7 @@ def main() -> int:
         record(options.build, runner.measured)
     if options.quick:
         print(f"./test --wide runs {len(all_suites(options.build)) - len(suites)} more suites, "
-              f"{sum(len(suite.row.slow_tests) for suite in suites)} slow tests, and all seeds and fuzz runs.")
+              "the slow tests, and all seeds and fuzz runs.")
     print(f"{runner.total.passed} passed, {runner.total.failed} failed")
     return 0 if runner.total.passed and not runner.total.failed else 1
 
