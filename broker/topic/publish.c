@@ -5,6 +5,7 @@
 #include "broker/topic/events.h"
 #include "broker/topic/marker_entry.h"
 #include "broker/topic/pieces.h"
+#include "broker/topic/termination.h"
 #include "broker/topic/topic.h"
 #include "runtime/digest/crc32c.h"
 
@@ -119,8 +120,8 @@ static enum broker_turn terminated_decide(struct broker_publish *publish, struct
     parts_undo(publish, NULL);
     publish->refusal = (struct broker_refusal){
         BROKER_REASON_NOT_ALLOWED,
-        "The standby has terminated the topic and lacks messages; delete the topic (all "
-        "partitions) there with --force, and it is filled again"};
+        "The standby's copy is terminated and lacks messages; save what only it has, then delete "
+        "the topic (all partitions) there with --force"};
     return BROKER_TURN_REFUSED;
 }
 
@@ -255,7 +256,7 @@ static void submit(struct broker_publish *publish, const struct broker_entry_fac
                    struct rt_slice entry) {
     publish->facts = facts;
     const struct broker_topic *topic = publish->topic;
-    const bool is_terminated = publish->producer->is_replicator && topic->settings.standby &&
+    const bool is_terminated = broker_termination_exempts(topic, publish->producer) &&
                                managed_ledger_is_terminated(topic->log);
     enum broker_turn turn = is_terminated ? terminated_decide(publish, rt_slice_bytes(entry))
                                           : parts_decide(publish, rt_slice_bytes(entry));

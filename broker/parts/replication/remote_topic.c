@@ -159,14 +159,14 @@ static void configs_compare(struct replication_remote_topic *self) {
 
 // Both clusters give the same advice, since the active one may have the only copy of messages.
 static void standby_mismatch_end(struct replication_remote_topic *self, uint32_t count) {
-    enum { NAME_ROOM = 128 };  // a name that is cut off could be that of another topic
+    enum { NAME_ROOM = 112 };  // a name that is cut off could be that of another topic
     const struct broker_name *name = &self->topic->name;
     struct rt_bytes shown = name->full;
     if (self->partitions) shown.size -= name->local.size - broker_partitions_local(name).size;
     if (shown.size > NAME_ROOM) shown = RT_BYTES_LITERAL("it");
     snprintf(self->why, sizeof(self->why),
-             "the topic has %u partitions there and %u here; delete %.*s in the standby with "
-             "--force, and it is filled again",
+             "the topic has %u partitions there and %u here; save what only the standby has, then "
+             "delete %.*s in the standby with --force",
              count, self->partitions, (int)shown.size, (const char *)shown.data);
     end(self, self->why);
 }
@@ -187,7 +187,8 @@ static void partitions_compare(struct replication_remote_topic *self) {
     snprintf(self->why, sizeof(self->why), "the topic has %u partitions there and %u here; %s",
              count, self->partitions,
              are_alike ? "make them equal with 'topics update-partitioned-topic' there"
-                       : "delete it there with --force, and it is created as it is here");
+                       : "stop its producers there and save its messages, then delete it there "
+                         "with --force, and it is created as it is here");
     end(self, self->why);
 }
 

@@ -50,6 +50,8 @@ void replicator_date_raise(struct broker_replicator *self, uint64_t date_ms);  /
 void replicator_taken_cut(struct broker_replicator *self, uint64_t ordinal);   // broker_taken_cut
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal);
 bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry);
+// Sends the marker of a report that is in no log here, and frees its bytes.
+client_result replicator_report_send(struct broker_replicator *self, struct rt_buf *entry);
 client_result replicator_subscriptions_send(struct broker_replicator *self);
 void replicator_passed_copy_store(struct broker_replicator *self);
 // The stand-in (stand_in.h) of a refill that begins counts as offered. It is stored with the

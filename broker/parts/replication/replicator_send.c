@@ -321,13 +321,17 @@ static client_result marker_send(struct broker_replicator *self, struct rt_buf *
     return result;
 }
 
+// The position of this marker only names its receipt, so 0:0 will do.
+client_result replicator_report_send(struct broker_replicator *self, struct rt_buf *entry) {
+    return marker_send(self, entry, (struct proto_ml_position){0, 0}, 0);
+}
+
 // A standby may have lost subscriptions, and the next report of positions lies behind the backlog.
 // Until that arrives, nothing there would keep their messages from being trimmed.
 client_result replicator_subscriptions_send(struct broker_replicator *self) {
     struct rt_buf bytes = {0};
     replication_positions_introduce(self->topic, &bytes);
-    // The position of this marker only names its receipt, so 0:0 will do.
-    return bytes.size ? marker_send(self, &bytes, (struct proto_ml_position){0, 0}, 0) : CLIENT_OK;
+    return bytes.size ? replicator_report_send(self, &bytes) : CLIENT_OK;
 }
 
 // STAND-INS

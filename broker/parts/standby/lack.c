@@ -10,7 +10,7 @@
 #include "broker/topic/log_rules.h"
 
 #define REMEDY \
-    "delete the topic (all partitions) in the standby with --force, and it is filled again"
+    "save what only the standby has, then delete the topic (all partitions) there with --force"
 
 static const char *cursor_lack(const struct broker_subscription *cursor) {
     const struct broker_topic *topic = cursor->topic;

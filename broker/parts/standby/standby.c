@@ -28,6 +28,7 @@
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/standby_record.h"
+#include "broker/topic/termination.h"
 
 enum {
     CLOSE_AGAIN_MS = 5,
@@ -136,9 +137,9 @@ static bool standby_refuses(const struct broker_topic *topic,
                             struct broker_refusal *refusal) {
     const struct standby *self = topic->settings.standby ? standby_of(topic) : NULL;
     struct broker_migration target;
+    // This refusal sends the replicator on to the cluster that the topic migrates to.
     if (self && broker_migration_of(topic, &target)) {
-        *refusal =
-            (struct broker_refusal){BROKER_REASON_TERMINATED, "Topic was already terminated"};
+        *refusal = broker_refusal_terminated;
         return true;
     }
     if (self && unsent_keeper_is_ahead(producer)) {

@@ -553,6 +553,20 @@ class StandbyTest(unittest.TestCase):
         self.turn_on()
         wait_until("it has arrived", lambda: [value for _, value in self.records(self.west)] == [b"0", b"1", b"2"])
 
+    def test_terminated_topic_tells_the_standby_of_a_new_group(self):
+        self.space, self.topic = "public/default", "public/default/ended"
+        self.turn_on()
+        self.keep_for_kafka()
+        self.publish(self.east, b"last")
+        self.east.ask("POST", f"persistent/{self.topic}/terminate")
+        east, west = (confluent_kafka.Consumer({"bootstrap.servers": f"127.0.0.1:{region.kafka_port}",
+                                                "group.id": "late"}) for region in self.regions)
+        self.addCleanup(east.close)
+        self.addCleanup(west.close)
+        offsets = [confluent_kafka.TopicPartition("ended", 0, 1)]
+        east.commit(offsets=offsets, asynchronous=False)
+        wait_until("west has the offset", lambda: west.committed(offsets, PATIENCE_MS / 1000)[0].offset == 1)
+
     def test_promotion_names_a_torn_transaction_and_its_rest_is_unsent(self):
         self.turn_on()
         self.keep_for_kafka()

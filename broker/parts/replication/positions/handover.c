@@ -131,6 +131,7 @@ void replication_positions_interrupt(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
     if (!self) return;
     self->was_interrupted = true;
+    self->has_retold = false;
     moves_forget_commits(self);  // the standby may return without the copies
 }
 

@@ -150,15 +150,6 @@ struct broker_subscription *replication_cursor_in(const struct broker_topic *top
     return cursor;
 }
 
-struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key) {
-    struct rt_reader r = rt_reader_over(rt_buf_bytes(&producer->party.metadata));
-    struct proto_pulsar_property pair;
-    while (broker_party_next(&r, &pair)) {
-        if (rt_bytes_equal(pair.key, rt_bytes_of(key))) return pair.value;
-    }
-    return RT_BYTES(NULL, 0);
-}
-
 void replication_refill_describe(struct proto_ml_position end, struct rt_buf *text) {
     rt_buf_print(text, "%" PRId64 " %" PRId64 " ", end.ledger, end.entry);
 }
@@ -300,15 +291,6 @@ uint64_t replication_lacks_until(const struct broker_subscription *subscription,
     if (until <= ordinal_of(subscription, BIRTH)) until = 0;
     const uint64_t missed = ordinal_of(subscription, MISSED);
     return missed > until ? missed : until;
-}
-
-const struct broker_subscription *replication_partner_cursor(const struct broker_topic *topic) {
-    const struct broker_standby *record = broker_topic_standby(topic);
-    for (const struct broker_subscription *at = topic->cursors; record && at; at = at->hh.next) {
-        const char *cluster = at->cursor ? broker_replication_cluster(at) : NULL;
-        if (cluster && (strcmp(cluster, record->active) == 0 || replication_leads(at))) return at;
-    }
-    return NULL;
 }
 
 // Each cluster counts such messages by itself, unless a refill has sent them with their offsets.

@@ -279,9 +279,7 @@ bool held_is_needed(const struct traveller *self) {
 }
 
 void held_send(struct positions *self) {
-    if (!self->cleared.bytes.size) return;
-    replicated_subscriptions_report(self->snapshots, rt_buf_bytes(&self->cleared.bytes));
-    report_writer_fini(&self->cleared);
+    positions_report(self, &self->cleared);
 }
 
 // Every subscription has to pass each marker, so reports that wait together share one.

@@ -9,6 +9,7 @@
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
+#include "broker/parts/replication/positions/terminated.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/mirror.h"
@@ -178,7 +179,7 @@ void replication_note_conflict(struct broker_subscription *subscription) {
     if (!traveller || traveller->is_in_conflict) return;
     rt_log_warn("broker",
                 "another cluster has another subscription of this name, whose position is "
-                "ignored; delete one of them topic=%s subscription=%s",
+                "ignored; delete one of them once it has no backlog topic=%s subscription=%s",
                 subscription->topic->full, subscription->name);
     traveller->is_in_conflict = true;
 }
@@ -238,6 +239,23 @@ void replication_mirror_commit_later(struct broker_subscription *mirror) {
 
 // THE TICK
 
+// No log keeps the reports of a terminated topic, so it tells all again if one may be lost.
+static void terminated_retell(struct positions *self) {
+    const struct broker_topic *topic = self->part.topic;
+    if (!replication_is_terminated_here(topic)) return;
+    positions_tick_later(self);
+    if (self->has_retold || !terminated_can_send(self)) return;
+    self->has_retold = true;
+    if (!positions_lead(topic)) return roll_call_answer_unasked(self);
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!ready_of(at)) continue;
+        struct traveller *traveller = traveller_get(at);
+        traveller_look(traveller);
+        traveller_note_news(traveller);
+        traveller_repeat(traveller);
+    }
+}
+
 static void tick_fire(struct rt_timer *timer) {
     struct positions *self = rt_container_of(timer, struct positions, tick);
     struct broker_topic *topic = self->part.topic;
@@ -246,6 +264,7 @@ static void tick_fire(struct rt_timer *timer) {
     positions_replicate_all(topic);
     floors_note_copies(self);
     refill_wait_retell(self);
+    terminated_retell(self);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!ready_of(at)) continue;
         self->has_travellers = true;
@@ -510,11 +529,12 @@ static void deliveries_note(struct broker_subscription *subscription) {
 
 static void positions_configure(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
+    if (self && replication_is_terminated_here(topic)) positions_tick_later(self);
     if (!self || self->role == topic->settings.standby) return;
     const bool was_off = self->role == BROKER_STANDBY_OFF;
     self->role = topic->settings.standby;
     self->handover = HANDOVER_NONE;
-    self->has_noted_copies = false;
+    self->has_noted_copies = self->has_retold = false;
     if (!self->role || self->role == BROKER_STANDBY_FOLLOWS) self->purged = 0;
     // The other cluster may have been installed anew since its last report.
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {

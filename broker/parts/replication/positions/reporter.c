@@ -46,9 +46,7 @@ static uint64_t consumed_of(const struct broker_subscription *subscription) {
 
 void reporter_send(struct positions *self) {
     held_send(self);
-    if (!self->report.bytes.size) return;
-    replicated_subscriptions_report(self->snapshots, rt_buf_bytes(&self->report.bytes));
-    report_writer_fini(&self->report);
+    positions_report(self, &self->report);
 }
 
 struct report_item reporter_head(const struct broker_subscription *subscription) {

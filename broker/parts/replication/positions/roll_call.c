@@ -6,6 +6,7 @@
 
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/state.h"
+#include "broker/parts/replication/positions/terminated.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/standby_record.h"
 #include "runtime/backoff.h"
@@ -58,22 +59,40 @@ void roll_call_run(struct positions *self) {
                     self->part.topic->full);
     self->roll_call_ns =
         now_ns + rt_backoff_ns(pauses, self->roll_calls, rt_loop_random(self->part.topic->loop));
+    if (replication_is_terminated_here(self->part.topic)) return;  // it would drop the answer
     report_add(&self->report, &(struct report_item){REPORT_ROLL_CALL,
                                                     .id = (uint64_t)-called_of(partner_of(self))});
     reporter_send(self);
 }
 
 // The names and their end are in one report, so the other cluster gets all of them or none.
+static void roll_add(const struct positions *self, uint64_t epoch, struct report_writer *report) {
+    reporter_name_all(self->part.topic, report);
+    report_add(report, &(struct report_item){REPORT_ROLL, .id = epoch});
+}
+
 void roll_call_answer(struct positions *self, uint64_t epoch) {
     reporter_send(self);
-    reporter_name_all(self->part.topic, &self->report);
-    report_add(&self->report, &(struct report_item){REPORT_ROLL, .id = epoch});
+    roll_add(self, epoch, &self->report);
     reporter_send(self);
 }
 
+// A terminated topic drops the question.
+void roll_call_answer_unasked(struct positions *self) {
+    const struct broker_standby *record = broker_topic_standby(self->part.topic);
+    struct report_writer report = {0};
+    if (!record || record->forced_epoch != record->epoch) return;
+    roll_add(self, record->epoch, &report);
+    terminated_send(self, &report);
+    report_writer_fini(&report);
+}
+
+// The answer of a terminated topic can come before the question.
 void roll_call_end(struct positions *self, uint64_t epoch) {
     const struct broker_subscription *partner = partner_of(self);
-    const int64_t done = -called_of(partner);
-    if (done > 0 && (uint64_t)done == epoch)
+    const struct broker_standby *record = broker_topic_standby(self->part.topic);
+    const int64_t done = (int64_t)epoch;
+    if (!partner || done <= 0) return;
+    if (called_of(partner) == -done || (record && record->forced_epoch == epoch))
         managed_cursor_set_number(partner->cursor, CALLED, &done);
 }

@@ -104,6 +104,7 @@ struct positions {
     bool has_noted_copies;  // in the present role
     bool is_resetting;      // a subscription, for another cluster
     bool reports_first;     // after the last read
+    bool has_retold;        // a terminated topic: all, since a report was last lost
     bool seeks_lack;        // replication_lacks_backlog waits for a read
 
     struct report_writer report;
@@ -230,7 +231,14 @@ void roll_call_begin(struct positions *self);  // if one is due; no message has 
 bool roll_call_is_open(const struct positions *self);
 void roll_call_run(struct positions *self);  // asks, if it is time
 void roll_call_answer(struct positions *self, uint64_t epoch);
+void roll_call_answer_unasked(struct positions *self);  // of a terminated topic, if it is deposed
 void roll_call_end(struct positions *self, uint64_t epoch);  // the named subscriptions exist
+
+// terminated.c
+// Appends the report to the log, or sends it if the topic is terminated. Empties the writer.
+void positions_report(struct positions *self, struct report_writer *report);
+bool terminated_can_send(const struct positions *self);
+void terminated_send(struct positions *self, const struct report_writer *report);
 
 // log_start.c
 // A copy was just created or reset. DeleteRecords may have raised the log start in this cluster

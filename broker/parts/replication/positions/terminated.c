@@ -1,9 +1,14 @@
 #include "broker/parts/replication/positions/terminated.h"
 
 #include "broker/catalog/policies/standby.h"
+#include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/state.h"
+#include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/parts/replication/replicator_private.h"
 #include "broker/parts/replication/settling.h"
+#include "broker/topic/marker_entry.h"
 #include "broker/topic/mirror.h"
 
 bool replication_is_terminated_here(const struct broker_topic *topic) {
@@ -24,6 +29,48 @@ bool replication_is_terminated(const struct broker_topic *topic) {
     return replication_is_terminated_here(topic) || replication_is_terminated_there(topic);
 }
 
+// REPORTS
+
+static struct broker_replicator *replicator_of(const struct broker_topic *topic) {
+    const struct broker_subscription *partner = replication_partner_cursor(topic);
+    return partner ? broker_replicator_of(partner) : NULL;
+}
+
+// A report must not overtake an entry of the log.
+bool terminated_can_send(const struct positions *self) {
+    const struct broker_topic *topic = self->part.topic;
+    const struct broker_replicator *replicator = replicator_of(topic);
+    return topic->state == BROKER_TOPIC_READY &&
+           managed_ledger_stored(topic->log)->has_terminated && replicator &&
+           replicator->state == REPLICATOR_STARTED && broker_replicator_has_additions(replicator) &&
+           !replicator_has_backlog(replicator) && replicator_has_room(replicator) &&
+           !replication_is_terminated_there(topic);
+}
+
+void terminated_send(struct positions *self, const struct report_writer *report) {
+    struct broker_topic *topic = self->part.topic;
+    struct rt_buf entry = {0};
+    if (!terminated_can_send(self)) {
+        self->has_retold = false;
+        return;
+    }
+    broker_marker_entry_encode(REPLICATION_REPORT, rt_buf_bytes(&report->bytes), RT_BYTES(NULL, 0),
+                               broker_stats_now_ms(topic->topics), &entry);
+    if (replicator_report_send(replicator_of(topic), &entry)) self->has_retold = false;
+}
+
+// A terminated standby learns of no reset or deletion, so it keeps its positions to itself.
+void positions_report(struct positions *self, struct report_writer *report) {
+    if (!report->bytes.size) return;
+    if (!replication_is_terminated_here(self->part.topic))
+        replicated_subscriptions_report(self->snapshots, rt_buf_bytes(&report->bytes));
+    else if (self->part.topic->settings.standby != BROKER_STANDBY_FOLLOWS)
+        terminated_send(self, report);
+    report_writer_fini(report);
+}
+
+// SWITCHES
+
 // The standby may have missed the creation or a reset of the subscription, or trimmed its backlog.
 // So it must not accept producers after a switch either.
 const char *replication_terminated_objection(const struct broker_topic *topic, bool is_of_switch) {
@@ -37,7 +84,7 @@ const char *replication_terminated_objection(const struct broker_topic *topic, b
             continue;
         has_any = true;
         if (broker_subscription_backlog(at))
-            return "a cluster has terminated it, so no positions travel; consume or skip its "
+            return "a cluster has terminated it, so positions may not arrive; consume or skip its "
                    "backlogs in the active cluster";
     }
     if (!is_of_switch || !has_any || replication_is_terminated_there(topic)) return NULL;

@@ -455,7 +455,8 @@ static void localize(unsigned region) {
 }
 
 static void partition_after_snapshot(void) {
-    static const char advice[] = "delete persistent://" SPACE "/t in the standby";
+    static const char advice[] =
+        "save what only the standby has, then delete persistent://" SPACE "/t in the standby";
     rest_insist(EAST, "PUT", NULL, TOPIC_PATH, "t");
     rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "t", "s");
     time_pass(SECONDS(5));

@@ -1,5 +1,6 @@
 // Scripts with a topic that is terminated in one region, or in both.
 #include <criterion/criterion.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "tests/sim/system/standby/script.h"
@@ -66,7 +67,8 @@ static void switch_script(void) {
 
 static void lack_mend(void) {
     backlogs_skip(EAST);
-    refusal_check("delete the topic");
+    refusal_check(
+        "save what only it has, then delete the topic (all partitions) there with --force");
     rest_insist(WEST, "DELETE", NULL, TOPIC_PATH "?force=true", "orders");
     time_pass(SECONDS(RECOVERY_S));
     switch_to(WEST);
@@ -91,6 +93,94 @@ static void restored_lack_script(void) {
     time_pass(SECONDS(RECOVERY_S));
     CHECK(awaits_refill());
     lack_mend();
+}
+
+static bool west_has_late(void) {
+    rest_insist(WEST, "GET", NULL, TOPIC_PATH "/subscriptions", "orders");
+    return strstr(rest_text(), "\"late\"") != NULL;
+}
+
+static long number_behind(const char *key) {
+    const char *at = strstr(rest_text(), key);
+    CHECK(at);
+    return strtol(at + strlen(key), NULL, 10);
+}
+
+static bool west_owes_whole_log(void) {
+    CHECK(west_has_late());
+    rest_insist(WEST, "GET", NULL, TOPIC_PATH "/internalStats", "orders");
+    const long all = number_behind("\"numberOfEntries\":");
+    CHECK(rest(WEST, "POST", NULL, SUBSCRIPTION_PATH "/analyzeBacklog", "orders", "late") == 200);
+    return number_behind("\"entries\":") >= all;
+}
+
+static void late_script(void) {
+    CHECK(takes_message(EAST));
+    terminate();
+    subscribe(EAST, "late", "");
+    time_pass(SECONDS(5));
+    CHECK(west_owes_whole_log());
+    regions_separate(true);
+    backlogs_skip(EAST);
+    time_pass(SECONDS(3 * RECOVERY_S));
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!west_owes_whole_log());
+    rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/resetcursor/1", "orders", "late");
+    time_pass(SECONDS(5));
+    CHECK(west_owes_whole_log());
+    regions_separate(true);
+    CHECK(standby_promote(WEST) && takes_message(WEST) && west_owes_whole_log());
+}
+
+static bool answers_first;  // the former region reaches the promoted one before the reverse
+
+static void return_script(void) {
+    CHECK(takes_message(EAST));
+    terminate();
+    regions_separate(true);
+    subscribe(EAST, "late", "");
+    time_pass(SECONDS(5));
+    halt(EAST, DISKS_BACK_UP);
+    time_pass(SECONDS(3 * RECOVERY_S));
+    CHECK(standby_promote(WEST) && takes_message(WEST) && !west_has_late());
+    if (answers_first) way_block(WEST, true);
+    regions_separate(false);
+    start(EAST);
+    if (answers_first) way_block(WEST, false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(west_owes_whole_log());
+    rest_insist(WEST, "GET", NULL, TOPIC_PATH "/internalStats", "orders");
+    CHECK(number_behind("rollCall\":") > 0);
+    rest_insist(WEST, "DELETE", NULL, SUBSCRIPTION_PATH, "orders", "late");
+    snapshot_take(EAST);
+    CHECK(!west_has_late());
+}
+
+static void migration_script(void) {
+    CHECK(takes_message(EAST));
+    rest_insist(WEST, "POST", "{\"brokerServiceUrl\":\"pulsar://x1.west:1\"}",
+                "/admin/v2/clusters/west/migrate?migrated=true");
+    time_pass(SECONDS(10));
+    CHECK(takes_message(EAST));
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(shows(EAST, STATUS_PATH, "x1.west") && !strstr(rest_text(), "delete the topic"));
+}
+
+Test(sim_system, terminated_topics_tell_the_standby_of_subscriptions_and_positions) {
+    terminating = 1 << EAST;
+    script_check(late_script, WITHOUT_JOBS, 0);
+}
+
+Test(sim_system, terminated_topics_name_their_subscriptions_to_a_promoted_region) {
+    terminating = 1 << EAST;
+    script_check(return_script, WITHOUT_JOBS, 0);
+    answers_first = true;
+    script_check(return_script, WITHOUT_JOBS, 0);
+}
+
+Test(sim_system, terminated_topics_that_migrate_send_the_replicator_on) {
+    script_check(migration_script, WITHOUT_JOBS, 0);
 }
 
 Test(sim_system, terminated_topics_let_the_wait_for_a_refill_end) {
