@@ -52,6 +52,7 @@ static const struct check {
 struct check_call {
     struct topic_call topic;  // its `result` has the findings
     const struct check *check;
+    uint64_t barrier;
     struct admin_bundle_calls shares;
     uint32_t listed, visited;
     const char *space;  // of a call about all bundles, like the next two
@@ -126,7 +127,7 @@ static void each_check(struct topic_call *call) {
     if (self->check->wants_no_doubt && topic->settings.standby == BROKER_STANDBY_ASKS)
         objection_note(self, topic->full, "its broker still doubts its role");
     if (self->check->wants_refill)
-        objection_note(self, topic->full, replication_refill_poll(topic, barrier_of(&call->call)));
+        objection_note(self, topic->full, replication_refill_poll(topic, self->barrier));
     if (self->check->passes_floors)
         objection_note(self, topic->full, broker_offsets_pass_floor(topic));
     if (self->check->wants_no_lack) objection_note(self, topic->full, broker_standby_lack(topic));
@@ -265,7 +266,7 @@ static void definitions_check(struct check_call *self) {
     struct admin_call *call = &self->topic.call;
     const char *peer = admin_query(call, "peer");
     const char *space = self->space;
-    const uint64_t barrier = barrier_of(call);
+    const uint64_t barrier = self->barrier;
     if (!self->check->wants_definitions || !peer || !barrier) return;
     if (!broker_definitions_pass_barrier(call->site->service, space, barrier) ||
         !broker_definitions_are_drained(call->site->service, space, peer))
@@ -299,6 +300,7 @@ static void get_check(struct admin_call *call) {
     const struct check *check = check_find(call);
     if (!check) return;
     check_of(call)->check = check;
+    check_of(call)->barrier = barrier_of(call);
     if (!admin_name_is_valid(admin_param(call, "tenant")) ||
         !admin_name_is_valid(admin_param(call, "namespace")))
         return admin_refuse(call, 412, "A standby namespace is named TENANT/NAMESPACE");

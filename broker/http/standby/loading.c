@@ -5,6 +5,7 @@
 
 #include "broker/partitions.h"
 #include "broker/service/manage/management.h"
+#include "broker/tenant_name.h"
 #include "runtime/log.h"
 
 enum { RETRY_S = 60, LIST_PATIENCE_MS = 15000 };
@@ -16,11 +17,21 @@ struct standby_loading {
     // By namespace: the second of the loop in which a failed loading is repeated, or 0. A namespace
     // is absent until its topics are compared.
     json_t *retries;
-    json_t *waiting;           // by namespace: the standby's `resumedBeat`
-    json_int_t quiet_until_s;  // about refills that have not ended
+    json_t *waiting;   // by namespace: [epoch, the standby's `resumedBeat`]
+    json_t *reported;  // the namespaces about whose refills the log is quiet
+    json_int_t quiet_until_s;
+
+    struct {
+        json_t *unchecked;                       // its namespaces, as keys
+        json_t *refilled;                        // like `waiting`; they have passed the check
+        char peer[BROKER_STANDBY_NAME_MAX + 1];  // "": no tenant is being checked
+        bool is_held;                            // one of them may lack messages
+        char *unpromoted;  // one whose active cluster is the restored one; or NULL
+    } tenant;
 
     char *space;  // NULL: it is idle
     uint64_t epoch, resumed_beat;
+    standby_step *loaded;  // its first step
     bool has_checked;
     char failure[600];  // the first one; "": none
     // The current request, to the own admin API.
@@ -56,7 +67,11 @@ static void loading_free(struct standby_loading *self) {
     standby_job_fini(&self->job);
     json_decref(self->retries);
     json_decref(self->waiting);
+    json_decref(self->reported);
+    json_decref(self->tenant.unchecked);
+    json_decref(self->tenant.refilled);
     rt_arena_fini(&self->arena);
+    rt_free(self->tenant.unpromoted);
     rt_free(self->space);
     rt_free(self);
 }
@@ -64,8 +79,12 @@ static void loading_free(struct standby_loading *self) {
 static void space_begin(struct standby_loading *self);
 
 static void wait_report(struct standby_loading *self) {
-    if (now_s(self) < self->quiet_until_s) return;
-    self->quiet_until_s = now_s(self) + RETRY_S;
+    if (now_s(self) >= self->quiet_until_s) {
+        json_object_clear(self->reported);
+        self->quiet_until_s = now_s(self) + RETRY_S;
+    }
+    if (json_object_get(self->reported, self->space)) return;
+    json_object_set_new(self->reported, self->space, json_null());
     rt_log_warn("broker", "the standby takes no positions until it is refilled namespace=%s why=%s",
                 self->space, self->failure);
 }
@@ -73,7 +92,8 @@ static void wait_report(struct standby_loading *self) {
 static void space_end(struct standby_job *job) {
     struct standby_loading *self = loading_of(job);
     if (self->is_closing) return loading_free(self);
-    if (self->failure[0] && loads_all(self)) {
+    if (self->failure[0] && (self->tenant.peer[0] || loads_all(self))) {
+        self->tenant.is_held |= self->tenant.peer[0] != '\0';
         wait_report(self);
     } else if (self->failure[0]) {
         rt_log_warn("broker", "the standby may lack topics that no client uses namespace=%s why=%s",
@@ -115,6 +135,15 @@ static void beat_store(struct standby_job *job) {
     if (wanted.resumed_beat == self->resumed_beat) return standby_tell(job, answer_store);
     wanted.resumed_beat = self->resumed_beat;
     standby_store(job, &wanted, beat_store);
+}
+
+// An operator promotes the namespaces of a lost cluster one by one.
+static void on_refilled(struct standby_job *job) {
+    struct standby_loading *self = loading_of(job);
+    if (!self->tenant.unpromoted || job->record.forced_epoch != self->epoch || !is_due(self))
+        return beat_store(job);
+    failure_note(self, self->tenant.unpromoted, "it needs 'geminga region promote', too");
+    space_end(job);
 }
 
 // REQUESTS
@@ -164,7 +193,11 @@ static void on_checked(struct broker_peer_request *request) {
     json_decref(findings);
     self->has_checked = true;
     if (repeats) return standby_pause(&self->job, RECHECK_MS, request_next);
-    standby_pause(&self->job, 0, self->failure[0] ? space_end : beat_store);
+    if (!self->failure[0])
+        json_object_set_new(
+            self->tenant.refilled, self->space,
+            json_pack("[II]", (json_int_t)self->epoch, (json_int_t)self->resumed_beat));
+    standby_pause(&self->job, 0, space_end);
 }
 
 // Asks about the first of these topics, and removes it. Returns false if there is none.
@@ -253,27 +286,93 @@ static void on_listed(struct standby_job *job) {
     standby_ask(job, "GET", "/topics", "", LIST_PATIENCE_MS, on_theirs);
 }
 
-static void on_record(struct standby_job *job) {
-    loading_of(job)->epoch = job->record.epoch;
-    if (!standby_is_active_here(job) || !job->peer[0]) return space_end(job);
+// THE SIBLINGS of a namespace are the other standby namespaces of its tenant.
+
+// The other cluster may get such a namespace much later, or never.
+static bool is_unpaired(const struct standby_job *job) {
+    const char *peer = json_string_value(json_object_get(job->answer, "peer"));
+    return job->status == 404 || (peer && strcmp(peer, job->site->cluster) != 0);
+}
+
+static void on_sibling_exchanged(struct standby_job *job) {
+    struct standby_loading *self = loading_of(job);
+    if (is_unpaired(job)) return space_end(job);
+    if (job->trouble[0]) failure_note(self, "its record", job->trouble);
+    if (!self->tenant.unpromoted && strcmp(job->record.active, job->peer) == 0 &&
+        json_is_true(json_object_get(job->answer, "isRestored")))
+        self->tenant.unpromoted = rt_strdup(self->space);
+    self->epoch = job->record.epoch;
+    self->resumed_beat = (uint64_t)json_integer_value(json_object_get(job->answer, "resumedBeat"));
+    if (self->failure[0] || job->record.is_restored || !is_due(self)) return space_end(job);
+    json_object_del(self->waiting, self->space);
     standby_list(job, on_listed);
 }
 
-static void record_load(struct standby_job *job) {
-    standby_load(job, on_record);
+static void on_sibling(struct standby_job *job) {
+    if (!job->record.active[0] || strcmp(job->peer, loading_of(job)->tenant.peer) != 0)
+        return space_end(job);
+    standby_exchange(job, on_sibling_exchanged);
+}
+
+static const char *tenant_of(struct standby_job *job) {
+    return rt_arena_text(&job->arena, broker_tenant_of(rt_bytes_of(job->space)));
+}
+
+static void on_siblings(struct broker_steps *steps, rt_err err) {
+    struct standby_job *job = rt_container_of(steps, struct standby_job, steps);
+    json_t *unchecked = loading_of(job)->tenant.unchecked;
+    if (err) return broker_steps_refuse_err(steps, err, NULL);
+    const char *tenant = tenant_of(job);
+    for (size_t i = 0; i < steps->record.name_count; i++) {
+        const struct rt_bytes name = steps->record.names[i];
+        const char *space = rt_arena_print(steps->arena, "%s/%.*s", tenant, (int)name.size,
+                                           (const char *)name.data);
+        if (strcmp(space, job->space) != 0) json_object_set_new(unchecked, space, json_null());
+    }
+    standby_list(job, on_listed);
 }
 
 // THE NAMESPACES, one at a time
 
-static void space_begin(struct standby_loading *self) {
-    const char *space = json_object_iter_key(json_object_iter(self->waiting));
-    if (self->space || !space) return;
+static void on_record(struct standby_job *job) {
+    struct standby_loading *self = loading_of(job);
+    self->epoch = job->record.epoch;
+    if (!standby_is_active_here(job) || !job->peer[0]) return space_end(job);
+    if (!loads_all(self)) return standby_list(job, on_listed);
+    memcpy(self->tenant.peer, job->peer, sizeof(job->peer));
+    self->tenant.is_held = false;
+    rt_free(self->tenant.unpromoted);
+    self->tenant.unpromoted = NULL;
+    if (broker_steps_path(&job->steps, BROKER_STANDBY_PATH "/%s", tenant_of(job)))
+        broker_steps_list(&job->steps, on_siblings);
+}
+
+static void record_load(struct standby_job *job) {
+    standby_load(job, loading_of(job)->loaded);
+}
+
+// Begins with the first of these namespaces, and removes it. Returns false if there is none.
+static bool space_take(struct standby_loading *self, json_t *spaces, standby_step *loaded) {
+    const char *space = json_object_iter_key(json_object_iter(spaces));
+    if (!space) return false;
+    const json_t *noted = json_object_get(spaces, space);
     self->job.space = self->space = rt_strdup(space);
-    self->resumed_beat = (uint64_t)json_integer_value(json_object_get(self->waiting, space));
+    self->epoch = (uint64_t)json_integer_value(json_array_get(noted, 0));
+    self->resumed_beat = (uint64_t)json_integer_value(json_array_get(noted, 1));
+    self->loaded = loaded;
     self->failure[0] = '\0';
     self->has_checked = false;
-    json_object_del(self->waiting, self->space);
+    json_object_del(spaces, self->space);
     standby_pause(&self->job, 0, record_load);
+    return true;
+}
+
+static void space_begin(struct standby_loading *self) {
+    if (self->space || space_take(self, self->tenant.unchecked, on_sibling)) return;
+    self->tenant.peer[0] = '\0';
+    if (self->tenant.is_held) json_object_clear(self->tenant.refilled);
+    if (!space_take(self, self->tenant.refilled, on_refilled))
+        (void)space_take(self, self->waiting, on_record);
 }
 
 void standby_loading_note(struct standby_loading *self, const struct standby_job *round,
@@ -292,7 +391,8 @@ void standby_loading_note(struct standby_loading *self, const struct standby_job
         (!json_integer_value(retry) || now_s(self) < json_integer_value(retry)))
         return;
     json_object_set_new(self->retries, round->space, json_integer(0));
-    json_object_set_new(self->waiting, round->space, json_integer(resumed));
+    json_object_set_new(self->waiting, round->space,
+                        json_pack("[II]", (json_int_t)round->record.epoch, resumed));
     space_begin(self);
 }
 
@@ -301,6 +401,9 @@ struct standby_loading *standby_loading_open(const struct broker_admin_site *sit
     self->job.failed = on_failed;
     self->retries = json_object();
     self->waiting = json_object();
+    self->reported = json_object();
+    self->tenant.unchecked = json_object();
+    self->tenant.refilled = json_object();
     standby_job_init(&self->job, site, &self->is_closing);
     return self;
 }

@@ -3,7 +3,8 @@
 //
 // - A standby that has resumed (the record's `resumed_beat`) may lack messages of any topic. All
 //   are loaded, and asked in each round until they are refilled. The active cluster's record then
-//   names that beat, and the standby takes positions again.
+//   names that beat, and the standby takes positions again. Messages move between the namespaces of
+//   a tenant, so no record names it before all of them are refilled.
 // - After a silence, and when a broker begins to lead, only the topics that the standby does not
 //   list are loaded.
 //

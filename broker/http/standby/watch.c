@@ -138,11 +138,15 @@ static void on_beaten(struct standby_job *job) {
 }
 
 // A broker that starts raises the beat before it accepts producers, so that a snapshot of the
-// stopped cluster is behind from the first message on.
+// stopped cluster is behind from the first message on. A beat makes a switch repeat its checks, so
+// it gets only the one that the check of a refill needs (replication_refill_poll).
 static bool is_beat_due(struct standby_watch *self) {
     const struct standby_job *job = &self->job;
+    const json_int_t resumed = json_integer_value(json_object_get(job->answer, "resumedBeat"));
+    if (job->record.is_draining && (!resumed || (uint64_t)resumed != job->record.beat))
+        return false;
     return !job->trouble[0] && standby_is_active_here(job) && !job->record.is_restored &&
-           !job->record.is_draining && !self->has_beaten && (is_doubted(self) || leads(job));
+           !self->has_beaten && (is_doubted(self) || leads(job));
 }
 
 static uint64_t copy_beat_of(const struct standby_job *job) {

@@ -1,6 +1,6 @@
 // A restored standby may have a message in its source, and lack the copy that a move has made since
 // the backup. So it ignores positions until the active cluster has refilled all topics of the
-// namespace, and that cluster then tells them again. The standby records of both store how far this
+// tenant, and that cluster then tells them again. The standby records of both store how far this
 // has come (broker/http/standby/loading.h).
 #include "broker/mirror_names.h"
 #include "broker/parts/replication/positions/state.h"

@@ -493,6 +493,6 @@ Test(sim_system, backlogs_of_the_source_of_a_shadow_reach_the_standby_by_a_refil
         "  13. east: transact, mostly in the active region (orders, number 346), wait 30 ms\n"
         "  14. east: publish by Kafka, mostly in the active region (orders, number 98), wait 30 "
         "ms\n"
-        "  15. east: transact, mostly in the active region (orders-eu, number 462), wait 900 ms\n";
+        "  15. east: transact, mostly in the active region (orders-eu, number 462), wait 2000 ms\n";
     cr_expect(text_judge(text).standby_reached[STANDBY_DELETION]);
 }

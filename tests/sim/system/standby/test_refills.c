@@ -1,0 +1,161 @@
+// Scripts for the time in which a restored standby takes no positions. The backup has a message in
+// "t", whose dead letters go to another namespace.
+#include <criterion/criterion.h>
+
+#include "tests/sim/system/clients.h"
+#include "tests/sim/system/standby/script.h"
+
+#define OTHER_PATH "/admin/v2/namespaces/shop/other"
+#define LETTERS "shop/other/letters"
+#define LETTERS_PATH "/admin/v2/persistent/" LETTERS
+
+enum { WITHOUT_JOBS = 7 };  // a seed
+
+static struct loss {
+    unsigned region;
+    bool has_snapshot;  // in place of a backup
+} loss;
+
+static void publish(const char *topic, const char *text) {
+    char body[64];
+    snprintf(body, sizeof(body), "{\"messages\":[{\"payload\":\"%s\"}]}", text);
+    rest_insist(EAST, "POST", body, "/topics/persistent/%s", topic);
+    time_pass(SECONDS(3));
+}
+
+static bool backlog_has_moved(unsigned region, const char *topic) {
+    for (unsigned i = 1;; i++) {
+        const int status = rest(region, "GET", NULL,
+                                "/admin/v2/persistent/%s/subscription/s/position/%u", topic, i);
+        CHECK(status == 200 || status == 404);
+        if (status == 404 || strstr(rest_text(), "moved")) return status == 200;
+    }
+}
+
+static bool is_in_source(unsigned region) {
+    return backlog_has_moved(region, SPACE "/t");
+}
+
+static bool is_in_target(unsigned region) {
+    return backlog_has_moved(region, LETTERS);
+}
+
+static bool awaits_refill(unsigned region) {
+    return shows(region, STATUS_PATH, "\"kind\":\"positions\"");
+}
+
+static void other_add(void) {
+    for (unsigned r = 0; r < 2; r++)
+        rest_insist(r, "PUT", "{\"replication_clusters\":[\"east\",\"west\"]}", OTHER_PATH);
+    rest_insist(EAST, "POST", NULL, OTHER_PATH "/standby/enable?to=east");
+    rest_insist(EAST, "PUT", NULL, LETTERS_PATH);
+    rest_insist(EAST, "PUT", NULL, LETTERS_PATH "/subscription/s");
+}
+
+static void source_add(void) {
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH, "t");
+    rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "t", "s");
+    rest_insist(EAST, "PUT",
+                "{\"queue.ttl\":\"50s\",\"queue.expired\":\"deadLetter\","
+                "\"queue.deadLetterTopic\":\"persistent://" LETTERS "\"}",
+                TOPIC_PATH "/properties", "t");
+    publish(SPACE "/t", "moved");
+}
+
+// The later acknowledgement makes the subscription forget its target.
+static void move_await(void) {
+    publish(LETTERS, "first");
+    time_pass(SECONDS(130));
+    rest_insist(EAST, "PUT", "{\"queue.ttl\":\"1s\",\"queue.expired\":\"drop\"}",
+                TOPIC_PATH "/properties", "t");
+    publish(SPACE "/t", "later");
+    time_pass(SECONDS(5));
+    CHECK(!is_in_source(WEST) && is_in_target(WEST));
+}
+
+// After a loss of the active region, the namespaces are promoted one by one.
+static void restored_source_make(void) {
+    other_add();
+    source_add();
+    if (loss.has_snapshot)
+        snapshot_take(loss.region);
+    else
+        CHECK(backup_take(loss.region));
+    move_await();
+    rest_insist(!loss.region, "POST",
+                "{\"dispatchThrottlingRateInByte\":1,\"ratePeriodInSecond\":3600}",
+                LETTERS_PATH "/replicatorDispatchRate");
+    if (loss.has_snapshot) {
+        snapshot_start(loss.region);
+    } else {
+        backup_start(loss.region);
+        adopt(loss.region);
+    }
+    if (loss.region == EAST) {
+        CHECK(standby_promote(WEST));
+        time_pass(SECONDS(RECOVERY_S));
+        rest_insist(WEST, "POST", NULL, OTHER_PATH "/standby/promote?force=true");
+    }
+    time_pass(SECONDS(RECOVERY_S));
+}
+
+static void target_is_slow(void) {
+    restored_source_make();
+    CHECK(!is_in_target(loss.region));
+    CHECK(is_in_source(loss.region));
+    rest_insist(!loss.region, "DELETE", NULL, LETTERS_PATH "/replicatorDispatchRate");
+    time_pass(SECONDS(15));
+    CHECK(is_in_target(loss.region) && !is_in_source(loss.region));
+    CHECK(!awaits_refill(loss.region));
+    switch_to(loss.region);
+}
+
+Test(sim_system, refills_keep_a_message_in_its_source_until_another_namespace_has_the_copy) {
+    for (unsigned i = 0; i < 4; i++) {
+        loss = (struct loss){i % 2, i / 2};
+        script_check(target_is_slow, WITHOUT_JOBS, 0);
+    }
+}
+
+static void other_is_missing(void) {
+    CHECK(backup_take(WEST));
+    other_add();
+    backup_start(WEST);
+    adopt(WEST);
+    switch_to(WEST);
+}
+
+static void other_has_opposite_roles(void) {
+    other_add();
+    rest_insist(EAST, "POST", NULL, OTHER_PATH "/standby/switch?to=west");
+    CHECK(backup_take(WEST));
+    backup_start(WEST);
+    adopt(WEST);
+    switch_to(WEST);
+}
+
+Test(sim_system, refills_await_no_namespace_that_is_not_to_be_refilled) {
+    script_check(other_is_missing, WITHOUT_JOBS, 0);
+    script_check(other_has_opposite_roles, WITHOUT_JOBS, 0);
+}
+
+// The broker is killed while the switch waits for the transaction.
+static void switch_is_interrupted(void) {
+    const struct step fault = {.act = act_find("kill a broker"), .region = EAST};
+    CHECK(backup_take(WEST));
+    CHECK(takes_message(EAST));
+    worker_transact(EAST, 0, 1);
+    standby_note_messages();
+    fault_begin_after(&fault, MILLISECONDS(300));
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/switch?to=west") != 200);
+    backup_start(WEST);
+    adopt(WEST);
+    time_pass(SECONDS(120));
+    CHECK(shows(EAST, STANDBY_PATH, "\"isDraining\":true"));
+    CHECK(!awaits_refill(WEST));
+    switch_to(WEST);
+}
+
+Test(sim_system, refills_end_during_an_interrupted_switch) {
+    script_check(switch_is_interrupted, WITHOUT_DEVICES, WITH(KAFKA) | WITH(TRANSACTIONS));
+}
