@@ -245,6 +245,9 @@ static void terminated_retell(struct positions *self) {
     if (!replication_is_terminated_here(topic)) return;
     positions_tick_later(self);
     if (self->has_retold || !terminated_can_send(self)) return;
+    struct broker_replicator *replicator = broker_replicator_of(replication_partner_cursor(topic));
+    reporter_send(self);  // drops what was to follow the lost report
+    if (replicator->leads && replicator_subscriptions_send(replicator)) return;
     self->has_retold = true;
     if (!positions_lead(topic)) return roll_call_answer_unasked(self);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {

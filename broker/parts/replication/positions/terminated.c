@@ -47,10 +47,11 @@ bool terminated_can_send(const struct positions *self) {
            !replication_is_terminated_there(topic);
 }
 
+// No report follows a lost one, which may have had the start of a subscription.
 void terminated_send(struct positions *self, const struct report_writer *report) {
     struct broker_topic *topic = self->part.topic;
     struct rt_buf entry = {0};
-    if (!terminated_can_send(self)) {
+    if (!self->has_retold || !terminated_can_send(self)) {
         self->has_retold = false;
         return;
     }

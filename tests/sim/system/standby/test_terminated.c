@@ -133,6 +133,24 @@ static void late_script(void) {
     CHECK(standby_promote(WEST) && takes_message(WEST) && west_owes_whole_log());
 }
 
+static void backlog_script(void) {
+    subscribe(EAST, "late", "");
+    time_pass(SECONDS(5));
+    rest_insist(EAST, "POST",
+                "{\"dispatchThrottlingRateInMsg\":1,\"dispatchThrottlingRateInByte\":-1,"
+                "\"ratePeriodInSecond\":10}",
+                SPACE_PATH "/replicatorDispatchRate");
+    time_pass(SECONDS(1));
+    for (unsigned i = 0; i < 4; i++) CHECK(takes_message(EAST));
+    terminate();
+    rest_insist(EAST, "DELETE", NULL, SUBSCRIPTION_PATH, "orders", "late");
+    time_pass(SECONDS(2));
+    CHECK(west_has_late());
+    rest_insist(EAST, "DELETE", NULL, SPACE_PATH "/replicatorDispatchRate");
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!west_has_late());
+}
+
 static bool answers_first;  // the former region reaches the promoted one before the reverse
 
 static void return_script(void) {
@@ -170,6 +188,11 @@ static void migration_script(void) {
 Test(sim_system, terminated_topics_tell_the_standby_of_subscriptions_and_positions) {
     terminating = 1 << EAST;
     script_check(late_script, WITHOUT_JOBS, 0);
+}
+
+Test(sim_system, terminated_topics_tell_of_a_deletion_behind_their_backlog) {
+    terminating = 1 << EAST;
+    script_check(backlog_script, WITHOUT_JOBS, 0);
 }
 
 Test(sim_system, terminated_topics_name_their_subscriptions_to_a_promoted_region) {
