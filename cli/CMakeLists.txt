@@ -52,7 +52,7 @@ gem_program(geminga ""
     users/import_kafka.c users/kafka_source.c
     zk/cmd_zk.c zk/zk_commands.c zk/zk_print.c zk/zk_session.c zk/zk_words.c)
 gem_ban_calls(geminga)
-gem_administrative(geminga EXCEPT "^(perf|messages)/")
+gem_administrative(geminga EXCEPT "^(bookie|messages|perf)/")
 # `geminga init --hosts` recognizes the package's sample files by their MD5 sums.
 foreach(sample zoo.cfg bookkeeper.conf broker.conf standalone.conf)
     set(path "${PROJECT_SOURCE_DIR}/packaging/conf/${sample}")

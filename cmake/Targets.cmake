@@ -44,7 +44,7 @@ function(gem_ban_calls name)
     endif()
 endfunction()
 
-# gem_administrative(TARGET [EXCEPT REGEX]): the target's sources serve operators, and wait for the network or the
+# gem_administrative(TARGET [EXCEPT REGEX]): no message passes the target's sources, which wait for the network or the
 # metadata service most of their time. With -O1 they compile a quarter faster.
 function(gem_administrative name)
     cmake_parse_arguments(arg "" "EXCEPT" "" ${ARGN})
