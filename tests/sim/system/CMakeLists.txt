@@ -23,6 +23,7 @@ gem_sim_test(system
         standby/test_kinship.c
         standby/test_moves.c
         standby/test_refills.c
+        standby/test_snapshots.c
         standby/test_schemas.c standby/test_terminated.c
         standby/test_unsent.c
         standby/test_devices.c standby/test_offsets.c standby/test_restores.c

@@ -132,7 +132,7 @@ void replication_positions_interrupt(struct broker_topic *topic) {
     if (!self) return;
     self->was_interrupted = true;
     self->has_retold = false;
-    moves_forget_commits(self);  // the standby may return without the copies
+    moves_forget_arrivals(self);  // the standby may return without the copies
 }
 
 const char *replication_positions_tell(struct broker_topic *topic) {

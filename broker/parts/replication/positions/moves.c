@@ -16,6 +16,7 @@
 #include "broker/share_names.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/queue_topic.h"
+#include "broker/topic/standby_record.h"
 #include "proto/pulsar/move_names.h"
 #include "runtime/text/suffix.h"
 
@@ -23,6 +24,8 @@
 #define RETRY_TOPIC "geminga.retryTopic"  // an enum retry_topic; absent for RETRY_TOPIC_NONE
 
 enum { RENEWAL_MS = 10000, TARGET_KEPT_MS = 60000, PATIENCE_S = 10 };
+// A standby notices that it is two beats behind, and this broker may not have read the latest one.
+enum { TARGET_KEPT_BEATS = 3 };
 // Of a subscription at a time. Beyond the first limit a topic's namespace becomes the target.
 enum { TOPIC_TARGETS_MAX = 100, TARGETS_MAX = 200 };
 
@@ -173,10 +176,7 @@ void moves_note_consumers(struct broker_subscription *source) {
         moves_note_consumer(rt_container_of(node, struct broker_consumer, link));
 }
 
-// The standby has the copies of all moves before `held.asked_ms`.
-static void targets_forget(struct traveller *self) {
-    struct managed_cursor *cursor = self->subscription->cursor;
-    const int64_t oldest_ms = self->held.asked_ms - TARGET_KEPT_MS;
+static void targets_forget(struct managed_cursor *cursor, int64_t oldest_ms) {
     size_t count, kept = 0;
     const struct proto_ml_number *former = managed_cursor_position_properties(cursor, &count);
     struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));
@@ -187,6 +187,20 @@ static void targets_forget(struct traveller *self) {
     }
     if (kept < count) managed_cursor_set_position_properties(cursor, numbers, kept);
     rt_free(numbers);
+}
+
+// The standby has the copies of all moves before `held.asked_ms`. Their targets stay until a
+// snapshot without those copies would await its refill (refill_wait.c).
+static void targets_note_arrival(struct traveller *self) {
+    const struct broker_standby *record = broker_topic_standby(self->subscription->topic);
+    if (!record) return;
+    if (self->copied.epoch == record->epoch) {
+        if (record->beat < self->copied.beat + TARGET_KEPT_BEATS) return;
+        targets_forget(self->subscription->cursor, self->copied.ms - TARGET_KEPT_MS);
+    }
+    self->copied.ms = self->held.asked_ms;
+    self->copied.epoch = record->epoch;
+    self->copied.beat = record->beat;
 }
 
 static void group_target_add(const struct broker_name *topic, const char *prefix,
@@ -302,7 +316,7 @@ static void on_copies_arrived(struct replication_targets_wait *wait) {
     const bool was_full = self->held.next.bytes.size >= REPORT_BYTES;
     positions->held_waits--;
     if (self->subscription->cursor) {
-        targets_forget(self);
+        targets_note_arrival(self);
         retry_search_end(self->subscription, wait->has_retries);
     }
     asked_write(self);
@@ -395,14 +409,17 @@ bool replication_move_may_be_told(const struct broker_subscription *cursor, uint
     return !waits;
 }
 
-void moves_forget_commits(struct positions *self) {
+void moves_forget_arrivals(struct positions *self) {
     wait_abandon(self->part.topic, &self->commits.wait);
     self->commits.arrived = 0;
+    for (struct broker_subscription *at = self->part.topic->subscriptions; at; at = at->hh.next) {
+        if (traveller_find(at)) traveller_find(at)->copied.epoch = 0;
+    }
 }
 
 void moves_forget(struct positions *self) {
     struct broker_topic *topic = self->part.topic;
-    moves_forget_commits(self);
+    moves_forget_arrivals(self);
     report_writer_fini(&self->cleared);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (traveller_find(at)) held_drop(traveller_find(at));

@@ -51,6 +51,12 @@ struct traveller {
         unsigned owed;  // so many of them are in front of the request of a handover
     } held;
 
+    // At this beat the standby had the copies of all moves before `ms`. Epoch 0: that is not known.
+    struct {
+        int64_t ms;
+        uint64_t epoch, beat;
+    } copied;
+
     struct {
         struct replication_targets_wait wait;
         bool is_asked;  // since its last move, and since its last consumer has left
@@ -216,7 +222,7 @@ void moves_ask_for_deletion(struct traveller *self);
 void held_drop(struct traveller *self);
 void held_send(struct positions *self);     // the cleared reports, which precede all later ones
 void moves_forget(struct positions *self);  // drops all that waits, and what has arrived
-void moves_forget_commits(struct positions *self);  // the same, only for half messages
+void moves_forget_arrivals(struct positions *self);  // the same, but reports go on waiting
 
 // refill_wait.c
 // Whether a standby takes only the head of this section now.
