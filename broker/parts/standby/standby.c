@@ -471,7 +471,8 @@ static const char *sent_objection(struct standby *self) {
         self->role == BROKER_STANDBY_FOLLOWS ? backlog_objection(topic, UINT64_MAX, NULL) : NULL;
     if (lost) return lost;
     if (replication_awaits_refill(topic))
-        return "it takes no positions until the active cluster has refilled all topics";
+        return "it takes no positions until the active cluster has refilled all standby "
+               "namespaces of the tenant; that cluster's log says what is missing";
     managed_ledger_stats(topic->log, &stats);
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log)) + stats.pending_adds;
     if (!self->knows_own_last || last < self->own_last) self->own_last = last;

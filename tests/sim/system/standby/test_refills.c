@@ -6,6 +6,7 @@
 #include "tests/sim/system/standby/script.h"
 
 #define OTHER_PATH "/admin/v2/namespaces/shop/other"
+#define LATER_PATH "/admin/v2/namespaces/shop/later"
 #define LETTERS "shop/other/letters"
 #define LETTERS_PATH "/admin/v2/persistent/" LETTERS
 
@@ -137,6 +138,27 @@ static void other_has_opposite_roles(void) {
 Test(sim_system, refills_await_no_namespace_that_is_not_to_be_refilled) {
     script_check(other_is_missing, WITHOUT_JOBS, 0);
     script_check(other_has_opposite_roles, WITHOUT_JOBS, 0);
+}
+
+static void other_is_stuck(void) {
+    restored_source_make();
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/switch?to=west&timeout=5") == 503);
+    CHECK(strstr(rest_text(), "namespaces of the tenant"));
+    for (unsigned r = 0; r < 2; r++)
+        rest_insist(r, "PUT", "{\"replication_clusters\":[\"east\",\"west\"]}", LATER_PATH);
+    rest_insist(EAST, "PUT", NULL, "/admin/v2/persistent/shop/later/t");
+    CHECK(rest(EAST, "POST", NULL, LATER_PATH "/standby/enable?to=east") == 200);
+    time_pass(SECONDS(15));
+    CHECK(rest(EAST, "POST", NULL, LATER_PATH "/standby/switch?to=west") == 200);
+    CHECK(is_in_source(WEST));
+    CHECK(rest(EAST, "POST", NULL, OTHER_PATH "/standby/disable?force=true") == 200);
+    time_pass(SECONDS(15));
+    CHECK(!awaits_refill(WEST));
+}
+
+Test(sim_system, refills_that_are_stuck_hold_only_restored_namespaces_until_the_mode_is_off) {
+    loss = (struct loss){.region = WEST};
+    script_check(other_is_stuck, WITHOUT_JOBS, 0);
 }
 
 // The broker is killed while the switch waits for the transaction.
