@@ -68,6 +68,11 @@ static void state_print(struct region_run *run, json_t *state) {
             "cluster has not sent it again, also MQTT's sessions. Until then it deletes no topics, "
             "records or AMQP objects, and cannot ask for older retained messages.",
             here);
+    if (json_is_true(json_object_get(state, "wasRefilling")))
+        SAY(run,
+            "The refill of %s had not ended, so it may lack older messages too. Keep the disks of "
+            "%s and all backups.",
+            here, peer);
     if (json_object_get(state, "pauseMs"))
         SAY(run, "Producers were stopped for %lld ms.", number_of(state, "pauseMs"));
     if (broker_json_text_of(state, "unprotected")[0])

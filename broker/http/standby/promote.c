@@ -16,6 +16,7 @@ enum { APPLY_TRIES = 100, APPLY_PAUSE_MS = 20 };
 struct promote_call {
     struct standby_call base;
     bool is_forced;  // also if the other cluster answers, or objects
+    bool was_refilling;
     unsigned tries, apply_tries;
     uint64_t barrier;
     uint64_t sure_by_ns;  // the end of the wait for the brokers; 0: the cluster was not active
@@ -55,6 +56,7 @@ static void on_ends(struct standby_job *job) {
     json_t *state = state_with_trouble(job), *ends = json_object_get(self->base.findings, "ends");
     if (ends) json_object_set(state, "ends", ends);
     if (ends) json_object_set(state, "torn", json_object_get(self->base.findings, "torn"));
+    if (self->was_refilling) json_object_set_new(state, "wasRefilling", json_true());
     if (self->base.objection) field_text(state, "objection", rt_bytes_of(self->base.objection));
     standby_reply(job, state);
 }
@@ -133,6 +135,8 @@ static void promote(struct standby_job *job) {
     promote_of(job)->sure_by_ns =
         standby_is_active_here(job) ? rt_loop_now(job->site->topics->loop) + SURE_MS * RT_NS_PER_MS
                                     : 0;
+    promote_of(job)->was_refilling =
+        !standby_is_active_here(job) && broker_standby_awaits_refill(&job->record);
     if (keeps) {
         if (job->trouble[0]) wanted.beat += BEAT_LEAP;
         if (wanted.is_restored || (job->trouble[0] && !wanted.is_peer_away))

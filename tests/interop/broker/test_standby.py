@@ -368,6 +368,22 @@ class StandbyTest(unittest.TestCase):
         self.run_in(self.east, "switch", "--to", "west")
         self.assertEqual(self.records(self.west), [(i, b"%d" % i) for i in range(4)])
 
+    def test_promotion_tells_of_a_refill_that_has_not_ended(self):
+        self.turn_on()
+        self.fill_from_both(b"0")
+        self.restart_west(lambda data: shutil.copytree(data, f"{data}.backup"))
+        self.run_in(self.east, "switch", "--to", "west")
+        self.publish(self.west, b"1")
+        self.run_in(self.east, "switch", "--to", "east")
+        with self.separated("brokerServiceUrl"):
+            self.restart_west(lambda data: (shutil.rmtree(data), shutil.move(f"{data}.backup", data)))
+            self.west.ask("POST", "restore/adopt")
+            wait_until("it awaits the refill",
+                       lambda: self.west.ask("GET", f"namespaces/{self.space}/standby")["resumedBeat"])
+            self.assertIn("refill of west had not ended", self.run_in(self.west, "promote", "--force"))
+        self.run_in(self.west, "switch", "--to", "east")
+        self.assertNotIn("refill of", self.run_in(self.west, "promote", "--force"))
+
     def test_copy_takes_no_switch_for_a_promotion_and_is_told_to_adopt(self):
         self.turn_on()
         self.fill_from_both(b"0")

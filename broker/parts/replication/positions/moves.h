@@ -28,7 +28,7 @@ bool replication_move_may_be_told(const struct broker_subscription *cursor, uint
 
 // A RESTORED STANDBY has lost copies whose targets no broker remembers (refill_wait.c).
 
-// Whether the topic is of a standby that takes no positions until its namespace is refilled.
+// Whether the topic is of a standby that takes no positions until its tenant is refilled.
 bool replication_awaits_refill(const struct broker_topic *topic);
 // In the active cluster: returns why the standby that has resumed with this beat may still lack
 // messages that it once had, valid in this turn. NULL: it lacks none.
