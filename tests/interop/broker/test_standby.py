@@ -583,6 +583,21 @@ class StandbyTest(unittest.TestCase):
         east.commit(offsets=offsets, asynchronous=False)
         wait_until("west has the offset", lambda: west.committed(offsets, PATIENCE_MS / 1000)[0].offset == 1)
 
+    def test_markers_of_a_terminated_topic_hold_no_switch_up(self):
+        self.turn_on()
+        path = f"persistent/{self.topic}"
+        for name in ("s", "other"):
+            self.east.ask("PUT", f"{path}/subscription/{name}")
+        self.publish(self.east, b"last")
+        wait_until("it has arrived", lambda: [value for _, value in self.records(self.west)] == [b"last"])
+        self.west.ask("POST", f"{path}/terminate")
+        self.east.ask("POST", f"{path}/subscription/s/skip_all")
+        self.await_objection("consume or skip", "switch", "--to", "west")
+        self.east.ask("DELETE", f"{path}/subscription/other")
+        wait_until("a report is in the backlog", lambda: self.backlog(self.east))
+        self.east.ask("PUT", f"{path}/unload")
+        self.assertIn("is active in west", self.run_in(self.east, "switch", "--to", "west", "--timeout", "10"))
+
     def test_promotion_names_a_torn_transaction_and_its_rest_is_unsent(self):
         self.turn_on()
         self.keep_for_kafka()

@@ -72,6 +72,26 @@ void positions_report(struct positions *self, struct report_writer *report) {
 
 // SWITCHES
 
+// Markers do not count, since a handover writes some itself. An entry counts until it is read.
+static bool may_owe_message(const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    struct positions *self = positions_of(topic);
+    if (!broker_subscription_backlog(subscription)) return false;
+    if (!self || topic->state != BROKER_TOPIC_READY) return true;
+    const struct broker_acks *acks = broker_subscription_acks(subscription);
+    const uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
+    struct origin_run run;
+    for (uint64_t at = broker_acks_next_open(acks, acks->done + 1); at <= last;
+         at = broker_acks_next_open(acks, run.last + 1)) {
+        if (!origins_find(&self->origins, at, &run)) {
+            origins_read(&self->origins, at);
+            return true;
+        }
+        if (run.kind != ORIGIN_VOID) return true;
+    }
+    return false;
+}
+
 // The standby may have missed the creation or a reset of the subscription, or trimmed its backlog.
 // So it must not accept producers after a switch either.
 const char *replication_terminated_objection(const struct broker_topic *topic, bool is_of_switch) {
@@ -84,7 +104,7 @@ const char *replication_terminated_objection(const struct broker_topic *topic, b
             (at->is_mirror && broker_mirror_is_of_log_start(at)))
             continue;
         has_any = true;
-        if (broker_subscription_backlog(at))
+        if (may_owe_message(at))
             return "a cluster has terminated it, so positions may not arrive; consume or skip its "
                    "backlogs in the active cluster";
     }
