@@ -35,9 +35,10 @@
 // Refusals of a replicator's producer.
 #define REPLICATION_FORGOT_TAILS \
     REPLICATION_TAG_CLAIM "Your cluster has lost the record of its unsent messages"
-#define REPLICATION_UNANSWERED \
-    REPLICATION_TAG_CLAIM      \
-    "This cluster first finds out which messages your cluster has lost. No action is needed"
+#define REPLICATION_UNANSWERED                                                                \
+    REPLICATION_TAG_CLAIM                                                                     \
+    "This cluster first finds out which messages your cluster has lost. No action is needed " \
+    "unless the namespace shows 'restored': then promote"
 
 // The last message of each cluster that the other one has, by its position where it was published.
 // Ledger -1: none.

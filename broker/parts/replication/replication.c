@@ -534,8 +534,7 @@ static bool replication_refuses(const struct broker_topic *topic,
         *refusal =
             (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, (const char *)common->refusal.data};
     else if (claimant && claimant->state != REPLICATOR_STARTED)
-        *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, REPLICATION_UNANSWERED
-                                           " unless the namespace shows 'restored': then promote"};
+        *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, REPLICATION_UNANSWERED};
     else
         return false;
     return true;
