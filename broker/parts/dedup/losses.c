@@ -31,6 +31,25 @@ struct broker_dedup_last broker_dedup_last_of(const struct broker_topic *topic,
                                       sender->source->stored.ledger_ms};
 }
 
+bool broker_dedup_gap_find(const struct broker_topic *topic, struct rt_bytes replicator,
+                           struct rt_bytes metadata, struct proto_ml_position *next) {
+    const struct broker_dedup_table *table = table_of(topic);
+    const struct broker_dedup_producer *sender =
+        table ? broker_dedup_producer_find(table, replicator) : NULL;
+    struct proto_ml_position position;
+    uint64_t ledger_ms;
+    if (!sender || !sender->source || !broker_entry_dated_source(metadata, &position, &ledger_ms) ||
+        ledger_ms > sender->source->stored.ledger_ms)
+        return false;
+    for (unsigned i = 0; i < sender->source->gaps.count; i++) {
+        const struct broker_source_gap *gap = &sender->source->gaps.items[i];
+        if (!broker_source_is_before(position, gap->before)) continue;
+        *next = gap->before;
+        return gap->kind != BROKER_GAP_LOST && broker_source_is_before(gap->after, position);
+    }
+    return false;
+}
+
 void broker_dedup_torn_print(const struct broker_topic *topic, struct rt_buf *text) {
     const struct broker_dedup *dedup = dedup_of(topic);
     if (dedup) torn_txns_print(&dedup->torn, text);

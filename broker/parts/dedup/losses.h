@@ -18,6 +18,10 @@ struct broker_dedup_last {
 // `replicator` is the name of its producer. A topic that is ready has loaded this.
 struct broker_dedup_last broker_dedup_last_of(const struct broker_topic *topic,
                                               struct rt_bytes replicator);
+// Whether the replicator has passed over the entry with this metadata, and has sent later ones.
+// Then sets `next` to the source position that ends the gap.
+bool broker_dedup_gap_find(const struct broker_topic *topic, struct rt_bytes replicator,
+                           struct rt_bytes metadata, struct proto_ml_position *next);
 
 // Appends " MOST/LEAST" for each transaction of which a standby has only a part (torn.h).
 void broker_dedup_torn_print(const struct broker_topic *topic, struct rt_buf *text);

@@ -11,6 +11,7 @@
 #define REPLICATION_TAG_CLAIM "geminga.claim: "        // of a producer, until claims are settled
 #define REPLICATION_TAG_HOLDINGS "geminga.holdings: "  // within such a one; numbers follow
 #define REPLICATION_TAG_EPOCH "geminga.epoch: "        // of a message, by the active cluster
+#define REPLICATION_TAG_NEXT "geminga.next: "  // within such a one; the next position that it has
 #define REPLICATION_OLD_EPOCH \
     REPLICATION_TAG_EPOCH "This cluster is the active one, and takes no messages of the other"
 

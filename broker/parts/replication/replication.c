@@ -152,6 +152,7 @@ struct broker_replicator *broker_replicator_of(const struct broker_subscription 
 }
 
 uint64_t broker_replication_take_refused(struct broker_topic *topic, const char *cluster,
+                                         struct proto_ml_position *last,
                                          struct replication_adoptions *adoptions) {
     const struct replication *self = replication_of(topic);
     struct broker_replicator *replicator = self ? replicator_find(self, cluster) : NULL;
@@ -164,6 +165,9 @@ uint64_t broker_replication_take_refused(struct broker_topic *topic, const char 
     if (broker_acks_has(broker_subscription_acks(replicator->cursor), refused) ||
         refused <= broker_ordinal_upto(spans, replicator->confirmed))
         return 0;
+    *last = replicator->refused_last < refused
+                ? broker_ledger_list_end(spans)
+                : broker_position_of(spans, replicator->refused_last);
     *adoptions = replicator->refill.adoptions;
     return refused;
 }

@@ -53,8 +53,9 @@ uint64_t broker_replication_last_exposed(const struct broker_topic *topic);
 
 // Returns the ordinal of a message that the cluster has refused because it is the active one, and
 // forgets it. 0: there is none. The topic is woken when there is one. `adoptions` gets the
-// copies that the cluster lacks, too.
+// copies that the cluster lacks, too, and `last` the entry up to which it lacks all messages.
 uint64_t broker_replication_take_refused(struct broker_topic *topic, const char *cluster,
+                                         struct proto_ml_position *last,
                                          struct replication_adoptions *adoptions);
 // The replicator to the cluster gets a new producer, which brings the records of unsent tails.
 void broker_replication_tell_tails(struct broker_topic *topic, const char *cluster);

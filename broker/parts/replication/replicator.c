@@ -411,10 +411,21 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     replicator_go_on(self);
 }
 
-static void refusal_note(struct broker_replicator *self) {
+// Returns the ordinal in front of the later message that the refusal names, or 0.
+static uint64_t gap_last_of(const struct broker_replicator *self, const char *why) {
+    const char *found = strstr(why, REPLICATION_TAG_NEXT);
+    struct rt_bytes text = rt_bytes_of(found ? found + strlen(REPLICATION_TAG_NEXT) : "");
+    struct proto_ml_position next;
+    if (!replication_position_take(&text, &next) || next.entry < 0) return 0;
+    next.entry--;
+    return broker_ordinal_upto(managed_ledger_spans(self->topic->log), next);
+}
+
+static void refusal_note(struct broker_replicator *self, const char *why) {
     const struct replicated_send *sent =
         rt_container_of(self->sends.next, struct replicated_send, link);
     self->refused = sent->ordinal;
+    self->refused_last = gap_last_of(self, why);
     if (!self->compacted.is_open) return;
     replication_compacted_close(&self->compacted, self->cursor);
     replication_compacted_owe(self->cursor, sent->position);
@@ -427,7 +438,7 @@ static void refusal_note(struct broker_replicator *self) {
 static void on_interrupted(struct client_producer_owner *owner, const char *why) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
     bool is_of_old_epoch = self->cursor && self->in_flight && strstr(why, REPLICATION_TAG_EPOCH);
-    if (is_of_old_epoch) refusal_note(self);
+    if (is_of_old_epoch) refusal_note(self, why);
     replicator_fail(self, why);
     if (is_of_old_epoch) broker_topic_wake(self->topic);
 }

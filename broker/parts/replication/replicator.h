@@ -86,8 +86,9 @@ struct broker_replicator {
     bool has_resumed;                    // this producer has sent a message
     bool is_from_start;                  // it began with the first entry of the topic
     uint64_t offered;                    // entries after this ordinal were never sent
-    uint64_t refused;  // the entry that an active cluster has refused last; 0: none
-    uint64_t passed;   // markers up to this ordinal are over, though the cursor was reset
+    uint64_t refused;       // the entry that an active cluster has refused last; 0: none
+    uint64_t refused_last;  // that cluster has the message behind this entry; 0: it has named none
+    uint64_t passed;        // markers up to this ordinal are over, though the cursor was reset
     struct replication_compacted_backlog compacted;
     bool leads;                          // the other cluster is this one's standby
     uint64_t last_expired;               // the last message that was too old for this producer

@@ -1,6 +1,7 @@
 #include "broker/parts/standby/standby.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "broker/half_names.h"
@@ -40,6 +41,7 @@ struct standby {
     enum broker_standby_role role;
     char *active;           // the name of that cluster
     struct rt_buf refusal;  // why producers are refused; ends with a 0
+    char gap_refusal[160];  // why a message of the other cluster is refused
     struct unsent *unsent;  // NULL: the topic never had a tail
     struct unsent_keeper keeper;
     struct standby_review review;
@@ -193,6 +195,20 @@ static enum broker_turn client_publish(struct standby *self, struct broker_publi
     return chunk_check_publish(self->chunks, publish);
 }
 
+// A sender that has forgotten its receipts offers messages again that had expired in its backlog.
+// Its tail must not hide the later ones that this cluster has.
+static const char *copy_refusal(struct standby *self, const struct broker_publish *publish) {
+    struct proto_ml_position next;
+    if (self->role == BROKER_STANDBY_ASKS) return (const char *)self->refusal.data;
+    if (!broker_dedup_gap_find(self->part.topic, publish->producer->name,
+                               publish->facts->parts.metadata, &next))
+        return REPLICATION_OLD_EPOCH;
+    snprintf(self->gap_refusal, sizeof(self->gap_refusal),
+             REPLICATION_OLD_EPOCH ". " REPLICATION_TAG_NEXT "%" PRId64 " %" PRId64 " ",
+             next.ledger, next.entry);
+    return self->gap_refusal;
+}
+
 static enum broker_turn standby_publish(struct broker_part *part, struct broker_publish *publish,
                                         struct rt_bytes entry) {
     struct standby *self = standby_of_part(part);
@@ -205,9 +221,7 @@ static enum broker_turn standby_publish(struct broker_part *part, struct broker_
         return BROKER_TURN_GOES_ON;
     // The sender begins an unsent tail, unless it may be the next one to be promoted.
     publish->refusal =
-        (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, self->role == BROKER_STANDBY_ASKS
-                                                               ? (const char *)self->refusal.data
-                                                               : REPLICATION_OLD_EPOCH};
+        (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, copy_refusal(self, publish)};
     return BROKER_TURN_REFUSED;
 }
 
@@ -381,9 +395,11 @@ static void standby_woken(struct broker_part *part) {
     if (managed_ledger_is_shadow(part->topic->log)) return source_follow(self);
     if (self->role != BROKER_STANDBY_FOLLOWS || part->topic->state != BROKER_TOPIC_READY) return;
     struct replication_adoptions adoptions;
-    uint64_t refused = broker_replication_take_refused(part->topic, self->active, &adoptions);
+    struct proto_ml_position last;
+    uint64_t refused =
+        broker_replication_take_refused(part->topic, self->active, &last, &adoptions);
     if (!refused || (!self->unsent && unsent_open(part->topic, &self->unsent))) return;
-    unsent_begin(self->unsent, self->active, refused, &adoptions);
+    unsent_begin(self->unsent, self->active, refused, last, &adoptions);
 }
 
 static uint64_t first_needed(const struct standby *self) {

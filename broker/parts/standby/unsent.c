@@ -176,10 +176,9 @@ static void tail_begin(struct unsent *self, const char *cluster, uint64_t ordina
 }
 
 void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal,
-                  const struct replication_adoptions *adoptions) {
+                  struct proto_ml_position last, const struct replication_adoptions *adoptions) {
     const struct broker_ledger_list *spans = spans_of(self);
-    struct unsent_tail tail = {.first = broker_position_of(spans, ordinal),
-                               .last = broker_ledger_list_end(spans)};
+    struct unsent_tail tail = {.first = broker_position_of(spans, ordinal), .last = last};
     for (size_t i = 0; i < adoptions->count; i++) {
         if (broker_position_compare(tail.first, adoptions->items[i].end) <= 0)
             tail.adoptions.items[tail.adoptions.count++] = adoptions->items[i];

@@ -19,10 +19,10 @@ rt_err unsent_open(struct broker_topic *topic, struct unsent **opened);
 void unsent_close(struct unsent *self);
 void unsent_free(struct unsent *self);
 
-// `cluster` has refused this entry. It begins a tail, which ends with the last entry of the log.
+// `cluster` has refused this entry. It begins a tail, which ends with `last`.
 // Does nothing if a tail begins with it, or while the property is being written.
 void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal,
-                  const struct replication_adoptions *adoptions);
+                  struct proto_ml_position last, const struct replication_adoptions *adoptions);
 // The same for the messages of an aborted transaction between two ordinals, of which `cluster` has
 // shown that they were committed.
 void unsent_begin_txn(struct unsent *self, const char *cluster, uint64_t first, uint64_t last,
