@@ -348,10 +348,11 @@ void broker_replicator_follow_topic(struct broker_replicator *self) {
 // The other cluster gets the messages that wait in the queue, and none that were consumed before it
 // had the queue. So a cluster that never takes the queue keeps nothing from being trimmed. In
 // a stream, what lies beyond its limits counts as consumed.
+// The refill of a standby leaves nothing out: its stand-in covers only trimmed messages.
 static void consumed_skip(const struct broker_replicator *self) {
     const struct broker_subscription *queue =
         broker_topic_subscription(self->topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
-    if (self->confirmed.ledger >= 0) return;
+    if (self->confirmed.ledger >= 0 || (self->leads && self->refill.state != REFILL_OVER)) return;
     if (broker_topic_is_stream(self->topic)) {
         const struct broker_retention limits = broker_topic_retention(self->topic);
         (void)managed_cursor_ack_upto(
