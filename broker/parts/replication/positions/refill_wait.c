@@ -25,8 +25,15 @@ bool replication_awaits_refill(const struct broker_topic *topic) {
     return record && broker_standby_awaits_refill(record);
 }
 
+// A restored active cluster lacks such copies, too, while it waits for a promotion.
+static bool awaits_promotion(const struct broker_topic *topic) {
+    const struct broker_standby *record =
+        topic->settings.standby == BROKER_STANDBY_ASKS ? broker_topic_standby(topic) : NULL;
+    return record && record->is_restored;
+}
+
 bool refill_wait_holds(const struct broker_topic *topic, const struct report_item *head) {
-    return replication_awaits_refill(topic) &&
+    return (replication_awaits_refill(topic) || awaits_promotion(topic)) &&
            may_move(head->subscription.class == REPORT_OF_MIRROR, head->bytes);
 }
 
