@@ -14,7 +14,7 @@ import suites  # noqa: E402
 from check_skips import TABLE, is_accepted  # noqa: E402
 from open_ports import parse_address  # noqa: E402
 from run_suites import Runner, command_of, environment_of, next_to_start  # noqa: E402
-from slowdown import slowdown_of  # noqa: E402
+from slowdown import OBJECT_MS, slowdown_of  # noqa: E402
 from suite_results import count_unittest  # noqa: E402
 from suites import Row, Suite  # noqa: E402
 
@@ -118,7 +118,8 @@ class Quick(unittest.TestCase):
 
 class SlowMachines(unittest.TestCase):
     def test_the_last_time_of_each_object_decides(self):
-        for times, slowdown in (([], 1), ([20], 1), ([180], 1), ([290], 2), ([9000], 3), ([9000, 130], 1)):
+        for factors, slowdown in (([], 1), ([0.1], 1), ([1.4], 1), ([2.2], 2), ([70], 3), ([70, 1], 1)):
+            times = [round(factor * OBJECT_MS) for factor in factors]
             log = "# ninja log v5\n0\t60000\t0\tgeminga\tf\n" + "".join(f"5\t{5 + ms}\t0\ta.c.o\tf\n" for ms in times)
             self.assertEqual(slowdown_of(log), slowdown)
 
