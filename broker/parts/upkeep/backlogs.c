@@ -113,9 +113,9 @@ static bool backlog_refuses(const struct broker_topic *topic,
     return true;
 }
 
-// The backlog of a standby that awaits its refill may have the only copy of moved messages there.
+// The backlog of a restored cluster may have the only copy of moved messages there.
 static bool may_evict(const struct broker_topic *topic, enum broker_quota_policy policy) {
-    return policy == BROKER_QUOTA_EVICT && !replication_awaits_refill(topic);
+    return policy == BROKER_QUOTA_EVICT && !replication_may_lack_copies(topic);
 }
 
 // Skips the oldest messages until at most KEPT_PERCENT of the quota are left.

@@ -32,8 +32,12 @@ static bool awaits_promotion(const struct broker_topic *topic) {
     return record && record->is_restored;
 }
 
+bool replication_may_lack_copies(const struct broker_topic *topic) {
+    return replication_awaits_refill(topic) || awaits_promotion(topic);
+}
+
 bool refill_wait_holds(const struct broker_topic *topic, const struct report_item *head) {
-    return (replication_awaits_refill(topic) || awaits_promotion(topic)) &&
+    return replication_may_lack_copies(topic) &&
            may_move(head->subscription.class == REPORT_OF_MIRROR, head->bytes);
 }
 

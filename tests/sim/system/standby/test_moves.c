@@ -404,6 +404,33 @@ Test(sim_system, moves_are_not_evicted_before_the_refill_has_ended) {
     script_check(evict_by_age, WITHOUT_JOBS, 0);
 }
 
+static void unpromoted_script(void) {
+    topic_create("t");
+    rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "t", "s");
+    worker_start_idle();
+    publish("t", "moved");
+    rt_sim_crash(worker, RT_SIM_KILL);
+    CHECK(backup_take(EAST));
+    halt(EAST, DISKS_ERASE);
+    store_disown();
+    backup_restore(EAST, 1);
+    start(EAST);
+    adopt(EAST);
+    rest_insist(EAST, "POST", "{\"limitTime\":1,\"policy\":\"consumer_backlog_eviction\"}",
+                TOPIC_PATH "/backlogQuota?backlogQuotaType=message_age", "t");
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(is_owed(EAST));
+    halt(WEST, DISKS_ERASE);
+    CHECK(standby_promote(EAST));
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!is_owed(EAST));
+}
+
+Test(sim_system, moves_are_not_evicted_while_a_restored_region_awaits_a_promotion) {
+    move = (struct move){.source = "t"};
+    script_check(unpromoted_script, WITHOUT_JOBS, 0);
+}
+
 // DEAD LETTERS THAT AN OPERATOR SENDS BACK. Their subscription has no consumer.
 
 static bool has_letter(unsigned region) {
