@@ -113,11 +113,13 @@ static enum broker_turn parts_decide(struct broker_publish *publish, struct rt_b
 
 // Nothing is stored, but a part may know the message as a duplicate, or as an unsent one.
 static enum broker_turn terminated_decide(struct broker_publish *publish, struct rt_bytes entry) {
-    if (publish->facts->is_marker && publish->facts->marker != BROKER_STAND_IN_MARKER)
-        return BROKER_TURN_DUPLICATE;
+    const struct broker_entry_facts *facts = publish->facts;
+    const bool is_dropped = facts->is_marker && facts->marker != BROKER_STAND_IN_MARKER;
+    if (is_dropped && facts->marker != BROKER_REPORT_MARKER) return BROKER_TURN_DUPLICATE;
     const enum broker_turn turn = parts_decide(publish, entry);
     if (turn != BROKER_TURN_GOES_ON) return turn;
     parts_undo(publish, NULL);
+    if (is_dropped) return BROKER_TURN_DUPLICATE;
     publish->refusal = (struct broker_refusal){
         BROKER_REASON_NOT_ALLOWED,
         "The standby's copy is terminated and lacks messages; save what only it has, then delete "

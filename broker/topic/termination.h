@@ -6,6 +6,10 @@
 
 #include "broker/topic/topic.h"
 
+// The type of the only marker that parts are asked about, apart from stand-ins: a report of
+// positions, which takes effect without being stored.
+enum { BROKER_REPORT_MARKER = 14 };
+
 extern const struct broker_refusal broker_refusal_terminated;
 
 // Whether the producer is admitted although the topic is terminated. The clusters of a standby

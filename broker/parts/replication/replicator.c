@@ -403,9 +403,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
                           broker_subscription_acks(self->cursor)->done <=
                               broker_ledger_list_first(managed_ledger_spans(self->topic->log));
     const bool refills = self->refill.state != REFILL_OVER && refill_is_taken(self);
-    // The receipt of a dropped marker would end the standstill of a refused message.
-    if ((self->leads || refills) && broker_replicator_has_additions(self) &&
-        !replication_is_terminated_there(self->topic))
+    if ((self->leads || refills) && broker_replicator_has_additions(self))
         result = replicator_subscriptions_send(self);
     if (result) return replicator_fail(self, client_result_text(result));
     roll_call_consider(self);

@@ -9,6 +9,7 @@
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/parts/replication/positions/terminated.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/parts/replication/stand_in.h"
 #include "broker/storage/log/cursor_numbers.h"
@@ -89,7 +90,10 @@ void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal) {
 static void confirmed(struct broker_replicator *self, const struct replicated_send *sent) {
     self->progress_ns = rt_loop_now(self->loop);
     if (self->cursor) broker_stats_replicated(self->cursor, &sent->stored);
-    replicator_recovered(self);
+    // A terminated topic takes the names of subscriptions, and may refuse the next message again.
+    if (!sent->is_marker || sent->ordinal || !self->cursor ||
+        !replication_is_terminated_there(self->topic) || !replicator_has_backlog(self))
+        replicator_recovered(self);
     if (sent->position.ledger < 0) return;
     replicator_entry_ack(self, sent->ordinal);
     if (!sent->ordinal && !sent->is_marker && self->cursor && self->state == REPLICATOR_STARTED)

@@ -583,6 +583,28 @@ class StandbyTest(unittest.TestCase):
         east.commit(offsets=offsets, asynchronous=False)
         wait_until("west has the offset", lambda: west.committed(offsets, PATIENCE_MS / 1000)[0].offset == 1)
 
+    def test_terminated_standby_gets_a_new_subscription_and_group(self):
+        path = f"persistent/{self.topic}"
+        self.turn_on()
+        self.keep_for_kafka()
+        for value in (b"consumed", b"owed"):
+            self.publish(self.east, value)
+        wait_until("they have arrived", lambda: len(self.records(self.west)) == 2)
+        for region in self.regions:
+            region.ask("POST", f"{path}/terminate")
+        self.east.ask("PUT", f"{path}/subscription/late", {"ledgerId": -1, "entryId": -1})
+        east, west = (confluent_kafka.Consumer({"bootstrap.servers": f"127.0.0.1:{region.kafka_port}",
+                                                "group.id": "later"}) for region in self.regions)
+        self.addCleanup(east.close)
+        self.addCleanup(west.close)
+        offsets = [confluent_kafka.TopicPartition(self.topic, 0, 1)]
+        east.commit(offsets=offsets, asynchronous=False)
+        wait_until("west has the offset", lambda: west.committed(offsets, PATIENCE_MS / 1000)[0].offset == 1)
+        wait_until("west has the subscription", lambda: "late" in self.west.ask("GET", f"{path}/subscriptions"))
+        self.run_in(self.west, "promote", "--force")
+        self.assertEqual(west.committed(offsets, PATIENCE_MS / 1000)[0].offset, 1)
+        self.assertGreaterEqual(self.west.ask("GET", f"{path}/stats")["subscriptions"]["late"]["msgBacklog"], 2)
+
     def test_markers_of_a_terminated_topic_hold_no_switch_up(self):
         self.turn_on()
         path = f"persistent/{self.topic}"

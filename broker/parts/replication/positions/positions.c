@@ -15,7 +15,10 @@
 #include "broker/topic/mirror.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/standby_record.h"
+#include "broker/topic/termination.h"
 #include "runtime/log.h"
+
+static_assert((int)BROKER_REPORT_MARKER == REPLICATION_REPORT, "one marker has both names");
 
 enum { CONFIRMING_TICK_MS = 50, MS_PER_S = 1000 };
 
@@ -263,6 +266,10 @@ static void tick_fire(struct rt_timer *timer) {
     struct positions *self = rt_container_of(timer, struct positions, tick);
     struct broker_topic *topic = self->part.topic;
     if (topic->state != BROKER_TOPIC_READY) return positions_tick_later(self);
+    if (self->holds_report) {
+        self->holds_report = false;
+        broker_topic_resume(topic);
+    }
     self->has_travellers = false;
     positions_replicate_all(topic);
     floors_note_copies(self);
@@ -357,6 +364,27 @@ static struct rt_bytes partner_of(const struct broker_publish *publish) {
             return rt_bytes_of(cluster);
     }
     return RT_BYTES(NULL, 0);
+}
+
+// A terminated topic applies a report without storing it. Until the termination is stored, entries
+// in front of the report may still be on their way to the log.
+static enum broker_turn positions_publish(struct broker_part *part, struct broker_publish *publish,
+                                          struct rt_bytes entry) {
+    struct positions *self = rt_container_of(part, struct positions, part);
+    const struct broker_entry_facts *facts = publish->facts;
+    (void)entry;
+    if (!facts->is_marker || facts->marker != REPLICATION_REPORT ||
+        !replication_is_terminated_here(part->topic))
+        return BROKER_TURN_GOES_ON;
+    const struct rt_bytes partner = partner_of(publish);
+    if (!partner.size || part->topic->state != BROKER_TOPIC_READY) return BROKER_TURN_GOES_ON;
+    positions_tick_later(self);
+    if (!managed_ledger_stored(part->topic->log)->has_terminated) {
+        self->holds_report = true;
+        return BROKER_TURN_WAITS;
+    }
+    intake_add(self, partner, facts->parts.payload);
+    return BROKER_TURN_DUPLICATE;
 }
 
 // Whether an entry of a transaction is void is known only later, so it is read then.
@@ -618,6 +646,7 @@ const struct broker_part_kind broker_part_positions = {
     .trims = positions_trims,
     .look_after = positions_look_after,
     .joined = positions_joined,
+    .publish = positions_publish,
     .labels = positions_labels,
     .stored = positions_stored,
     .departs = positions_departs,

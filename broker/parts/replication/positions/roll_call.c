@@ -59,7 +59,6 @@ void roll_call_run(struct positions *self) {
                     self->part.topic->full);
     self->roll_call_ns =
         now_ns + rt_backoff_ns(pauses, self->roll_calls, rt_loop_random(self->part.topic->loop));
-    if (replication_is_terminated_here(self->part.topic)) return;  // it would drop the answer
     report_add(&self->report, &(struct report_item){REPORT_ROLL_CALL,
                                                     .id = (uint64_t)-called_of(partner_of(self))});
     reporter_send(self);
@@ -77,7 +76,7 @@ void roll_call_answer(struct positions *self, uint64_t epoch) {
     reporter_send(self);
 }
 
-// A terminated topic drops the question.
+// A terminated standby sends no other report, not even the answer above.
 void roll_call_answer_unasked(struct positions *self) {
     const struct broker_standby *record = broker_topic_standby(self->part.topic);
     struct report_writer report = {0};

@@ -111,6 +111,7 @@ struct positions {
     bool is_resetting;      // a subscription, for another cluster
     bool reports_first;     // after the last read
     bool has_retold;        // a terminated topic: all, since a report was last lost
+    bool holds_report;      // of the other cluster, until the termination is stored
     bool seeks_lack;        // replication_lacks_backlog waits for a read
 
     struct report_writer report;
@@ -288,7 +289,7 @@ void tally_take(struct positions *positions, const struct report_item *item);  /
 void tally_run(struct positions *self);  // goes on after a read
 
 // intake.c
-// Takes a report that came from this cluster and is stored.
+// Takes a report that came from this cluster. The entries in front of it are stored.
 void intake_add(struct positions *positions, struct rt_bytes cluster, struct rt_bytes report);
 void intake_read_ended(struct positions *positions, rt_err err);
 void intake_close(struct positions *positions);

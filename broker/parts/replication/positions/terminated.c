@@ -43,8 +43,7 @@ bool terminated_can_send(const struct positions *self) {
     return topic->state == BROKER_TOPIC_READY &&
            managed_ledger_stored(topic->log)->has_terminated && replicator &&
            replicator->state == REPLICATOR_STARTED && broker_replicator_has_additions(replicator) &&
-           !replicator_has_backlog(replicator) && replicator_has_room(replicator) &&
-           !replication_is_terminated_there(topic);
+           !replicator_has_backlog(replicator) && replicator_has_room(replicator);
 }
 
 // No report follows a lost one, which may have had the start of a subscription.
@@ -60,7 +59,7 @@ void terminated_send(struct positions *self, const struct report_writer *report)
     if (replicator_report_send(replicator_of(topic), &entry)) self->has_retold = false;
 }
 
-// A terminated standby learns of no reset or deletion, so it keeps its positions to itself.
+// A terminated standby keeps its positions to itself, which can only repeat messages.
 void positions_report(struct positions *self, struct report_writer *report) {
     if (!report->bytes.size) return;
     if (!replication_is_terminated_here(self->part.topic))

@@ -1,7 +1,7 @@
 // Terminated topics of standby namespaces. Such a topic admits the other cluster's replicator, so
-// that claims are answered, but drops its markers and refuses new messages. It stores no report of
-// its own either: the active cluster sends them directly, once the standby has the whole log.
-// Nothing confirms that they were applied.
+// that claims are answered, and applies its reports. It drops other markers and refuses new
+// messages. It stores no report of its own either: the active cluster sends them directly, once the
+// standby has the whole log. Nothing confirms that they were applied.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_TERMINATED_H

@@ -114,6 +114,11 @@ static bool west_owes_whole_log(void) {
     return number_behind("\"entries\":") >= all;
 }
 
+static void west_promote(void) {
+    CHECK(standby_promote(WEST));
+    if (!(terminating >> WEST & 1)) CHECK(takes_message(WEST));
+}
+
 static void late_script(void) {
     CHECK(takes_message(EAST));
     terminate();
@@ -125,12 +130,23 @@ static void late_script(void) {
     time_pass(SECONDS(3 * RECOVERY_S));
     regions_separate(false);
     time_pass(SECONDS(RECOVERY_S));
-    CHECK(!west_owes_whole_log());
+    if (terminating >> EAST & 1) CHECK(!west_owes_whole_log());  // an open topic tells of no skip
     rest_insist(EAST, "POST", NULL, SUBSCRIPTION_PATH "/resetcursor/1", "orders", "late");
     time_pass(SECONDS(5));
     CHECK(west_owes_whole_log());
     regions_separate(true);
-    CHECK(standby_promote(WEST) && takes_message(WEST) && west_owes_whole_log());
+    west_promote();
+    CHECK(west_owes_whole_log());
+}
+
+static void late_lack_script(void) {
+    CHECK(takes_message(EAST));
+    terminate();
+    CHECK(takes_message(EAST));
+    time_pass(SECONDS(5));
+    subscribe(EAST, "late", "");
+    time_pass(SECONDS(3 * RECOVERY_S));
+    CHECK(west_owes_whole_log());
 }
 
 static void backlog_script(void) {
@@ -161,7 +177,8 @@ static void return_script(void) {
     time_pass(SECONDS(5));
     halt(EAST, DISKS_BACK_UP);
     time_pass(SECONDS(3 * RECOVERY_S));
-    CHECK(standby_promote(WEST) && takes_message(WEST) && !west_has_late());
+    west_promote();
+    CHECK(!west_has_late());
     if (answers_first) way_block(WEST, true);
     regions_separate(false);
     start(EAST);
@@ -186,8 +203,13 @@ static void migration_script(void) {
 }
 
 Test(sim_system, terminated_topics_tell_the_standby_of_subscriptions_and_positions) {
-    terminating = 1 << EAST;
-    script_check(late_script, WITHOUT_JOBS, 0);
+    for (terminating = 1; terminating <= 3; terminating++)
+        script_check(late_script, WITHOUT_JOBS, 0);
+}
+
+Test(sim_system, terminated_topics_that_lack_messages_get_new_subscriptions) {
+    terminating = 1 << WEST;
+    script_check(late_lack_script, WITHOUT_JOBS, 0);
 }
 
 Test(sim_system, terminated_topics_tell_of_a_deletion_behind_their_backlog) {
@@ -196,10 +218,12 @@ Test(sim_system, terminated_topics_tell_of_a_deletion_behind_their_backlog) {
 }
 
 Test(sim_system, terminated_topics_name_their_subscriptions_to_a_promoted_region) {
-    terminating = 1 << EAST;
-    script_check(return_script, WITHOUT_JOBS, 0);
-    answers_first = true;
-    script_check(return_script, WITHOUT_JOBS, 0);
+    for (terminating = 1; terminating <= 3; terminating++) {
+        answers_first = false;
+        script_check(return_script, WITHOUT_JOBS, 0);
+        answers_first = true;
+        script_check(return_script, WITHOUT_JOBS, 0);
+    }
 }
 
 Test(sim_system, terminated_topics_that_migrate_send_the_replicator_on) {
