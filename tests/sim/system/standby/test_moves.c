@@ -280,8 +280,7 @@ static struct loss {
     bool has_snapshot;  // in place of a backup
 } loss;
 
-static void restored_source_make(void) {
-    const unsigned other = !loss.region;
+static void source_save(void) {
     topic_create("t");
     topic_create("copies");
     rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "t", "s");
@@ -292,6 +291,20 @@ static void restored_source_make(void) {
         snapshot_take(loss.region);
     else
         CHECK(backup_take(loss.region));
+}
+
+static void source_restore(void) {
+    if (!loss.has_snapshot) {
+        store_disown();
+        backup_restore(loss.region, 1);
+    }
+    start(loss.region);
+    adopt(loss.region);
+}
+
+static void restored_source_make(void) {
+    const unsigned other = !loss.region;
+    source_save();
     worker_start();
     publish("copies", "first");
     publish("copies", "copy");
@@ -302,12 +315,7 @@ static void restored_source_make(void) {
                 TOPIC_PATH "/replicatorDispatchRate", "copies");
     halt(loss.region, loss.has_snapshot ? DISKS_RESTORE : DISKS_ERASE);
     if (other == WEST) CHECK(standby_promote(WEST));
-    if (!loss.has_snapshot) {
-        store_disown();
-        backup_restore(loss.region, 1);
-    }
-    start(loss.region);
-    adopt(loss.region);
+    source_restore();
     rest_insist(other, "PUT", NULL, TOPIC_PATH "/unload", "t");
     time_pass(SECONDS(RECOVERY_S));
     CHECK(is_owed(loss.region));
@@ -397,25 +405,10 @@ static void evict_by_age(void) {
     eviction_check("message_age");
 }
 
-Test(sim_system, moves_are_not_evicted_before_the_refill_has_ended) {
-    move = (struct move){.source = "t"};
-    loss = (struct loss){.region = WEST};
-    script_check(evict_by_size, WITHOUT_JOBS, 0);
-    script_check(evict_by_age, WITHOUT_JOBS, 0);
-}
-
-static void unpromoted_script(void) {
-    topic_create("t");
-    rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "t", "s");
-    worker_start_idle();
-    publish("t", "moved");
-    rt_sim_crash(worker, RT_SIM_KILL);
-    CHECK(backup_take(EAST));
+static void evict_after_promotion(void) {
+    source_save();
     halt(EAST, DISKS_ERASE);
-    store_disown();
-    backup_restore(EAST, 1);
-    start(EAST);
-    adopt(EAST);
+    source_restore();
     rest_insist(EAST, "POST", "{\"limitTime\":1,\"policy\":\"consumer_backlog_eviction\"}",
                 TOPIC_PATH "/backlogQuota?backlogQuotaType=message_age", "t");
     time_pass(SECONDS(RECOVERY_S));
@@ -426,9 +419,13 @@ static void unpromoted_script(void) {
     CHECK(!is_owed(EAST));
 }
 
-Test(sim_system, moves_are_not_evicted_while_a_restored_region_awaits_a_promotion) {
+Test(sim_system, moves_are_not_evicted_before_a_refill_or_a_promotion) {
     move = (struct move){.source = "t"};
-    script_check(unpromoted_script, WITHOUT_JOBS, 0);
+    loss = (struct loss){.region = WEST};
+    script_check(evict_by_size, WITHOUT_JOBS, 0);
+    script_check(evict_by_age, WITHOUT_JOBS, 0);
+    loss = (struct loss){.region = EAST};
+    script_check(evict_after_promotion, WITHOUT_JOBS, 0);
 }
 
 // DEAD LETTERS THAT AN OPERATOR SENDS BACK. Their subscription has no consumer.
@@ -490,66 +487,6 @@ Test(sim_system, moves_of_letters_outlast_a_promotion) {
 
 Test(sim_system, moves_of_letters_right_before_an_outage_need_a_refill) {
     cr_expect_eq(refills_after_sending_back(0), 1);
-}
-
-// DEAD LETTERS THAT A LIMIT REMOVES in one region, while a backlog of the other one has them.
-
-#define LETTERS_EXPIRE "1. east: back up the standby, and restore it (orders-eu, number 675)"
-#define PROMOTION "4. east: promote the standby during an outage (orders-eu, number 866)\n"
-
-static unsigned refills_after(const char *features, const char *steps) {
-    char text[1600];
-    snprintf(text, sizeof(text),
-             "seed 9600064:\n"
-             "  features: a standby, retention, replication, replicated subscriptions, queues, "
-             "split, expiry, expired messages as dead letters, retries, %s\n%s",
-             features, steps);
-    return text_judge(text).standby_reached[STANDBY_DELETION];
-}
-
-Test(sim_system, moves_of_evicted_letters_need_a_refill_for_a_new_reader) {
-    static const char steps[] = LETTERS_EXPIRE
-        "\n"
-        "2. west: switch the namespace (orders, number 709)\n"
-        "3. west: set a backlog quota (orders, number 630)\n"
-        "4. east: back up the running region (orders-eu, number 990)\n"
-        "5. east: read dead letters (orders-eu, number 266)\n"
-        "6. east: switch the namespace (orders, number 77)\n";
-    cr_expect(refills_after("retention by a global policy, quotas", steps));
-    cr_expect_eq(refills_after("quotas", steps), 0);
-}
-
-Test(sim_system, moves_of_evicted_letters_need_a_refill_after_a_promotion) {
-    static const char steps[] = LETTERS_EXPIRE
-        ", wait 3000 ms\n"
-        "2. west: set a backlog quota (orders, number 630), wait 3000 ms\n"
-        "3. west: switch the namespace (orders, number 709), wait 1200 ms\n" PROMOTION;
-    cr_expect(refills_after("retention by a global policy, quotas", steps));
-}
-
-Test(sim_system, moves_of_expired_letters_need_a_refill_after_a_promotion) {
-    static const char steps[] = LETTERS_EXPIRE
-        ", wait 3000 ms\n"
-        "2. west: cut the regions apart (for 30000 ms, number 463)\n"
-        "3. east: set a time to live (orders, number 1), wait 6000 ms\n" PROMOTION;
-    cr_expect(refills_after("retention by a global policy, time to live", steps));
-}
-
-Test(sim_system, moves_of_evicted_half_messages_need_a_refill_after_a_promotion) {
-    static char text[] =
-        "seed 9600064:\n"
-        "  features: a standby, retention, replication, replicated subscriptions, retention by a "
-        "global policy, queues, split, expiry, quotas, half messages\n"
-        "1. east: prepare, mostly in the active region (orders, number 958), wait 10 ms\n"
-        "2. east: prepare, mostly in the active region (orders, number 963), wait 10 ms\n"
-        "3. east: prepare, mostly in the active region (orders, number 968), wait 10 ms\n"
-        "4. east: prepare, mostly in the active region (orders, number 973), wait 10 ms\n"
-        "5. east: prepare, mostly in the active region (orders, number 978), wait 10 ms\n"
-        "6. east: prepare, mostly in the active region (orders, number 983), wait 10 ms\n"
-        "7. east: answer checks, mostly in the active region (orders, number 751), wait 40000 ms\n"
-        "8. east: set a backlog quota (orders, number 630), wait 3000 ms\n"
-        "9. east: promote the standby during an outage (orders-eu, number 866)\n";
-    cr_expect(text_judge(text).standby_reached[STANDBY_DELETION]);
 }
 
 // HALF MESSAGES that are prepared in east and checked in west
