@@ -92,7 +92,8 @@ static void confirmed(struct broker_replicator *self, const struct replicated_se
     if (self->cursor) broker_stats_replicated(self->cursor, &sent->stored);
     // A terminated topic takes the names of subscriptions, and may refuse the next message again.
     if (!sent->is_marker || sent->ordinal || !self->cursor ||
-        !replication_is_terminated_there(self->topic) || !replicator_has_backlog(self))
+        !replication_is_terminated_there(self->topic) ||
+        (!replicator_has_backlog(self) && self->refill.state == REFILL_OVER))
         replicator_recovered(self);
     if (sent->position.ledger < 0) return;
     replicator_entry_ack(self, sent->ordinal);

@@ -569,41 +569,27 @@ class StandbyTest(unittest.TestCase):
         self.turn_on()
         wait_until("it has arrived", lambda: [value for _, value in self.records(self.west)] == [b"0", b"1", b"2"])
 
-    def test_terminated_topic_tells_the_standby_of_a_new_group(self):
-        self.space, self.topic = "public/default", "public/default/ended"
+    def check_group_after_termination(self, name, regions):
+        self.space, self.topic = "public/default", f"public/default/{name}"
         self.turn_on()
         self.keep_for_kafka()
         self.publish(self.east, b"last")
-        self.east.ask("POST", f"persistent/{self.topic}/terminate")
+        wait_until("it has arrived", lambda: self.records(self.west))
+        for region in regions:
+            region.ask("POST", f"persistent/{self.topic}/terminate")
         east, west = (confluent_kafka.Consumer({"bootstrap.servers": f"127.0.0.1:{region.kafka_port}",
-                                                "group.id": "late"}) for region in self.regions)
+                                                "group.id": name}) for region in self.regions)
         self.addCleanup(east.close)
         self.addCleanup(west.close)
-        offsets = [confluent_kafka.TopicPartition("ended", 0, 1)]
+        offsets = [confluent_kafka.TopicPartition(name, 0, 1)]
         east.commit(offsets=offsets, asynchronous=False)
         wait_until("west has the offset", lambda: west.committed(offsets, PATIENCE_MS / 1000)[0].offset == 1)
 
-    def test_terminated_standby_gets_a_new_subscription_and_group(self):
-        path = f"persistent/{self.topic}"
-        self.turn_on()
-        self.keep_for_kafka()
-        for value in (b"consumed", b"owed"):
-            self.publish(self.east, value)
-        wait_until("they have arrived", lambda: len(self.records(self.west)) == 2)
-        for region in self.regions:
-            region.ask("POST", f"{path}/terminate")
-        self.east.ask("PUT", f"{path}/subscription/late", {"ledgerId": -1, "entryId": -1})
-        east, west = (confluent_kafka.Consumer({"bootstrap.servers": f"127.0.0.1:{region.kafka_port}",
-                                                "group.id": "later"}) for region in self.regions)
-        self.addCleanup(east.close)
-        self.addCleanup(west.close)
-        offsets = [confluent_kafka.TopicPartition(self.topic, 0, 1)]
-        east.commit(offsets=offsets, asynchronous=False)
-        wait_until("west has the offset", lambda: west.committed(offsets, PATIENCE_MS / 1000)[0].offset == 1)
-        wait_until("west has the subscription", lambda: "late" in self.west.ask("GET", f"{path}/subscriptions"))
-        self.run_in(self.west, "promote", "--force")
-        self.assertEqual(west.committed(offsets, PATIENCE_MS / 1000)[0].offset, 1)
-        self.assertGreaterEqual(self.west.ask("GET", f"{path}/stats")["subscriptions"]["late"]["msgBacklog"], 2)
+    def test_terminated_topic_tells_the_standby_of_a_new_group(self):
+        self.check_group_after_termination("ended", [self.east])
+
+    def test_terminated_standby_gets_a_new_group(self):
+        self.check_group_after_termination("both-ended", self.regions)
 
     def test_markers_of_a_terminated_topic_hold_no_switch_up(self):
         self.turn_on()

@@ -26,14 +26,8 @@ bool replication_awaits_refill(const struct broker_topic *topic) {
 }
 
 // A restored active cluster lacks such copies, too, while it waits for a promotion.
-static bool awaits_promotion(const struct broker_topic *topic) {
-    const struct broker_standby *record =
-        topic->settings.standby == BROKER_STANDBY_ASKS ? broker_topic_standby(topic) : NULL;
-    return record && record->is_restored;
-}
-
 bool replication_may_lack_copies(const struct broker_topic *topic) {
-    return replication_awaits_refill(topic) || awaits_promotion(topic);
+    return replication_awaits_refill(topic) || replication_awaits_promotion(topic);
 }
 
 bool refill_wait_holds(const struct broker_topic *topic, const struct report_item *head) {

@@ -71,12 +71,17 @@ static void roll_add(const struct positions *self, uint64_t epoch, struct report
 }
 
 void roll_call_answer(struct positions *self, uint64_t epoch) {
+    const struct broker_topic *topic = self->part.topic;
+    if (replication_is_terminated_here(topic) && !positions_lead(topic)) {
+        self->has_retold = false;  // the next tick answers
+        return;
+    }
     reporter_send(self);
     roll_add(self, epoch, &self->report);
     reporter_send(self);
 }
 
-// A terminated standby sends no other report, not even the answer above.
+// A terminated standby sends no other report.
 void roll_call_answer_unasked(struct positions *self) {
     const struct broker_standby *record = broker_topic_standby(self->part.topic);
     struct report_writer report = {0};

@@ -38,8 +38,9 @@ int64_t positions_epoch_min(const struct broker_topic *topic) {
 }
 
 bool replication_awaits_promotion(const struct broker_topic *topic) {
-    const struct broker_standby *record = broker_topic_standby(topic);
-    return topic->settings.standby == BROKER_STANDBY_ASKS && record && record->is_restored;
+    const struct broker_standby *record =
+        topic->settings.standby == BROKER_STANDBY_ASKS ? broker_topic_standby(topic) : NULL;
+    return record && record->is_restored;
 }
 
 static void travel_begin(struct broker_subscription *subscription) {

@@ -95,6 +95,26 @@ static void restored_lack_script(void) {
     lack_mend();
 }
 
+// The refused entry is a stand-in, which is in no backlog.
+static void trimmed_lack_script(void) {
+    CHECK(takes_message(EAST));
+    terminate();
+    CHECK(backup_take(WEST));
+    rest_insist(WEST, "DELETE", NULL, TOPIC_PATH "?force=true", "orders");
+    CHECK(takes_message(EAST));
+    time_pass(SECONDS(RECOVERY_S));
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/unload", "orders");
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/terminate", "orders");
+    backlogs_skip(EAST);
+    time_pass(SECONDS(RECOVERY_S));
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/trim", "orders");
+    backup_start(WEST);
+    log_await("side=remote cluster=west why=the other cluster has refused a message");
+    adopt(WEST);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(log_has_awaited());
+}
+
 static bool west_has_late(void) {
     rest_insist(WEST, "GET", NULL, TOPIC_PATH "/subscriptions", "orders");
     return strstr(rest_text(), "\"late\"") != NULL;
@@ -244,4 +264,9 @@ Test(sim_system, terminated_topics_that_lack_messages_are_named_with_a_remedy) {
     terminating = 1 << WEST;
     script_check(lack_script, WITHOUT_JOBS, 0);
     script_check(restored_lack_script, WITHOUT_JOBS, 0);
+}
+
+Test(sim_system, terminated_topics_that_lack_trimmed_messages_are_logged) {
+    terminating = 1 << WEST;
+    script_check_without_retention(trimmed_lack_script, WITHOUT_JOBS, 0);
 }
