@@ -109,8 +109,10 @@ const char *handover_poll(struct positions *self, bool is_of_switch) {
         return self->has_only_old_partners ? NULL : "positions wait for the other cluster";
     if (self->handover == HANDOVER_CHECKS && !is_checked(self, chases))
         return "the offsets of consumer groups are being fetched";
-    if (replication_is_terminated(topic))
-        return replication_terminated_objection(topic, is_of_switch);
+    if (replication_is_terminated(topic)) {
+        const char *why = replication_terminated_objection(topic, is_of_switch);
+        if (why || !is_of_switch || !replication_terminated_hands_over(topic)) return why;
+    }
     if (self->handover == HANDOVER_CHECKS) self->handover = HANDOVER_SENDS;
     if (self->handover == HANDOVER_SENDS) handover_send(self);
     handover_request_if_told(self);
@@ -151,8 +153,16 @@ void handover_confirm_if_stored(struct positions *self) {
     if (!self->confirming || self->flushes || self->part.topic->state != BROKER_TOPIC_READY ||
         positions_commit(self))
         return;
-    report_add(&self->report, &(struct report_item){REPORT_CONFIRMATION, .id = self->confirming});
-    reporter_send(self);
+    const struct report_item item = {REPORT_CONFIRMATION, .id = self->confirming};
+    if (replication_is_terminated_here(self->part.topic)) {
+        struct report_writer report = {0};
+        report_add(&report, &item);
+        terminated_send(self, &report);
+        report_writer_fini(&report);
+    } else {
+        report_add(&self->report, &item);
+        reporter_send(self);
+    }
     self->confirming = 0;
 }
 

@@ -81,7 +81,7 @@ void roll_call_answer(struct positions *self, uint64_t epoch) {
     reporter_send(self);
 }
 
-// A terminated standby sends no other report.
+// The answer of a terminated standby, whose ordinary reports are dropped.
 void roll_call_answer_unasked(struct positions *self) {
     const struct broker_standby *record = broker_topic_standby(self->part.topic);
     struct report_writer report = {0};

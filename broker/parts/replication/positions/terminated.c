@@ -71,6 +71,13 @@ void positions_report(struct positions *self, struct report_writer *report) {
 
 // SWITCHES
 
+// A report that is not stored wakes no idle replicator.
+bool replication_terminated_hands_over(const struct broker_topic *topic) {
+    const struct broker_replicator *replicator = replicator_of(topic);
+    return topic->settings.standby != BROKER_STANDBY_FOLLOWS && replicator &&
+           !replicator->is_idle && replication_is_terminated_there(topic);
+}
+
 // Markers do not count, since a handover writes some itself. An entry counts until it is read.
 static bool may_owe_message(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;

@@ -159,6 +159,16 @@ static void late_script(void) {
     CHECK(west_owes_whole_log());
 }
 
+static void handover_script(void) {
+    subscribe(EAST, "late", "");
+    CHECK(takes_message(EAST));
+    terminate();
+    CHECK(west_owes_whole_log());
+    backlogs_skip(EAST);
+    switch_to(WEST);
+    CHECK(!west_owes_whole_log());
+}
+
 static void late_lack_script(void) {
     CHECK(takes_message(EAST));
     terminate();
@@ -225,6 +235,11 @@ static void migration_script(void) {
 Test(sim_system, terminated_topics_tell_the_standby_of_subscriptions_and_positions) {
     for (terminating = 1; terminating <= 3; terminating++)
         script_check(late_script, WITHOUT_JOBS, 0);
+}
+
+Test(sim_system, terminated_topics_hand_their_last_positions_over) {
+    for (terminating = 2; terminating <= 3; terminating++)
+        script_check(handover_script, WITHOUT_JOBS, 0);
 }
 
 Test(sim_system, terminated_topics_that_lack_messages_get_new_subscriptions) {
