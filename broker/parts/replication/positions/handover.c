@@ -3,6 +3,7 @@
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/positions/terminated.h"
+#include "broker/parts/replication/replicator_private.h"
 #include "broker/parts/replication/settling.h"
 
 enum {
@@ -14,6 +15,35 @@ enum {
 
 // The id of a request has this bit. An answer without it says that a part of a report was dropped.
 enum { IS_WHOLE = 1 };
+
+// TERMINATED TOPICS
+
+// No log keeps the reports of a terminated topic, so it tells all again if one may be lost.
+void handover_retell_terminated(struct positions *self) {
+    const struct broker_topic *topic = self->part.topic;
+    if (!replication_is_terminated_here(topic)) return;
+    positions_tick_later(self);
+    if (self->has_retold || !terminated_can_send(self)) return;
+    struct broker_replicator *replicator = broker_replicator_of(replication_partner_cursor(topic));
+    reporter_send(self);  // drops what was to follow the lost report
+    if (replicator->leads && replicator_subscriptions_send(replicator)) return;
+    self->has_retold = true;
+    if (!positions_lead(topic)) return roll_call_answer_unasked(self);
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!topic->settings.replicates || !replication_position_travels(at)) continue;
+        struct traveller *traveller = traveller_get(at);
+        traveller_look(traveller);
+        traveller_note_news(traveller);
+        traveller_repeat(traveller);
+    }
+}
+
+// Returns false if the topic is terminated, and a report would be dropped now.
+static bool report_prepare(struct positions *self) {
+    handover_retell_terminated(self);
+    return !replication_is_terminated_here(self->part.topic) ||
+           (self->has_retold && terminated_can_send(self));
+}
 
 // THE SIDE THAT ASKS
 
@@ -112,6 +142,7 @@ const char *handover_poll(struct positions *self, bool is_of_switch) {
     if (replication_is_terminated(topic)) {
         const char *why = replication_terminated_objection(topic, is_of_switch);
         if (why || !is_of_switch || !replication_terminated_hands_over(topic)) return why;
+        if (!report_prepare(self)) return "positions wait for the other cluster";
     }
     if (self->handover == HANDOVER_CHECKS) self->handover = HANDOVER_SENDS;
     if (self->handover == HANDOVER_SENDS) handover_send(self);
@@ -151,7 +182,7 @@ struct flush {
 
 void handover_confirm_if_stored(struct positions *self) {
     if (!self->confirming || self->flushes || self->part.topic->state != BROKER_TOPIC_READY ||
-        positions_commit(self))
+        positions_commit(self) || !report_prepare(self))
         return;
     const struct report_item item = {REPORT_CONFIRMATION, .id = self->confirming};
     if (replication_is_terminated_here(self->part.topic)) {

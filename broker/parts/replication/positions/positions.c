@@ -242,26 +242,6 @@ void replication_mirror_commit_later(struct broker_subscription *mirror) {
 
 // THE TICK
 
-// No log keeps the reports of a terminated topic, so it tells all again if one may be lost.
-static void terminated_retell(struct positions *self) {
-    const struct broker_topic *topic = self->part.topic;
-    if (!replication_is_terminated_here(topic)) return;
-    positions_tick_later(self);
-    if (self->has_retold || !terminated_can_send(self)) return;
-    struct broker_replicator *replicator = broker_replicator_of(replication_partner_cursor(topic));
-    reporter_send(self);  // drops what was to follow the lost report
-    if (replicator->leads && replicator_subscriptions_send(replicator)) return;
-    self->has_retold = true;
-    if (!positions_lead(topic)) return roll_call_answer_unasked(self);
-    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (!ready_of(at)) continue;
-        struct traveller *traveller = traveller_get(at);
-        traveller_look(traveller);
-        traveller_note_news(traveller);
-        traveller_repeat(traveller);
-    }
-}
-
 static void tick_fire(struct rt_timer *timer) {
     struct positions *self = rt_container_of(timer, struct positions, tick);
     struct broker_topic *topic = self->part.topic;
@@ -274,7 +254,7 @@ static void tick_fire(struct rt_timer *timer) {
     positions_replicate_all(topic);
     floors_note_copies(self);
     refill_wait_retell(self);
-    terminated_retell(self);
+    handover_retell_terminated(self);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!ready_of(at)) continue;
         self->has_travellers = true;

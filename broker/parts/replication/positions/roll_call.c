@@ -70,25 +70,26 @@ static void roll_add(const struct positions *self, uint64_t epoch, struct report
     report_add(report, &(struct report_item){REPORT_ROLL, .id = epoch});
 }
 
+// The ordinary reports of a terminated standby are dropped.
+static void roll_send_directly(struct positions *self, uint64_t epoch) {
+    struct report_writer report = {0};
+    roll_add(self, epoch, &report);
+    terminated_send(self, &report);
+    report_writer_fini(&report);
+}
+
 void roll_call_answer(struct positions *self, uint64_t epoch) {
     const struct broker_topic *topic = self->part.topic;
-    if (replication_is_terminated_here(topic) && !positions_lead(topic)) {
-        self->has_retold = false;  // the next tick answers
-        return;
-    }
+    if (replication_is_terminated_here(topic) && !positions_lead(topic))
+        return roll_send_directly(self, epoch);
     reporter_send(self);
     roll_add(self, epoch, &self->report);
     reporter_send(self);
 }
 
-// The answer of a terminated standby, whose ordinary reports are dropped.
 void roll_call_answer_unasked(struct positions *self) {
     const struct broker_standby *record = broker_topic_standby(self->part.topic);
-    struct report_writer report = {0};
-    if (!record || record->forced_epoch != record->epoch) return;
-    roll_add(self, record->epoch, &report);
-    terminated_send(self, &report);
-    report_writer_fini(&report);
+    if (record && record->forced_epoch == record->epoch) roll_send_directly(self, record->epoch);
 }
 
 // The answer of a terminated topic can come before the question.

@@ -296,6 +296,7 @@ void intake_close(struct positions *positions);
 void intake_free(struct positions *positions);
 
 // handover.c
+void handover_retell_terminated(struct positions *self);
 // As `drains` in broker/topic/part.h.
 const char *handover_poll(struct positions *self, bool is_of_switch);
 void handover_request_if_told(struct positions *self);

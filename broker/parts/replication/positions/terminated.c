@@ -46,17 +46,22 @@ bool terminated_can_send(const struct positions *self) {
            !replicator_has_backlog(replicator) && replicator_has_room(replicator);
 }
 
+static void report_note_lost(struct positions *self) {
+    self->has_retold = false;
+    self->was_interrupted = true;
+}
+
 // No report follows a lost one, which may have had the start of a subscription.
 void terminated_send(struct positions *self, const struct report_writer *report) {
     struct broker_topic *topic = self->part.topic;
     struct rt_buf entry = {0};
     if (!self->has_retold || !terminated_can_send(self)) {
-        self->has_retold = false;
+        report_note_lost(self);
         return;
     }
     broker_marker_entry_encode(REPLICATION_REPORT, rt_buf_bytes(&report->bytes), RT_BYTES(NULL, 0),
                                broker_stats_now_ms(topic->topics), &entry);
-    if (replicator_report_send(replicator_of(topic), &entry)) self->has_retold = false;
+    if (replicator_report_send(replicator_of(topic), &entry)) report_note_lost(self);
 }
 
 // A terminated standby keeps its positions to itself, which can only repeat messages.

@@ -165,7 +165,7 @@ static void handover_script(void) {
     terminate();
     CHECK(west_owes_whole_log());
     backlogs_skip(EAST);
-    switch_to(WEST);
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/switch?to=west&timeout=3") == 200);
     CHECK(!west_owes_whole_log());
 }
 
