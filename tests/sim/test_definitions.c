@@ -85,6 +85,10 @@ static const struct order *ask(unsigned at, enum broker_manage_action action, co
                                                    .is_forced = true,
                                                    .is_global = action == BROKER_MANAGE_DELETE,
                                                    .done = on_done};
+    if (!*topic) {
+        self->request.tenant = "public";
+        self->request.space = "default";
+    }
     if (!rt_sim_is_running(region->broker.sim_node) || !region->broker.node) return self;
     rt_task_init(&self->task, order_run, "test.order");
     rt_post(region->broker.loop, &self->task);
@@ -235,6 +239,93 @@ Test(sim_definitions,
     drain();
     CHECK(strcmp(configs(WEST, "t0"), "missing") == 0);
     rt_sim_free(regions.sim);
+}
+
+// `value` is JSON; null removes the setting.
+static void setting_set(unsigned at, const char *value) {
+    char text[TEXT_SIZE];
+    snprintf(text, sizeof(text), "{\"queue.priority.max\":%s}", value);
+    CHECK(!ask(at, BROKER_MANAGE_SET_NAMESPACE_PROPERTIES, "", 0, text)->error);
+    rt_sim_run_for(regions.sim, RT_NS_PER_S);
+}
+
+struct reading {
+    struct rt_task task;
+    struct region_operator *reader;
+    struct meta_record_op op;
+    struct rt_arena arena;
+    char value[TEXT_SIZE];
+};
+
+static void on_read(struct meta_record_op *op, rt_err err) {
+    struct reading *self = rt_container_of(op, struct reading, op);
+    json_t *record = err ? NULL : json_loadb((const char *)op->data.data, op->data.size, 0, NULL);
+    const char *value = json_string_value(
+        json_object_get(json_object_get(record, "properties"), "queue.priority.max"));
+    if (record) snprintf(self->value, sizeof(self->value), "%s", value ? value : "none");
+    json_decref(record);
+    rt_arena_fini(&self->arena);
+}
+
+static void reading_run(struct rt_task *task) {
+    struct reading *self = rt_container_of(task, struct reading, task);
+    meta_record_read(self->reader->records, &self->op,
+                     rt_bytes_of("/admin/policies/public/default"), &self->arena, NULL, on_read);
+}
+
+// Heals the links, and ends the run.
+static void settings_end_as(const char *wanted) {
+    static struct reading reading;
+    rt_sim_heal_all(regions.sim);
+    rt_sim_run_for(regions.sim, 30 * RT_NS_PER_S);
+    drain();
+    for (unsigned i = 0; i < REGIONS_MAX; i++) {
+        reading = (struct reading){.reader = &regions.items[i].operator};
+        if (!rt_sim_is_running(reading.reader->sim_node)) rt_sim_start(reading.reader->sim_node);
+        rt_sim_run_for(regions.sim, RT_NS_PER_MS);
+        rt_task_init(&reading.task, reading_run, "test.reading");
+        rt_post(reading.reader->loop, &reading.task);
+        rt_sim_run_for(regions.sim, RT_NS_PER_S);
+        cr_expect_str_eq(reading.value, wanted, "%s in %s", reading.value, names[i]);
+    }
+    rt_sim_free(regions.sim);
+}
+
+// The clock of north is two minutes ahead of that of east.
+Test(sim_definitions, new_setting_wins_against_earlier_changes_that_its_cluster_has_missed) {
+    for (int is_set_again = 0; is_set_again < 2; is_set_again++) {
+        regions_build(3);
+        cut_off(NORTH);
+        setting_set(EAST, "\"1\"");
+        setting_set(EAST, "null");
+        if (is_set_again) setting_set(EAST, "\"2\"");
+        setting_set(NORTH, "\"1\"");
+        settings_end_as("1");
+    }
+}
+
+Test(sim_definitions, new_setting_loses_against_a_later_removal_whose_clock_is_behind) {
+    regions_build(3);
+    setting_set(NORTH, "\"1\"");
+    setting_set(EAST, "null");
+    settings_end_as("none");
+}
+
+Test(sim_definitions, setting_that_was_only_found_loses_against_an_earlier_removal) {
+    regions_build(3);
+    struct region *north = &regions.items[NORTH];
+    rt_sim_crash(north->broker.sim_node, RT_SIM_KILL);
+    CHECK(region_record_write(north, "/admin/policies/public/default",
+                              "{\"properties\":{\"queue.priority.max\":\"1\"},"
+                              "\"geminga_shares\":true,"
+                              "\"replication_clusters\":[\"east\",\"west\",\"north\"]}"));
+    rt_sim_crash(north->operator.sim_node, RT_SIM_KILL);
+    cut_off(NORTH);
+    setting_set(EAST, "\"1\"");
+    setting_set(EAST, "null");
+    rt_sim_start(north->broker.sim_node);
+    rt_sim_run_for(regions.sim, 30 * RT_NS_PER_S);
+    settings_end_as("none");
 }
 
 struct poll {

@@ -26,6 +26,7 @@ struct lane {
     int64_t noted_ms;  // no change in `noted` was reported before this time
     bool wants_list, has_list_failed;
     bool has_rested;  // it has read all keys of its first listing
+    bool knows_all;   // and none has failed, so a value that was never read is new
 
     enum phase phase;
     char *key;
@@ -245,11 +246,14 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
     const bool is_first = former.period_ms != period_ms;
     const bool is_reported = self->is_noted && self->noted_ms >= period_ms;
     const bool is_recent = self->record.local_ms >= definitions_period_ms(self->space, false);
+    const bool is_plain = !self->kind->has_messages && !self->face.made_ms;
+    const bool is_created = is_plain && self->knows_all && !former.base;
+    const bool is_explicit = self->is_explicit || (is_created && definition_yields(&self->record));
     const struct definition_sight sight = {.value = value,
                                            .made_ms = self->face.made_ms,
                                            .lacks_subject = lacks_subject,
                                            .is_copy = self->face.is_copy,
-                                           .is_explicit = self->is_explicit,
+                                           .is_explicit = is_explicit,
                                            .overwrites = self->kind->is_optional,
                                            .is_translated = is_translated(self, self->key),
                                            .is_applied = stored && stored->digest == self->applied,
@@ -271,6 +275,8 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
     const bool is_published = self->record.version != (stored ? stored->version : 0);
     if (is_published && self->is_noted && self->record.local_ms)
         self->record.local_ms = self->noted_ms;
+    if (is_published && is_plain && !is_created && self->record.form == BROKER_DEFINITION_FOUND)
+        self->record.local_ms = 0;
     self->record.here.period_ms = period_ms;
     self->record.here.is_original = is_first ? value != NULL : former.is_original;
     if (sight.is_late && former.is_pending && !stored->value && self->record.value &&
@@ -400,6 +406,7 @@ static void on_step(struct rt_task *task) {
     if (self->wants_list) return list_start(self);
     if (!key_take(self)) {
         self->has_rested = true;
+        self->knows_all |= !self->has_list_failed && !json_object_size(self->failed);
         return rt_flush_later(self->face.service->loop, &self->space->review);
     }
     if (!*self->key || strlen(self->key) > BROKER_DEFINITION_KEY_MAX)
