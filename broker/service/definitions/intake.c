@@ -38,6 +38,7 @@ static bool is_created_after(const struct taking *self, const struct broker_defi
     const bool is_plain = here->base == stored->digest && !here->made_ms && !here->period_ms;
     return is_plain && stored->form == BROKER_DEFINITION_FOUND &&
            strcmp(stored->origin, definitions_cluster(self->space)) == 0 &&
+           stored->local_ms <= definitions_now_ms(self->space->all->service) &&
            stored->local_ms > change->local_ms && stored->changed_ms > change->changed_ms;
 }
 

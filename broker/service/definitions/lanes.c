@@ -237,6 +237,12 @@ static bool is_late(const struct lane *self, const struct broker_definition *rec
                definitions_period_ms(self->space, self->kind->has_messages(record->key));
 }
 
+// Whether a value without a record is new. The optional kinds give access, so there a removal wins
+// even against the script that sets up a new cluster.
+static bool sees_creation(const struct lane *self) {
+    return self->knows_all && !self->kind->is_optional && !json_object_get(self->failed, self->key);
+}
+
 // At the first read in a period, only a change that the kind has reported since is of it.
 static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
     const struct broker_definition *stored = record_load(self);
@@ -247,7 +253,7 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
     const bool is_reported = self->is_noted && self->noted_ms >= period_ms;
     const bool is_recent = self->record.local_ms >= definitions_period_ms(self->space, false);
     const bool is_plain = !self->kind->has_messages && !self->face.made_ms;
-    const bool is_created = is_plain && self->knows_all && !former.base;
+    const bool is_created = is_plain && !former.base && sees_creation(self);
     const bool is_explicit = self->is_explicit || (is_created && definition_yields(&self->record));
     const struct definition_sight sight = {.value = value,
                                            .made_ms = self->face.made_ms,
