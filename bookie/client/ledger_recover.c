@@ -7,6 +7,7 @@
 #include "runtime/planted.h"
 
 enum { REWRITE_BYTES_MAX = 16 << 20 };
+enum { REPEATS_MAX = 2 };  // a read may go over the connection for v2, and over that for v3
 
 struct recovery {
     struct rt_list link;
@@ -34,9 +35,11 @@ struct recovery_request {
     struct bookies_op op;
     struct recovery *recovery;
     struct ledger_recovery_ask ask;
+    unsigned repeats;
 };
 
 static void recovery_pump(struct recovery *recovery);
+static void request_send(struct recovery_request *request);
 
 static void recovery_drop(struct recovery *recovery) {
     if (--recovery->holds) return;
@@ -125,10 +128,13 @@ static void read_answered(struct recovery *recovery, const struct recovery_reque
     ledger_recovery_read(&recovery->core, id, err, entry.payload.size);
 }
 
+// A bookie whose machine restarts leaves dead connections behind, so a new one may reach it.
 static void answered(struct bookies_op *op, enum bookies_result result,
                      const struct bookies_answer *answer) {
     struct recovery_request *request = rt_container_of(op, struct recovery_request, op);
     struct recovery *recovery = request->recovery;
+    if (recovery->open && bookies_op_was_cut_off(op) && request->repeats++ < REPEATS_MAX)
+        return request_send(request);
     if (recovery->open && request->ask.entry < 0) {
         fence_answered(recovery, request, result, answer);
     } else if (recovery->open) {
@@ -139,8 +145,20 @@ static void answered(struct bookies_op *op, enum bookies_result result,
     recovery_drop(recovery);
 }
 
+static void request_send(struct recovery_request *request) {
+    const struct ledger_recovery_ask *ask = &request->ask;
+    const struct ledger *ledger = request->recovery->ledger;
+    const struct bookies_request read = {.kind = PROTO_BK_READ,
+                                         .flags = PROTO_BK_HIGH_PRIORITY |
+                                                  (ask->fences ? PROTO_BK_FENCE : 0u),
+                                         .ledger = ledger->id,
+                                         .entry = ask->entry,
+                                         .key = ask->fences ? ledger->keys.master : NULL};
+    bookies_send(ledger->client->options.bookies, &request->op,
+                 request->recovery->members[ask->slot], &read, answered);
+}
+
 static void requests_send(struct recovery *recovery) {
-    struct ledger *ledger = recovery->ledger;
     struct ledger_recovery_ask ask;
     while (ledger_recovery_next_ask(&recovery->core, &ask)) {
         if (newest_take(recovery, ask.entry)) continue;
@@ -148,14 +166,7 @@ static void requests_send(struct recovery *recovery) {
         request->recovery = recovery;
         request->ask = ask;
         recovery->holds++;
-        const struct bookies_request read = {.kind = PROTO_BK_READ,
-                                             .flags = PROTO_BK_HIGH_PRIORITY |
-                                                      (ask.fences ? PROTO_BK_FENCE : 0u),
-                                             .ledger = ledger->id,
-                                             .entry = ask.entry,
-                                             .key = ask.fences ? ledger->keys.master : NULL};
-        bookies_send(ledger->client->options.bookies, &request->op, recovery->members[ask.slot],
-                     &read, answered);
+        request_send(request);
     }
 }
 

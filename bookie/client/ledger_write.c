@@ -11,6 +11,7 @@ struct outgoing_request {
     struct outgoing *outgoing;
     unsigned slot;
     uint32_t generation;
+    bool is_repeated;
 };
 
 struct outgoing {
@@ -48,9 +49,23 @@ static void request_give(struct outgoing *outgoing, struct outgoing_request *req
     rt_free(request);
 }
 
+static void request_send(struct outgoing_request *request);
+
+// The reads of a recovery have replaced dead connections, but not those for bulk requests.
+static bool is_worth_repeating(const struct outgoing_request *request) {
+    const struct ledger *ledger = request->outgoing->ledger;
+    return ledger->recovers && bookies_op_was_cut_off(&request->op) && !request->is_repeated &&
+           !ledger->writer->err &&
+           request->generation == ledger->writer->slots[request->slot].generation;
+}
+
 static void answer_take(struct outgoing_request *request, enum bookies_result result) {
     struct outgoing *outgoing = request->outgoing;
     struct ledger *ledger = outgoing->ledger;
+    if (result && is_worth_repeating(request)) {
+        request->is_repeated = true;
+        return request_send(request);
+    }
     if (result == BOOKIES_CLOSED) ledger_writer_stop(ledger->writer, RT_ECLOSED);
     ledger_writer_answered(ledger->writer, &outgoing->write, request->slot, request->generation,
                            ledger_err_of(result));
@@ -83,13 +98,9 @@ void ledger_answers_release(struct ledger_client *client) {
     rt_buf_fini(&held);
 }
 
-static void send_one(struct ledger *ledger, const struct ledger_send *send) {
-    struct outgoing *outgoing = rt_container_of(send->write, struct outgoing, write);
-    struct outgoing_request *request = request_take(outgoing);
-    request->outgoing = outgoing;
-    request->slot = send->slot;
-    request->generation = send->generation;
-    ledger_hold(ledger);
+static void request_send(struct outgoing_request *request) {
+    const struct outgoing *outgoing = request->outgoing;
+    const struct ledger *ledger = outgoing->ledger;
     unsigned flags = ledger->recovers ? PROTO_BK_RECOVERY | PROTO_BK_HIGH_PRIORITY : 0;
     if (ledger->writer->options.defers_sync) flags |= PROTO_BK_DEFERRED_SYNC;
     const struct bookies_request add = {.kind = PROTO_BK_ADD,
@@ -103,7 +114,18 @@ static void send_one(struct ledger *ledger, const struct ledger_send *send) {
                                         .is_bulk = ledger->writer->confirmed.last_entry + 1 <
                                                    ledger->bulk_end};
     bookies_send(ledger->client->options.bookies, &request->op,
-                 rt_bytes_of(ledger->ensemble[send->slot]), &add, answered);
+                 rt_bytes_of(ledger->ensemble[request->slot]), &add, answered);
+}
+
+static void send_one(struct ledger *ledger, const struct ledger_send *send) {
+    struct outgoing *outgoing = rt_container_of(send->write, struct outgoing, write);
+    struct outgoing_request *request = request_take(outgoing);
+    request->outgoing = outgoing;
+    request->slot = send->slot;
+    request->generation = send->generation;
+    request->is_repeated = false;
+    ledger_hold(ledger);
+    request_send(request);
 }
 
 static void send_all(struct ledger *ledger) {

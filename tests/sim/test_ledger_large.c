@@ -87,8 +87,7 @@ Test(large_entries, survive_a_power_loss_and_are_recovered_and_copied_under_a_lo
         }
         bookies_restart(1 << 20);
         tester.id = id;
-        // The first attempt may meet connections from before the power loss.
-        cr_assert(!tester_act(recover_act) || !tester_act(recover_act));
+        cr_assert_eq(tester_act(recover_act), RT_OK, "%s", tester.open.why.text);
         cr_assert_eq(ledger_last_confirmed(tester.ledger), (int64_t)large.stored - 1);
         for (tester.entry = 0; tester.entry < large.stored; tester.entry++) {
             large.size = sizes[run][tester.entry];
@@ -102,6 +101,19 @@ Test(large_entries, survive_a_power_loss_and_are_recovered_and_copied_under_a_lo
         cr_assert_eq(tester_copies_missing(id), 0);
         recoverer_world_end();
     }
+}
+
+// No other bookie could take the place of one that fails.
+Test(large_entries, are_recovered_although_their_own_connections_are_dead) {
+    recoverer_world_start();
+    tester.shape = (struct ledger_shape){WORLD_BOOKIES, 2, 2};
+    tester.id = tester_ledger_make(0, false);
+    add_begin(BOOKIES_BULK_BYTES);
+    adds_await();
+    bookies_restart(0);
+    cr_assert_eq(tester_act(recover_act), RT_OK, "%s", tester.open.why.text);
+    cr_expect_eq(ledger_last_confirmed(tester.ledger), 0);
+    recoverer_world_end();
 }
 
 static void on_ended(struct ledger_add *add, rt_err err) {

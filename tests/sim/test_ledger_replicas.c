@@ -114,6 +114,21 @@ Test(replicas, a_ledger_is_recovered_while_one_of_its_two_bookies_is_silent) {
     }
 }
 
+// A bookie that loses power closes no connection.
+static void power_cycle(struct rt_sim_node *bookie) {
+    rt_sim_crash(bookie, RT_SIM_POWER_LOSS);
+    rt_sim_start(bookie);
+    rt_sim_run_for(world.sim, 20 * RT_NS_PER_S);
+}
+
+Test(replicas, a_ledger_is_recovered_although_the_connections_to_its_bookies_are_dead) {
+    for (unsigned size = 1; size <= 2; size++) {
+        int64_t ledger = open_ledger_make((struct ledger_shape){size, size, size});
+        for (unsigned slot = 0; slot < size; slot++) power_cycle(member(ledger, slot));
+        recovered_expect(ledger);
+    }
+}
+
 // The second slot lacks an entry, too, unless `second` is NOWHERE.
 static void holes_run(struct ledger_shape shape, bool closes, int64_t first, int64_t second) {
     recoverer_world_start();
