@@ -255,6 +255,7 @@ struct reading {
     struct meta_record_op op;
     struct rt_arena arena;
     char value[TEXT_SIZE];
+    bool has_grant;
 };
 
 static void on_read(struct meta_record_op *op, rt_err err) {
@@ -263,6 +264,8 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     const char *value = json_string_value(
         json_object_get(json_object_get(record, "properties"), "queue.priority.max"));
     if (record) snprintf(self->value, sizeof(self->value), "%s", value ? value : "none");
+    self->has_grant = json_object_size(
+        json_object_get(json_object_get(record, "auth_policies"), "namespace_auth"));
     json_decref(record);
     rt_arena_fini(&self->arena);
 }
@@ -273,20 +276,54 @@ static void reading_run(struct rt_task *task) {
                      rt_bytes_of("/admin/policies/public/default"), &self->arena, NULL, on_read);
 }
 
-// Heals the links, and ends the run.
-static void settings_end_as(const char *wanted) {
+static const struct reading *namespace_read(unsigned at) {
     static struct reading reading;
+    reading = (struct reading){.reader = &regions.items[at].operator};
+    if (!rt_sim_is_running(reading.reader->sim_node)) rt_sim_start(reading.reader->sim_node);
+    rt_sim_run_for(regions.sim, RT_NS_PER_MS);
+    rt_task_init(&reading.task, reading_run, "test.reading");
+    rt_post(reading.reader->loop, &reading.task);
+    rt_sim_run_for(regions.sim, RT_NS_PER_S);
+    rt_sim_crash(reading.reader->sim_node, RT_SIM_KILL);
+    CHECK(*reading.value);
+    return &reading;
+}
+
+// `members` of the namespace's record, each with a comma behind it.
+static void namespace_write(unsigned at, const char *members) {
+    char text[TEXT_SIZE];
+    snprintf(text, sizeof(text),
+             "{%s\"geminga_shares\":true,\"replication_clusters\":[\"east\",\"west\",\"north\"]}",
+             members);
+    CHECK(region_record_write(&regions.items[at], "/admin/policies/public/default", text));
+    rt_sim_crash(regions.items[at].operator.sim_node, RT_SIM_KILL);
+    rt_sim_run_for(regions.sim, RT_NS_PER_S);
+}
+
+// Cuts only the links between this cluster's broker and the other brokers, and heals all others.
+static void isolate(unsigned at) {
+    rt_sim_heal_all(regions.sim);
+    for (unsigned i = 0; i < REGIONS_MAX; i++) {
+        if (i == at) continue;
+        rt_sim_cut(regions.sim, regions.items[at].broker.sim_node,
+                   regions.items[i].broker.sim_node);
+        rt_sim_cut(regions.sim, regions.items[i].broker.sim_node,
+                   regions.items[at].broker.sim_node);
+    }
+}
+
+static void links_heal(void) {
     rt_sim_heal_all(regions.sim);
     rt_sim_run_for(regions.sim, 30 * RT_NS_PER_S);
     drain();
+}
+
+// Heals the links, and ends the run.
+static void settings_end_as(const char *wanted) {
+    links_heal();
     for (unsigned i = 0; i < REGIONS_MAX; i++) {
-        reading = (struct reading){.reader = &regions.items[i].operator};
-        if (!rt_sim_is_running(reading.reader->sim_node)) rt_sim_start(reading.reader->sim_node);
-        rt_sim_run_for(regions.sim, RT_NS_PER_MS);
-        rt_task_init(&reading.task, reading_run, "test.reading");
-        rt_post(reading.reader->loop, &reading.task);
-        rt_sim_run_for(regions.sim, RT_NS_PER_S);
-        cr_expect_str_eq(reading.value, wanted, "%s in %s", reading.value, names[i]);
+        const char *value = namespace_read(i)->value;
+        cr_expect_str_eq(value, wanted, "%s in %s", value, names[i]);
     }
     rt_sim_free(regions.sim);
 }
@@ -311,21 +348,137 @@ Test(sim_definitions, new_setting_loses_against_a_later_removal_whose_clock_is_b
     settings_end_as("none");
 }
 
-Test(sim_definitions, setting_that_was_only_found_loses_against_an_earlier_removal) {
+// The clock of west is a minute behind that of north.
+Test(sim_definitions, removal_of_a_new_setting_holds_when_an_earlier_one_arrives_first) {
     regions_build(3);
-    struct region *north = &regions.items[NORTH];
-    rt_sim_crash(north->broker.sim_node, RT_SIM_KILL);
-    CHECK(region_record_write(north, "/admin/policies/public/default",
-                              "{\"properties\":{\"queue.priority.max\":\"1\"},"
-                              "\"geminga_shares\":true,"
-                              "\"replication_clusters\":[\"east\",\"west\",\"north\"]}"));
-    rt_sim_crash(north->operator.sim_node, RT_SIM_KILL);
-    cut_off(NORTH);
+    isolate(EAST);
     setting_set(EAST, "\"1\"");
     setting_set(EAST, "null");
-    rt_sim_start(north->broker.sim_node);
+    setting_set(NORTH, "\"1\"");
+    CHECK(strcmp(namespace_read(WEST)->value, "1") == 0);
+    isolate(WEST);
+    setting_set(WEST, "null");
     rt_sim_run_for(regions.sim, 30 * RT_NS_PER_S);
     settings_end_as("none");
+}
+
+// The same happens if the removal reaches another broker of north, whose clock is right.
+Test(sim_definitions, removal_of_a_new_setting_holds_when_the_creators_clock_is_set_back) {
+    regions_build(3);
+    setting_set(NORTH, "\"1\"");
+    isolate(NORTH);
+    rt_sim_clock_jump(regions.items[NORTH].broker.sim_node, -120 * (int64_t)RT_NS_PER_S);
+    setting_set(EAST, "null");
+    rt_sim_run_for(regions.sim, 130 * RT_NS_PER_S);
+    settings_end_as("none");
+}
+
+struct arrival {
+    struct rt_task task;
+    struct rt_timer timer;
+    struct broker_definitions_intake intake;
+    json_t *records;
+    uint64_t delay_ns;
+};
+
+static void on_taken(struct broker_definitions_intake *intake, rt_err err, json_t *answer) {
+    (void)err;
+    json_decref(rt_container_of(intake, struct arrival, intake)->records);
+    json_decref(answer);
+}
+
+static void removal_arrive(struct rt_timer *timer) {
+    struct arrival *self = rt_container_of(timer, struct arrival, timer);
+    struct broker_service *service = regions.items[NORTH].broker.node->services[0];
+    const uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(service->loop)) / RT_NS_PER_MS;
+    const json_int_t made_ms = (json_int_t)now_ms - 60000;
+    self->records = json_pack("[{si ss ss ss ss sI sI si}]", "format", 1, "kind", "settings", "key",
+                              "queue.priority.max", "form", "removed", "origin", "east", "version",
+                              made_ms, "ms", made_ms, "age", 60000);
+    self->intake = (struct broker_definitions_intake){
+        .space = "public/default", .cluster = "east", .records = self->records, .done = on_taken};
+    broker_definitions_take(service, &self->intake);
+}
+
+static void arrival_run(struct rt_task *task) {
+    struct arrival *self = rt_container_of(task, struct arrival, task);
+    rt_timer_init(&self->timer, regions.items[NORTH].broker.loop, removal_arrive, "test.arrival");
+    rt_timer_after(&self->timer, self->delay_ns);
+}
+
+Test(sim_definitions, new_setting_wins_against_an_earlier_removal_that_arrives_at_any_moment) {
+    static struct arrival arrival;
+    for (uint64_t delay_ms = 0; delay_ms < 12; delay_ms++) {
+        regions_build(3);
+        arrival = (struct arrival){.delay_ns = delay_ms * RT_NS_PER_MS};
+        rt_task_init(&arrival.task, arrival_run, "test.arrival");
+        rt_post(regions.items[NORTH].broker.loop, &arrival.task);
+        setting_set(NORTH, "\"1\"");
+        cr_expect_str_eq(namespace_read(NORTH)->value, "1", "after %u ms", (unsigned)delay_ms);
+        rt_sim_free(regions.sim);
+    }
+}
+
+// North has the setting before its broker starts, and is cut off.
+static void north_setting_put(void) {
+    rt_sim_crash(regions.items[NORTH].broker.sim_node, RT_SIM_KILL);
+    namespace_write(NORTH, "\"properties\":{\"queue.priority.max\":\"1\"},");
+    isolate(NORTH);
+}
+
+static void north_start(void) {
+    rt_sim_start(regions.items[NORTH].broker.sim_node);
+    rt_sim_run_for(regions.sim, 30 * RT_NS_PER_S);
+}
+
+Test(sim_definitions, setting_that_was_only_found_loses_against_an_earlier_removal) {
+    regions_build(3);
+    north_setting_put();
+    setting_set(EAST, "\"1\"");
+    setting_set(EAST, "null");
+    north_start();
+    settings_end_as("none");
+}
+
+Test(sim_definitions, new_setting_replaces_no_value_that_was_never_shared) {
+    regions_build(3);
+    north_setting_put();
+    north_start();
+    setting_set(EAST, "\"2\"");
+    links_heal();
+    cr_expect_str_eq(namespace_read(WEST)->value, "2");
+    cr_expect_str_eq(namespace_read(NORTH)->value, "1");
+    setting_set(NORTH, "\"2\"");
+    setting_set(EAST, "\"3\"");
+    settings_end_as("3");
+}
+
+Test(sim_definitions, later_of_two_new_settings_wins) {
+    regions_build(3);
+    isolate(NORTH);
+    setting_set(EAST, "\"1\"");
+    setting_set(NORTH, "\"2\"");
+    settings_end_as("2");
+}
+
+Test(sim_definitions, new_grant_loses_against_a_missed_removal_and_holds_when_it_is_made_again) {
+    static const char grant[] = "\"auth_policies\":{\"namespace_auth\":{\"ann\":[\"consume\"]}},";
+    regions_build(3);
+    for (unsigned i = 0; i < REGIONS_MAX; i++)
+        CHECK(region_record_write(
+            &regions.items[i], BROKER_DEFINITIONS_ROOT "/public/default/" BROKER_DEFINITION_OPTIONS,
+            "{\"include\":[\"grants\"]}"));
+    drain();
+    isolate(NORTH);
+    namespace_write(EAST, grant);
+    CHECK(namespace_read(WEST)->has_grant);
+    namespace_write(EAST, "");
+    namespace_write(NORTH, grant);
+    links_heal();
+    for (unsigned i = 0; i < REGIONS_MAX; i++) cr_expect(!namespace_read(i)->has_grant);
+    namespace_write(NORTH, grant);
+    for (unsigned i = 0; i < REGIONS_MAX; i++) cr_expect(namespace_read(i)->has_grant);
+    rt_sim_free(regions.sim);
 }
 
 struct poll {

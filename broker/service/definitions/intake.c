@@ -2,7 +2,6 @@
 // are newer than its own, and the keeper applies them.
 #include <string.h>
 
-#include "broker/service/definitions/settle.h"
 #include "broker/service/definitions/state.h"
 #include "broker/service/manage/management.h"
 
@@ -30,29 +29,6 @@ static const char *refusal_of(const struct taking *self, const char *name) {
     return NULL;
 }
 
-// A value that was created here is published as found, with a version below that of any change.
-// The age has to agree with the clocks, so that a change which knew of the value still wins.
-static bool is_created_after(const struct taking *self, const struct broker_definition *stored,
-                             const struct broker_definition *change) {
-    const struct broker_definition_here *here = &stored->here;
-    const bool is_plain = here->base == stored->digest && !here->made_ms && !here->period_ms;
-    return is_plain && stored->form == BROKER_DEFINITION_FOUND &&
-           strcmp(stored->origin, definitions_cluster(self->space)) == 0 &&
-           stored->local_ms <= definitions_now_ms(self->space->all->service) &&
-           stored->local_ms > change->local_ms && stored->changed_ms > change->changed_ms;
-}
-
-// Writes the record that the creation would have made if the change had arrived in time.
-static void creation_repeat(const struct broker_definition *stored,
-                            struct broker_definition *change, struct definitions_write *write) {
-    change->here = stored->here;
-    change->here.is_shared = true;
-    broker_definition_change(change, BROKER_DEFINITION_SET, stored->value, stored->origin,
-                             stored->changed_ms);
-    change->local_ms = stored->local_ms;
-    definitions_write_record(write, change);
-}
-
 static void record_take(struct taking *self, struct broker_definition *record,
                         struct definitions_write *write) {
     const struct definitions_table *table = &self->space->table;
@@ -67,8 +43,6 @@ static void record_take(struct taking *self, struct broker_definition *record,
         json_object_set_new(self->refused, record->kind, json_string(refusal));
         return;
     }
-    if (stored && definition_yields(record) && is_created_after(self, stored, record))
-        return creation_repeat(stored, record, write);
     self->added += !stored;
     if (stored) record->here = stored->here;
     record->here.is_pending = true;

@@ -26,7 +26,7 @@ struct lane {
     int64_t noted_ms;  // no change in `noted` was reported before this time
     bool wants_list, has_list_failed;
     bool has_rested;  // it has read all keys of its first listing
-    bool knows_all;   // and none has failed, so a value that was never read is new
+    bool knows_all;   // and none had failed, so a value that was never read is new
 
     enum phase phase;
     char *key;
@@ -237,10 +237,12 @@ static bool is_late(const struct lane *self, const struct broker_definition *rec
                definitions_period_ms(self->space, self->kind->has_messages(record->key));
 }
 
-// Whether a value without a record is new. The optional kinds give access, so there a removal wins
-// even against the script that sets up a new cluster.
-static bool sees_creation(const struct lane *self) {
-    return self->knows_all && !self->kind->is_optional && !json_object_get(self->failed, self->key);
+// Whether the value that has been read is new, and counts as a change. The optional kinds give
+// access, so there a missed removal wins even against the script that sets up a new cluster.
+static bool is_creation(const struct lane *self, const json_t *value) {
+    const bool is_plain = !self->kind->has_messages && !self->face.made_ms;
+    return value && is_plain && !self->kind->is_optional && self->knows_all &&
+           !self->record.here.base;
 }
 
 // At the first read in a period, only a change that the kind has reported since is of it.
@@ -252,14 +254,12 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
     const bool is_first = former.period_ms != period_ms;
     const bool is_reported = self->is_noted && self->noted_ms >= period_ms;
     const bool is_recent = self->record.local_ms >= definitions_period_ms(self->space, false);
-    const bool is_plain = !self->kind->has_messages && !self->face.made_ms;
-    const bool is_created = is_plain && !former.base && sees_creation(self);
-    const bool is_explicit = self->is_explicit || (is_created && definition_yields(&self->record));
+    const bool is_created = is_creation(self, value);
     const struct definition_sight sight = {.value = value,
                                            .made_ms = self->face.made_ms,
                                            .lacks_subject = lacks_subject,
                                            .is_copy = self->face.is_copy,
-                                           .is_explicit = is_explicit,
+                                           .is_explicit = self->is_explicit || is_created,
                                            .overwrites = self->kind->is_optional,
                                            .is_translated = is_translated(self, self->key),
                                            .is_applied = stored && stored->digest == self->applied,
@@ -277,12 +277,12 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
     // Another value than the applied one is a change of this cluster, and must not be overwritten.
     if (self->applied) self->record.here.base = self->record.here.next = self->applied;
     self->step = definition_settle(&self->record, &sight);
+    // Like a found value, a new one replaces none that another cluster has never shared.
+    if (is_created && !stored) self->record.first = self->record.digest;
     // A change may have waited for the lane, and must not seem younger than it is.
     const bool is_published = self->record.version != (stored ? stored->version : 0);
     if (is_published && self->is_noted && self->record.local_ms)
         self->record.local_ms = self->noted_ms;
-    if (is_published && is_plain && !is_created && self->record.form == BROKER_DEFINITION_FOUND)
-        self->record.local_ms = 0;
     self->record.here.period_ms = period_ms;
     self->record.here.is_original = is_first ? value != NULL : former.is_original;
     if (sight.is_late && former.is_pending && !stored->value && self->record.value &&

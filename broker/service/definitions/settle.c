@@ -156,11 +156,6 @@ enum definition_step definition_settle(struct broker_definition *record,
     return c.local == record->digest ? agree(&c) : difference_settle(&c);
 }
 
-bool definition_yields(const struct broker_definition *record) {
-    return record->form == BROKER_DEFINITION_REMOVED ||
-           (record->form == BROKER_DEFINITION_SET && record->version && !record->first);
-}
-
 bool definition_is_in_conflict(const struct broker_definition *record) {
     const struct broker_definition_here *here = &record->here;
     bool is_meant = record->value || record->form == BROKER_DEFINITION_REMOVED;

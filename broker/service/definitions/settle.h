@@ -32,9 +32,6 @@ enum definition_step {
 // the caller stores it.
 enum definition_step definition_settle(struct broker_definition *record,
                                        const struct definition_sight *sight);
-// Whether the record is a change that loses against a later creation in a cluster that has missed
-// it. A value that began as a found one is compared with the created one instead.
-bool definition_yields(const struct broker_definition *record);
 // Whether the local value is another one than the record's, and will stay so.
 bool definition_is_in_conflict(const struct broker_definition *record);
 
