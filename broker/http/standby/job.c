@@ -343,7 +343,8 @@ static void records_compare(struct standby_job *job) {
         return standby_adopt(job, &theirs, job->answer, records_compare);
     // A restored standby learns that it has not become the active cluster since its backup.
     bool confirms = theirs.is_restored && standby_is_active_here(job);
-    bool beats = standby_is_active_here(job) && job->record.beat > theirs.beat && !job->has_told;
+    // A standby tells a higher beat, too: a snapshot that is taken for a copy does not ask.
+    bool beats = job->record.beat > theirs.beat && !job->has_told;
     const bool is_later = broker_standby_is_later(&job->record, &theirs);
     // The epochs and beats of a rehearsal would stop the original. The other cluster fetches those
     // of its serviceUrl.

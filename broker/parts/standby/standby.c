@@ -155,10 +155,17 @@ static bool standby_refuses(const struct broker_topic *topic,
     return true;
 }
 
+// Positions would be ignored, and not be told again if the doubt proves needless.
+static bool awaits_role(const struct standby *self, const struct broker_producer *producer) {
+    if (!producer->is_replicator || self->role != BROKER_STANDBY_ASKS) return false;
+    const struct broker_standby *record = broker_topic_standby(self->part.topic);
+    return record && !record->is_restored;
+}
+
 // A producer that waits for exclusive access is not checked again, and has to stay in its queue.
 static bool standby_admits(struct broker_part *part, const struct broker_producer *producer) {
     struct standby *self = standby_of_part(part);
-    return !self->is_noting && !is_barred(self, producer) &&
+    return !self->is_noting && !is_barred(self, producer) && !awaits_role(self, producer) &&
            unsent_keeper_admits(&self->keeper, producer);
 }
 

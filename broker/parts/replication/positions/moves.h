@@ -30,7 +30,7 @@ bool replication_move_may_be_told(const struct broker_subscription *cursor, uint
 
 // Whether the topic is of a standby that takes no positions until its tenant is refilled.
 bool replication_awaits_refill(const struct broker_topic *topic);
-// Whether the topic is of such a standby, or of a restored active cluster before a promotion.
+// Whether the topic is of such a standby, or of an active cluster that is, or may be, restored.
 bool replication_may_lack_copies(const struct broker_topic *topic);
 // In the active cluster: returns why the standby that has resumed with this beat may still lack
 // messages that it once had, valid in this turn. NULL: it lacks none.

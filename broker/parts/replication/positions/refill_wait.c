@@ -25,9 +25,9 @@ bool replication_awaits_refill(const struct broker_topic *topic) {
     return record && broker_standby_awaits_refill(record);
 }
 
-// A restored active cluster lacks such copies, too, while it waits for a promotion.
+// A restored active cluster lacks such copies, too. One that doubts its role may be a snapshot.
 bool replication_may_lack_copies(const struct broker_topic *topic) {
-    return replication_awaits_refill(topic) || replication_awaits_promotion(topic);
+    return replication_awaits_refill(topic) || topic->settings.standby == BROKER_STANDBY_ASKS;
 }
 
 bool refill_wait_holds(const struct broker_topic *topic, const struct report_item *head) {

@@ -118,6 +118,96 @@ Test(sim_system, refills_keep_a_message_in_its_source_until_another_namespace_ha
     }
 }
 
+// A SNAPSHOT OF THE ACTIVE REGION that starts while the link is cut, and so only doubts its role
+
+static void doubting_start(void) {
+    other_add();
+    source_add();
+    snapshot_take(EAST);
+    time_pass(SECONDS(130));
+    CHECK(!is_in_source(WEST) && is_in_target(WEST));
+    halt(EAST, DISKS_RESTORE);
+    regions_separate(true);
+    start(EAST);
+    CHECK(is_in_source(EAST) && !is_in_target(EAST));
+}
+
+static void doubting_has_quota(void) {
+    doubting_start();
+    rest_insist(EAST, "POST", "{\"limitTime\":1,\"policy\":\"consumer_backlog_eviction\"}",
+                TOPIC_PATH "/backlogQuota?backlogQuotaType=message_age", "t");
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(is_in_source(EAST));
+}
+
+static void leave_unacknowledged(struct audience_place place, struct rt_bytes data) {
+    (void)place;
+    (void)data;
+}
+
+// West tells its positions since it has a consumer. Only its replicators reach east.
+static void doubting_hears_positions(void) {
+    doubting_start();
+    rest_insist(WEST, "POST", "{\"brokerServiceUrl\":\"pulsar://x1.east:6650\"}",
+                "/admin/v2/clusters/east");
+    rest_insist(WEST, "PUT", NULL, TOPIC_PATH "/unload", "t");
+    reader_start((struct audience_place){WEST, 0, READER}, "persistent://" SPACE "/t", "s",
+                 leave_unacknowledged);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(is_in_source(EAST));
+}
+
+// East has found out that it is a copy, so it does not ask west.
+static void doubting_is_deposed(void) {
+    doubting_start();
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(shows(EAST, STANDBY_PATH, "\"isCopy\":true") && standby_promote(WEST));
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(is_in_source(EAST));
+    rest_insist(WEST, "POST", NULL, OTHER_PATH "/standby/promote");
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(is_in_target(EAST) && !is_in_source(EAST));
+}
+
+Test(sim_system, refills_find_a_message_in_the_source_of_a_snapshot_that_has_doubted_its_role) {
+    script_check(doubting_has_quota, WITHOUT_JOBS, 0);
+    script_check(doubting_hears_positions, WITHOUT_JOBS, 0);
+}
+
+Test(sim_system, refills_await_the_promotion_of_a_namespace_whose_snapshot_cannot_ask) {
+    script_check(doubting_is_deposed, WITHOUT_JOBS, 0);
+}
+
+static void acknowledge(struct audience_place place, struct rt_bytes data) {
+    (void)place;
+    (void)data;
+    reader_acknowledge();
+}
+
+// East has only restarted.
+static void doubt_is_needless(void) {
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH, "t");
+    rest_insist(EAST, "PUT", NULL, SUBSCRIPTION_PATH, "t", "s");
+    publish(SPACE "/t", "moved");
+    way_block(EAST, true);
+    halt(EAST, DISKS_BACK_UP);
+    start(EAST);
+    reader_start((struct audience_place){WEST, 0, READER}, "persistent://" SPACE "/t", "s",
+                 acknowledge);
+    time_pass(SECONDS(5));
+    unsent_readers_stop();
+    time_pass(SECONDS(90));
+    way_block(EAST, false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!is_in_source(EAST));
+}
+
+Test(sim_system, refills_do_not_cost_a_restarted_region_the_positions_of_its_standby) {
+    script_check(doubt_is_needless, WITHOUT_JOBS, 0);
+}
+
 static void other_is_missing(void) {
     CHECK(backup_take(WEST));
     other_add();
