@@ -288,10 +288,11 @@ static void on_listed(struct standby_job *job) {
 
 // THE SIBLINGS of a namespace are the other standby namespaces of its tenant.
 
-// The other cluster may get such a namespace much later, or never.
+// The other cluster may get such a namespace much later, or never. A gateway's 404 has no reason.
 static bool is_unpaired(const struct standby_job *job) {
     const char *peer = json_string_value(json_object_get(job->answer, "peer"));
-    return job->status == 404 || (peer && strcmp(peer, job->site->cluster) != 0);
+    if (job->status == 404) return json_object_get(job->answer, "reason") != NULL;
+    return peer && strcmp(peer, job->site->cluster) != 0;
 }
 
 static void on_sibling_exchanged(struct standby_job *job) {

@@ -2,6 +2,7 @@
 // "t", whose dead letters go to another namespace.
 #include <criterion/criterion.h>
 
+#include "runtime/http/http.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/standby/script.h"
 
@@ -63,15 +64,18 @@ static void source_add(void) {
     publish(SPACE "/t", "moved");
 }
 
-// The later acknowledgement makes the subscription forget its target.
+// Two later acknowledgements, some beats apart, make the subscription forget its target.
 static void move_await(void) {
     publish(LETTERS, "first");
     time_pass(SECONDS(130));
     rest_insist(EAST, "PUT", "{\"queue.ttl\":\"1s\",\"queue.expired\":\"drop\"}",
                 TOPIC_PATH "/properties", "t");
-    publish(SPACE "/t", "later");
-    time_pass(SECONDS(5));
+    for (unsigned i = 0; i < 2; i++) {
+        publish(SPACE "/t", "later");
+        time_pass(SECONDS(20));
+    }
     CHECK(!is_in_source(WEST) && is_in_target(WEST));
+    CHECK(!shows(EAST, "/admin/v2/persistent/" SPACE "/t/internalStats", "geminga.movedTo."));
 }
 
 // After a loss of the active region, the namespaces are promoted one by one.
@@ -249,6 +253,45 @@ static void other_is_stuck(void) {
 Test(sim_system, refills_that_are_stuck_hold_only_restored_namespaces_until_the_mode_is_off) {
     loss = (struct loss){.region = WEST};
     script_check(other_is_stuck, WITHOUT_JOBS, 0);
+}
+
+static void gateway_refuse(struct rt_http_request *request) {
+    rt_http_reply(request, 404, "text/plain", RT_BYTES_LITERAL("no route"));
+}
+
+static void gateway_pass(struct rt_http_request *request) {
+    rt_http_reply_header(request, "Location",
+                         rt_arena_print(rt_http_arena(request), "http://x1.west:8080%s?%s",
+                                        rt_http_path(request), rt_http_query_text(request)));
+    rt_http_reply(request, 307, "text/plain", RT_BYTES(NULL, 0));
+}
+
+static void gateway_boot(struct rt_sim_program *program, struct rt_machine *machine) {
+    static const struct rt_http_route routes[] = {{"*", OTHER_PATH "/standby", gateway_refuse, ""},
+                                                  {"*", "/*", gateway_pass, ""}};
+    struct rt_http_server *server;
+    (void)program;
+    CHECK(!rt_http_server_open(rt_machine_loop(machine, 0), "tcp://0.0.0.0:80", routes,
+                               COUNT_OF(routes), &(struct rt_http_options){0}, &server, NULL));
+}
+
+// As if the gateway lost its way to west between the questions about the two namespaces.
+static void other_is_hidden(void) {
+    static struct rt_sim_program program = {.boot = gateway_boot};
+    restored_source_make();
+    rt_sim_start(rt_sim_node_add(run.sim, "gateway", 1, &program));
+    rest_insist(EAST, "POST",
+                "{\"serviceUrl\":\"http://gateway:80\","
+                "\"brokerServiceUrl\":\"pulsar://x1.west:6650\"}",
+                "/admin/v2/clusters/west");
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(!is_in_target(WEST));
+    CHECK(is_in_source(WEST));
+}
+
+Test(sim_system, refills_take_no_404_of_a_gateway_for_a_missing_namespace) {
+    loss = (struct loss){.region = WEST};
+    script_check(other_is_hidden, WITHOUT_JOBS, 0);
 }
 
 // The broker is killed while the switch waits for the transaction.
