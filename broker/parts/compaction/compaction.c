@@ -321,8 +321,8 @@ static rt_err run_plan(const struct broker_compaction *self, struct broker_compa
         if (compacted > done) done = compacted;
     }
     uint64_t before_gap = managed_ledger_last_before_gap(topic->log);
-    // Most tails reach the end of the log when they are found, so the last run may have taken
-    // values that are hidden now. The log is read again, for the values that they have replaced.
+    // If the last run may be older than a tail, it may have taken values that are hidden now. The
+    // log is read again, for the values that they have replaced.
     if (done <= last && before_gap <= done && broker_standby_tail_covers(topic, done)) {
         done = broker_ledger_list_first(spans);
         if (before_gap > done) done = before_gap;

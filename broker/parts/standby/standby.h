@@ -31,7 +31,7 @@ const char *broker_standby_tell_subscriptions(struct broker_topic *topic);
 enum broker_sight broker_standby_sight(const struct broker_topic *topic,
                                        const struct managed_entry *entry,
                                        const struct broker_entry_facts *facts);
-// Whether the entry lies between the first and the last entry of an unsent tail.
+// Whether the entry lies in an unsent tail, or behind it in a ledger from before it was found.
 bool broker_standby_tail_covers(const struct broker_topic *topic, uint64_t ordinal);
 // Returns the first ordinal of an unsent tail that TOPIC-unsent lacks; 0: none. `*trouble`: why
 // copying stands still, valid in this turn; "": it does not.

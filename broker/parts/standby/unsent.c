@@ -92,11 +92,14 @@ enum broker_sight unsent_sees(const struct unsent *self, const struct managed_en
 }
 
 bool unsent_covers(const struct unsent *self, uint64_t ordinal) {
+    const uint64_t date_ms = managed_ledger_date_of(
+        self->topic->log, broker_position_of(spans_of(self), ordinal).ledger);
     for (size_t i = 0; i < self->record.count; i++) {
         const struct unsent_tail *tail = &self->record.tails[i];
         const struct proto_ml_position before = {tail->first.ledger, tail->first.entry - 1};
         if (broker_ordinal_upto(spans_of(self), before) < ordinal &&
-            ordinal <= broker_ordinal_upto(spans_of(self), tail->last))
+            (ordinal <= broker_ordinal_upto(spans_of(self), tail->last) ||
+             (date_ms && date_ms <= tail->date_ms)))
             return true;
     }
     return false;

@@ -8,7 +8,7 @@
 
 struct unsent_tail {
     struct proto_ml_position first, last;
-    uint64_t date_ms;                        // the latest date of the ledgers up to `last`
+    uint64_t date_ms;                        // the latest date of the ledgers when it was found
     bool is_copied;                          // to TOPIC-unsent
     struct replication_adoptions adoptions;  // copies of the other cluster that belong to it
     // It has only the messages of this transaction, whose commit a restore has lost.

@@ -487,3 +487,52 @@ Test(sim_system, unsent_messages_include_those_older_than_the_time_to_live) {
         "9. east: back up the standby, and restore it (orders, number 696), faults for 100 ms\n";
     text_check(text);
 }
+
+// A TAIL THAT ENDS BEFORE THE LOG
+
+static void value_write(const char *key) {
+    char body[64];
+    snprintf(body, sizeof(body), "{\"messages\":[{\"key\":\"%s\",\"payload\":\"v\"}]}", key);
+    rest_insist(EAST, "POST", body, "/topics/persistent/" SPACE "/values");
+    time_pass(SECONDS(3));
+}
+
+static void values_expire(void) {
+    rest_insist(EAST, "POST", NULL, TOPIC_PATH "/messageTTL?messageTTL=3", "values");
+    time_pass(SECONDS(RECOVERY_S));
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/messageTTL", "values");
+}
+
+// Returns how many are left.
+static json_int_t values_compact(void) {
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH "/compaction", "values");
+    time_pass(SECONDS(10));
+    rest_insist(EAST, "GET", NULL, TOPIC_PATH "/internalStats", "values");
+    return json_integer_value(rest_json("compactedLedger", "entries", NULL));
+}
+
+// West has "a" and "c". East's snapshot has no receipt for "c", so only "b" is unsent.
+static void gap_is_compacted(void) {
+    rest_insist(EAST, "PUT", NULL, TOPIC_PATH, "values");
+    value_write("a");
+    regions_separate(true);
+    time_pass(SECONDS(RECOVERY_S));
+    value_write("b");
+    values_expire();
+    value_write("c");
+    snapshot_take(EAST);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    regions_separate(true);
+    snapshot_start(EAST);
+    values_expire();
+    CHECK(values_compact() == 3);
+    CHECK(standby_promote(WEST));
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(values_compact() == 2);
+}
+
+Test(sim_system, unsent_values_in_front_of_a_sent_one_leave_the_compacted_view) {
+    script_check(gap_is_compacted, WITHOUT_DEVICES, WITH(TIME_TO_LIVE) | WITH(COMPACTION));
+}
