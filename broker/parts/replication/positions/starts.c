@@ -11,6 +11,7 @@
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/state.h"
+#include "broker/parts/replication/positions/terminated.h"
 #include "broker/parts/replication/refill.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
@@ -272,7 +273,8 @@ static uint64_t copy_floor_find(const struct broker_subscription *partner, uint6
 }
 
 // Reports name no entry that a snapshot covers either. But a restored standby ignores a snapshot
-// from after its backup, and gets no refill if it has lost only markers.
+// from after its backup, and gets no refill if it has lost only markers. A terminated topic gets no
+// snapshot that would make up for a lost report, so its floor covers all that is consumed.
 static struct entry_origin own_floor_find(const struct broker_subscription *partner,
                                           uint64_t consumed) {
     const struct broker_topic *topic = partner->topic;
@@ -283,6 +285,7 @@ static struct entry_origin own_floor_find(const struct broker_subscription *part
     floor.cluster = rt_bytes_of(topic->topics->spaces.cluster);
     (void)replicated_subscriptions_snapshot(positions_of(topic)->snapshots, consumed, &marker,
                                             &covered);
+    if (replication_is_terminated(topic)) covered = consumed;
     if (floor.position.ledger < 0 || covered <= broker_ledger_list_first(spans)) return floor;
     floor.position = broker_position_next(broker_position_of(spans, covered));
     const uint64_t date_ms = managed_ledger_date_of(topic->log, floor.position.ledger);

@@ -1,0 +1,74 @@
+"""Terminated topics of standby namespaces: long backlogs, cursors of Geminga 0.3, and a third cluster."""
+
+import contextlib
+import subprocess
+import unittest
+import urllib.error
+
+import pulsar
+
+from tests.interop.support.amqp_wire import unique
+from tests.interop.support.listener_servers import ListenerStandalone
+from tests.interop.support.region_pair import QUIET
+from tests.interop.support.regions import STANDSTILL, introduce
+from tests.interop.support.servers import program, wait_until
+
+CONFIG = ["replicatedSubscriptionsSnapshotFrequencyMillis=100"]
+REPEATED_MAX = 100000  # of broker/parts/replication/positions/travellers.c
+
+
+class TerminatedTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.east, cls.west = cls.both = [cls.enterClassContext(ListenerStandalone(name, CONFIG))
+                                         for name in ("east", "west")]
+        introduce(cls.both)
+
+    def setUp(self):
+        self.space = f"public/{unique('n')}"
+        self.path = f"persistent/{self.space}/t"
+        for region in self.both:
+            region.ask("PUT", f"namespaces/{self.space}", {"replication_clusters": ["east", "west"]})
+            region.ask("POST", f"namespaces/{self.space}/retention",
+                       {"retentionTimeInMinutes": -1, "retentionSizeInMB": -1})
+
+    def change(self, request):
+        try:
+            return self.east.ask("POST", f"namespaces/{self.space}/standby/{request}")
+        except urllib.error.HTTPError as refusal:
+            with refusal:
+                return self.fail(refusal.read())
+
+    def publish(self, count):
+        subprocess.run([program(), "perf", "produce", f"{self.space}/t", "--service-url", self.east.url, "--rate", "0",
+                        "--size", "1", "--disable-batching", "--num-messages", str(count)],
+                       check=True, capture_output=True)
+
+    def await_replication(self):
+        wait_until("they have arrived", lambda: not self.east.ask(
+            "GET", f"{self.path}/stats")["replication"]["west"]["replicationBacklog"])
+
+    def cursors(self):
+        return self.east.ask("GET", f"{self.path}/internalStats")["cursors"]
+
+    def has_told_all(self):
+        cursor = self.cursors()["s"]
+        told = (cursor["properties"].get(f"geminga.told.{part}") for part in ("ledger", "entry"))
+        return ":".join(map(str, told)) == cursor["markDeletePosition"]
+
+    def test_positions_from_the_time_of_a_replication_backlog_all_arrive(self):
+        self.change("enable?to=east")
+        self.east.ask("PUT", f"{self.path}/subscription/s")
+        self.east.ask("POST", f"{self.path}/replicatorDispatchRate", STANDSTILL)
+        self.publish(REPEATED_MAX + 5000)
+        self.east.ask("POST", f"{self.path}/terminate")
+        self.east.ask("POST", f"{self.path}/subscription/s/skip_all")
+        with contextlib.closing(pulsar.Client(self.east.url, logger=QUIET)) as client:
+            client.subscribe(f"{self.space}/t", "s")  # a skip is told once there is a consumer
+            wait_until("the report is dropped", self.has_told_all)
+        self.east.ask("DELETE", f"{self.path}/replicatorDispatchRate")
+        self.await_replication()
+        self.west.ask("POST", f"{self.path}/terminate")
+        self.change("switch?to=west")
+        backlog = self.west.ask("GET", f"{self.path}/stats")["subscriptions"]["s"]["msgBacklog"]
+        self.assertLess(backlog, 100)  # markers count, too
