@@ -6,6 +6,7 @@ import unittest
 import urllib.error
 
 import pulsar
+from kazoo.client import KazooClient
 
 from tests.interop.support.amqp_wire import unique
 from tests.interop.support.listener_servers import ListenerStandalone
@@ -72,3 +73,19 @@ class TerminatedTest(unittest.TestCase):
         self.change("switch?to=west")
         backlog = self.west.ask("GET", f"{self.path}/stats")["subscriptions"]["s"]["msgBacklog"]
         self.assertLess(backlog, 100)  # markers count, too
+
+    def test_terminated_standby_says_whether_it_has_the_oldest_messages(self):
+        self.publish(1)
+        self.await_replication()
+        with contextlib.closing(KazooClient(self.east.meta)) as meta:
+            meta.start()
+            node = f"/managed-ledgers/{self.space}/persistent/t/pulsar.repl.west"
+            self.east.ask("PUT", f"{self.path}/unload")
+            record = meta.get(node)[0]
+            self.assertIn(b"geminga.hasStart", record)
+            meta.set(node, record.replace(b"geminga.hasStart", b"ignored.hasStart"))  # as Geminga 0.3 left it
+            meta.stop()
+        for region in self.both:
+            region.ask("POST", f"{self.path}/terminate")
+        self.change("enable?to=east&timeout=1")
+        self.change("switch?to=west&timeout=10")

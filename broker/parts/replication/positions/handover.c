@@ -184,16 +184,10 @@ void handover_confirm_if_stored(struct positions *self) {
     if (!self->confirming || self->flushes || self->part.topic->state != BROKER_TOPIC_READY ||
         positions_commit(self) || !report_prepare(self))
         return;
-    const struct report_item item = {REPORT_CONFIRMATION, .id = self->confirming};
-    if (replication_is_terminated_here(self->part.topic)) {
-        struct report_writer report = {0};
-        report_add(&report, &item);
-        terminated_send(self, &report);
-        report_writer_fini(&report);
-    } else {
-        report_add(&self->report, &item);
-        reporter_send(self);
-    }
+    struct report_writer answer = {0};
+    report_add(&answer, &(struct report_item){REPORT_CONFIRMATION, .id = self->confirming});
+    reporter_send(self);
+    positions_answer(self, &answer);
     self->confirming = 0;
 }
 

@@ -6,7 +6,6 @@
 
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/state.h"
-#include "broker/parts/replication/positions/terminated.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/standby_record.h"
 #include "runtime/backoff.h"
@@ -65,31 +64,17 @@ void roll_call_run(struct positions *self) {
 }
 
 // The names and their end are in one report, so the other cluster gets all of them or none.
-static void roll_add(const struct positions *self, uint64_t epoch, struct report_writer *report) {
-    reporter_name_all(self->part.topic, report);
-    report_add(report, &(struct report_item){REPORT_ROLL, .id = epoch});
-}
-
-// The ordinary reports of a terminated standby are dropped.
-static void roll_send_directly(struct positions *self, uint64_t epoch) {
-    struct report_writer report = {0};
-    roll_add(self, epoch, &report);
-    terminated_send(self, &report);
-    report_writer_fini(&report);
-}
-
 void roll_call_answer(struct positions *self, uint64_t epoch) {
-    const struct broker_topic *topic = self->part.topic;
-    if (replication_is_terminated_here(topic) && !positions_lead(topic))
-        return roll_send_directly(self, epoch);
+    struct report_writer answer = {0};
     reporter_send(self);
-    roll_add(self, epoch, &self->report);
-    reporter_send(self);
+    reporter_name_all(self->part.topic, &answer);
+    report_add(&answer, &(struct report_item){REPORT_ROLL, .id = epoch});
+    positions_answer(self, &answer);
 }
 
 void roll_call_answer_unasked(struct positions *self) {
     const struct broker_standby *record = broker_topic_standby(self->part.topic);
-    if (record && record->forced_epoch == record->epoch) roll_send_directly(self, record->epoch);
+    if (record && record->forced_epoch == record->epoch) roll_call_answer(self, record->epoch);
 }
 
 // The answer of a terminated topic can come before the question.

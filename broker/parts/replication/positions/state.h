@@ -244,8 +244,9 @@ void roll_call_end(struct positions *self, uint64_t epoch);  // the named subscr
 // terminated.c
 // Appends the report to the log, or sends it if the topic is terminated. Empties the writer.
 void positions_report(struct positions *self, struct report_writer *report);
+// The same for a report that answers a question, which a terminated standby sends, too.
+void positions_answer(struct positions *self, struct report_writer *answer);
 bool terminated_can_send(const struct positions *self);
-void terminated_send(struct positions *self, const struct report_writer *report);
 
 // log_start.c
 // A copy was just created or reset. DeleteRecords may have raised the log start in this cluster

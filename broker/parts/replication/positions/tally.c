@@ -86,12 +86,12 @@ static void answer_run(struct positions *positions, const struct broker_subscrip
         if (is_copy && !copies_count(self, &run)) break;
     }
     self->step = TALLY_RESTS;
-    report_add(
-        &positions->report,
-        &(struct report_item){REPORT_COUNTED,
-                              {rt_bytes_of(broker_replication_cluster(partner)), self->last, 0},
-                              .tally = {self->first_ledger, self->count}});
-    reporter_send(positions);
+    struct report_writer answer = {0};
+    report_add(&answer, &(struct report_item){
+                            REPORT_COUNTED,
+                            {rt_bytes_of(broker_replication_cluster(partner)), self->last, 0},
+                            .tally = {self->first_ledger, self->count}});
+    positions_answer(positions, &answer);
 }
 
 // An answer is void once the log was trimmed, since the standby may have counted that part.

@@ -52,7 +52,7 @@ static void report_note_lost(struct positions *self) {
 }
 
 // No report follows a lost one, which may have had the start of a subscription.
-void terminated_send(struct positions *self, const struct report_writer *report) {
+static void terminated_send(struct positions *self, const struct report_writer *report) {
     struct broker_topic *topic = self->part.topic;
     struct rt_buf entry = {0};
     if (!self->has_retold || !terminated_can_send(self)) {
@@ -64,14 +64,25 @@ void terminated_send(struct positions *self, const struct report_writer *report)
     if (replicator_report_send(replicator_of(topic), &entry)) report_note_lost(self);
 }
 
+static void report_write(struct positions *self, const struct report_writer *report) {
+    if (replication_is_terminated_here(self->part.topic))
+        terminated_send(self, report);
+    else
+        replicated_subscriptions_report(self->snapshots, rt_buf_bytes(&report->bytes));
+}
+
 // A terminated standby keeps its positions to itself, which can only repeat messages.
 void positions_report(struct positions *self, struct report_writer *report) {
+    const struct broker_topic *topic = self->part.topic;
     if (!report->bytes.size) return;
-    if (!replication_is_terminated_here(self->part.topic))
-        replicated_subscriptions_report(self->snapshots, rt_buf_bytes(&report->bytes));
-    else if (self->part.topic->settings.standby != BROKER_STANDBY_FOLLOWS)
-        terminated_send(self, report);
+    if (!replication_is_terminated_here(topic) || topic->settings.standby != BROKER_STANDBY_FOLLOWS)
+        report_write(self, report);
     report_writer_fini(report);
+}
+
+void positions_answer(struct positions *self, struct report_writer *answer) {
+    report_write(self, answer);
+    report_writer_fini(answer);
 }
 
 // SWITCHES
