@@ -11,7 +11,7 @@ from kazoo.client import KazooClient
 from tests.interop.support.amqp_wire import unique
 from tests.interop.support.listener_servers import ListenerStandalone
 from tests.interop.support.region_pair import QUIET
-from tests.interop.support.regions import STANDSTILL, introduce
+from tests.interop.support.regions import STANDSTILL, introduce, replicate
 from tests.interop.support.servers import program, wait_until
 
 CONFIG = ["replicatedSubscriptionsSnapshotFrequencyMillis=100"]
@@ -88,4 +88,20 @@ class TerminatedTest(unittest.TestCase):
         for region in self.both:
             region.ask("POST", f"{self.path}/terminate")
         self.change("enable?to=east&timeout=1")
+        self.change("switch?to=west&timeout=10")
+
+    def test_topic_that_is_replicated_only_to_a_third_cluster_holds_no_switch_up(self):
+        north = self.enterContext(ListenerStandalone("north", CONFIG))
+        self.east.ask("PUT", "clusters/north", north.addresses())
+        self.east.ask("POST", "tenants/public", {"adminRoles": [], "allowedClusters": ["east", "west", "north"]})
+        self.space = f"public/{unique('n')}"
+        self.path = f"persistent/{self.space}/t"
+        for region in (north, *self.both):
+            region.ask("PUT", f"namespaces/{self.space}", {"replication_clusters": [region.name]})
+        self.east.ask("PUT", f"{self.path}/subscription/s")
+        self.east.ask("POST", f"{self.path}/replication", ["east", "north"])
+        wait_until("it is replicated", lambda: "pulsar.repl.north" in self.cursors())
+        self.east.ask("POST", f"{self.path}/terminate")
+        replicate(self.both, self.space)
+        self.change("enable?to=east")
         self.change("switch?to=west&timeout=10")

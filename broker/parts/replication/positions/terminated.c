@@ -7,7 +7,6 @@
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replicator_private.h"
-#include "broker/parts/replication/settling.h"
 #include "broker/topic/marker_entry.h"
 #include "broker/topic/mirror.h"
 
@@ -118,7 +117,7 @@ static bool may_owe_message(const struct broker_subscription *subscription) {
 // So it must not accept producers after a switch either.
 const char *replication_terminated_objection(const struct broker_topic *topic, bool is_of_switch) {
     if (topic->settings.standby == BROKER_STANDBY_FOLLOWS || !replication_is_terminated(topic) ||
-        !replication_has_partners(topic))
+        !replication_partner_cursor(topic))
         return NULL;
     bool has_any = false;
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
