@@ -89,9 +89,11 @@ static bool policy_change(struct admin_call *call, json_t *record) {
         if (!call->body) json_object_del(clusters, call->site->cluster);
         json_decref(value);
     } else if (policy->value == &broker_value_text_map && call->body) {
-        json_t *pairs = json_object_get(record, policy->namespace.member);
-        if (json_is_object(pairs)) json_object_update_missing(value, pairs);
-        json_object_set_new(record, policy->namespace.member, value);
+        // The body stays as it is: after a conflict it is merged with a newer record.
+        json_t *merged = json_copy(value);
+        json_object_update_missing(merged, json_object_get(record, policy->namespace.member));
+        json_object_set_new(record, policy->namespace.member, merged);
+        json_decref(value);
     } else {
         json_object_set_new(record, policy->namespace.member, value);
     }

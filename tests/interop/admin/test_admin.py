@@ -372,6 +372,15 @@ class Namespaces(AdminCase):
         after = self.check(200, "GET", f"{space}/bundles")
         self.assertEqual((after["numBundles"], after["boundaries"][::2]), (2 * count, before))
 
+    def test_concurrent_changes_of_properties_are_all_kept(self):
+        keys = [f"key{i}" for i in range(12)]
+        for value in "abcde":
+            with concurrent.futures.ThreadPoolExecutor(len(keys)) as pool:
+                for done in [pool.submit(self.check, 204, "PUT", f"{self.space}/properties", {key: value})
+                             for key in keys]:
+                    done.result()
+            self.assertEqual(self.check(200, "GET", f"{self.space}/properties"), dict.fromkeys(keys, value))
+
     def test_a_namespace_with_topics_is_not_deleted(self):
         name = self.space.removeprefix("namespaces/")
         client = pulsar.Client(self.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))

@@ -207,8 +207,9 @@ Test(sim_system, queues_keep_their_rules_where_features_meet, .timeout = 100000,
         [REACHED_CHECK] = {HALVES, "checks of half messages"},
         [REACHED_TRACE] = {TRACE, "messages that a trace has found"},
         [REACHED_CHANGE] = {CHANGES, "changes of settings"}};
-    static const uint64_t known[] = {708,  851,   1004,  1217,    1346,    2187,    2654,   5060,
-                                     9303, 10289, 13235, 1008894, 1022889, 9200741, 9800647};
+    static const uint64_t known[] = {708,     851,     1004,    1217,    1346,  2187,
+                                     2654,    5060,    9303,    10289,   13235, 1008894,
+                                     1022889, 9200741, 9800647, 10200123};
     struct test_seeds seeds = test_seeds_begin(QUEUE_SEEDS, known, COUNT_OF(known));
     struct totals totals = seeds_judge(seeds, WITH(QUEUES), known, COUNT_OF(known));
     totals.reached[REACHED_TIMED_OUT] += timed_out_letters_count();
