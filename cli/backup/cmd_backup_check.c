@@ -1,6 +1,7 @@
 // `geminga backup list` and `geminga backup verify`. Both read the place, and need no cluster.
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "broker/backup/fetch.h"
 #include "broker/backup/verify.h"
@@ -167,12 +168,27 @@ static void manifest_next(struct check *self) {
     finish(self);
 }
 
+static int number_compare(const void *one, const void *other) {
+    const struct backup_object *a = one, *b = other;
+    return (a->number > b->number) - (a->number < b->number);
+}
+
+// The place lists by instance, which `verify` relies on. A backup's number is its time.
+static void listing_sort(struct check *self) {
+    const size_t count = self->listing.count;
+    struct backup_object *objects = rt_arena_zero(&self->arena, count + 1, sizeof(*objects));
+    for (size_t i = 0; i < count; i++) objects[i] = self->listing.objects[i];
+    qsort(objects, count, sizeof(*objects), number_compare);
+    self->listing.objects = objects;
+}
+
 static void on_listed(struct backup_listing *listing, rt_err err) {
     struct check *self = rt_container_of(listing, struct check, listing);
     if (err) complain(self, listing->list.why.text);
     if (!err && !self->verifies)
         printf("%-24s  %8s  %10s  %10s  %-36s  %s\n", "TIME", "LEDGERS", "SIZE", "UPLOADED",
                "INSTANCE", "CLUSTER");
+    if (!self->verifies) listing_sort(self);
     self->left = listing->count;
     manifest_next(self);
 }

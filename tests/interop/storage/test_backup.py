@@ -13,6 +13,7 @@ from pathlib import Path
 from kazoo.client import KazooClient
 
 from tests.interop.storage.test_offload import MESSAGES, OffloadCase
+from tests.interop.support.listener_servers import ListenerStandalone
 from tests.interop.support.servers import START_TIMEOUT_S, program
 
 
@@ -114,6 +115,15 @@ class OnRequest(BackupCase):
         self.assertIn("it does not exist", self.verify("--all", status=1))
         self.assertEqual(len(self.backup("list", "--from", self.place).splitlines()), 3)
         self.check(204, "DELETE", f"persistent/{self.topic}")
+
+    def test_the_list_is_newest_first_across_instances(self):
+        other = self.enterContext(ListenerStandalone("other", []))
+        for http in self.server.http_port, other.http_port, self.server.http_port:
+            subprocess.run([program(), "backup", *self.take, "--admin-url", f"http://127.0.0.1:{http}"], check=True,
+                           capture_output=True, timeout=START_TIMEOUT_S)
+        times = [row.split()[0] for row in self.backup("list", "--from", self.place).splitlines()[1:]]
+        self.assertEqual((len(times), times), (3, sorted(times, reverse=True)))
+        self.assertEqual(self.verify().count("is whole"), 2)
 
     def test_a_lost_ledger_makes_the_backup_incomplete_and_its_restore_has_to_be_allowed(self):
         self.publish()
