@@ -105,7 +105,7 @@ static const struct rt_option options[] = {
      .unit_ns = 1000000,
      .min = 1,
      .max = 3600000,
-     .help = "Longest time to wait for a reply of the metadata service."},
+     .help = "Longest time to wait for the metadata service to start, or to reply."},
     {.name = "ifMissing",
      .type = RT_OPTION_BOOL,
      OPTION_AT(if_missing),
@@ -158,7 +158,8 @@ static int make(const struct init_config *config, const struct bookie_config *bo
     const struct zk_session_options with = {.servers = servers,
                                             .timeout_ms = config->timeout_ms,
                                             .auth = "",
-                                            .security = bookie->security};
+                                            .security = bookie->security,
+                                            .is_patient = true};
     rt_err err = RT_ERESET;
     unsigned attempts = 0;
     for (; err == RT_ERESET && attempts < ATTEMPTS; attempts++) {

@@ -78,8 +78,9 @@ static void open_run(struct rt_task *task) {
     session->open_err = meta_client_open(session->loop, &options, &session->client, session->why);
     rt_timer_init(&session->limit, session->loop, limit_passed, "zk limit");
     session->is_opening = !session->open_err;
+    const uint64_t limit_ms = given->is_patient ? given->timeout_ms : open_limit_ms(given);
     if (session->is_opening)
-        rt_timer_after(&session->limit, open_limit_ms(given) * RT_NS_PER_MS);
+        rt_timer_after(&session->limit, limit_ms * RT_NS_PER_MS);
     else
         rt_latch_open(session->waiting);
 }

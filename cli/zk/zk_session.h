@@ -16,6 +16,7 @@ struct zk_session_options {
     const char *auth;     // "scheme:credential", or ""
     const struct rt_tls *tls;
     const struct meta_security *security;  // may be NULL
+    bool is_patient;                       // tries to connect for all of `timeout_ms`
 };
 
 struct zk_session {
@@ -34,7 +35,8 @@ struct zk_session {
     struct rt_why *why;
 };
 
-// Blocks until a server has accepted the session. RT_EUNREACHABLE: no server did within 4 s.
+// Blocks until a server has accepted the session. RT_EUNREACHABLE: no server did within 4 s, or
+// with `is_patient` within the timeout.
 RT_CHECK
 rt_err zk_session_open(struct zk_session *session, const struct zk_session_options *options,
                        struct rt_why *why);

@@ -8,6 +8,7 @@ import socketserver
 import subprocess
 import tempfile
 import threading
+import time
 import unittest
 from pathlib import Path
 
@@ -130,6 +131,27 @@ class InitMetadata(unittest.TestCase):
             relay.shutdown()
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertGreater(next(replies), 2)
+
+    def test_it_waits_for_an_election_as_long_as_its_timeout(self):
+        """A relay closes all connections, like a server without a leader, for longer than other commands try."""
+        class Relay(socketserver.BaseRequestHandler):
+            def handle(self):
+                if time.monotonic() < elected:
+                    return
+                with contextlib.closing(jute.Connection(meta.servers[0].port)) as server:
+                    while request := self.request.recv(65536):
+                        server.send(request)
+                        if (reply := server.receive()) is None:
+                            return
+                        self.request.sendall(jute.frame(reply))
+
+        with Ensemble("geminga") as meta, socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as relay:
+            elected = time.monotonic() + 5
+            threading.Thread(target=relay.serve_forever, daemon=True).start()
+            done = geminga("init", "--if-missing", "--timeout=30s",
+                           f"--metadataServiceUri=zk+hierarchical://127.0.0.1:{relay.server_address[1]}/ledgers")
+            relay.shutdown()
+        self.assertEqual(done.returncode, 0, done.stderr)
 
 
 if __name__ == "__main__":
