@@ -36,7 +36,7 @@ if(GEMINGA_SERVER)
             set(geminga_etc ../etc)
         endif()]] COMPONENT server)
     install(DIRECTORY "${packaging}/conf/" DESTINATION "\${geminga_etc}/geminga" COMPONENT server)
-    install(FILES LICENSE README.md DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT server)
+    install(FILES LICENSE README.md CHANGELOG.md DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT server)
     install(DIRECTORY docs DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT server)
     # Helm reads only files inside the chart, so they are kept there.
     install(FILES k8s/chart/files/geminga.rules.yaml k8s/chart/files/geminga.dashboard.json

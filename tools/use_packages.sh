@@ -91,7 +91,7 @@ ip link set lo up
 prints '' systemd-analyze verify --man=no "$units"/geminga-*.service
 prints '# OK' geminga config check proxy /etc/geminga/proxy.conf
 prints '# OK' geminga config check mqtt-front /etc/geminga/mqtt-front.conf
-prints '' ls /usr/share/geminga/geminga.{rules.yaml,dashboard.json} /usr/share/doc/geminga/docs/install.md
+prints '' ls /usr/share/geminga/geminga.{rules.yaml,dashboard.json} /usr/share/doc/geminga/{CHANGELOG.md,docs/install.md}
 use_standalone
 use_cluster
 prints '' dpkg --purge geminga libgeminga-dev libgeminga0
