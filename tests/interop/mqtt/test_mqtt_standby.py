@@ -179,7 +179,8 @@ class Standby(unittest.TestCase):
         self.standby.listens = False
         self.standby.restart()
         try:
-            wait_until("no other objection is left", lambda: b"No broker runs the MQTT listener" in objection())
+            advice = b"Start one, or give up the sessions and waiting messages of all namespaces"
+            wait_until("no other objection is left", lambda: advice in objection())
             self.publish([b"goes on"])
         finally:
             self.standby.listens = True
