@@ -1,5 +1,6 @@
-// The messages that only this cluster's sessions have, since the active cluster has lost some of
-// its state: those of the spared items, less those that its new series has put behind them.
+// Finds the messages that only this cluster's sessions have, since the active cluster has lost
+// state. These are the messages of the spared items (standing.h), without those that the active
+// cluster has sent again in its new series.
 //
 // Messages count as one if they have the same data topic, name, payload and publish time. The
 // session that has the most of them decides how many are lacked.

@@ -42,9 +42,9 @@ struct mqtt_standing {
     bool mirrors_retained;  // it has applied some
     // Of a follower: the latest age and stale epoch that the active cluster has shown.
     uint64_t age, stale_epoch;
-    // The other cluster has lost some of its state, so a follower keeps items with a payload up to
-    // this number until those that it lacks are set aside (unsent.h). A leader remembers that until
-    // it has handed its sessions over. 0: none.
+    // The highest payload number of the items that a follower keeps because the active cluster has
+    // lost state, until those that this cluster alone has are in TOPIC-unsent (unsent.h). A leading
+    // shard keeps the number until it has handed its sessions over. 0: none.
     uint64_t spared;
     struct proto_ml_position after;  // in the journal; only with sources
     uint32_t shards;                 // of the other cluster; 0: not known
