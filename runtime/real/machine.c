@@ -118,8 +118,8 @@ static void loops_make(struct real_machine *real, unsigned loop_count) {
         uint64_t seed;
         machine_entropy(machine, &seed, sizeof(seed));
         machine->loops[i] = rt_loop_new(machine, i, seed);
-        // Servers pass a log in the options, and commands do not. A slow callback of a command
-        // delays no client, so it gets no warning.
+        // Every server passes a log, so a machine without one belongs to a command. Its slow
+        // callbacks delay no client, and get no warning.
         if (real->own_log) rt_loop_mute(machine->loops[i]);
         real->drivers[i] = real_loop_driver_new(machine->loops[i]);
     }

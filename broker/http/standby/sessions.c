@@ -19,8 +19,8 @@ static void on_shards_record(struct broker_steps *steps, rt_err err) {
     else
         self->objection =
             "No broker runs the MQTT listener, whose shards may have sessions. Start one, or give "
-            "up the sessions and waiting messages of all namespaces by deleting the topic "
-            "pulsar/system/" BROKER_OWN_LOG_LOCAL;
+            "up the sessions, waiting and retained messages of all namespaces by deleting the "
+            "topic pulsar/system/" BROKER_OWN_LOG_LOCAL;
     json_decref(self->findings);
     self->findings = NULL;
     standby_pause(job, 0, self->checked);
