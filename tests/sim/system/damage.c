@@ -166,10 +166,19 @@ static void file_fall_back(struct rt_machine *machine, const char *path, enum di
 }
 
 // A bookie that has lost both copies of a cookie rightly refuses to start, as BookKeeper's does
-// with its only one. So each run spares one of the two.
-static bool is_spared(const char *path) {
+// with its only one. So each run spares one of the two, and the cookie of a first start that has
+// not yet written the copy.
+static bool is_spared(struct rt_machine *machine, const char *path) {
     const char *name = strrchr(path, '/');
-    return strcmp(name, run.plan->seed % 2 ? "/VERSION" : "/VERSION.copy") == 0;
+    if (strcmp(name, run.plan->seed % 2 ? "/VERSION" : "/VERSION.copy") == 0) return true;
+    if (strcmp(name, "/VERSION") != 0) return false;
+    char copy[PATH_SIZE + sizeof(".copy")];
+    snprintf(copy, sizeof(copy), "%s.copy", path);
+    struct rt_buf content = content_read(machine, copy);
+    const bool is_alone = content.size == 0;
+    rt_buf_fini(&content);
+    if (is_alone) trace("%s has no copy yet, and is not damaged", path);
+    return is_alone;
 }
 
 static void harm_do(struct rt_machine *machine, enum disk_harm harm, unsigned number) {
@@ -178,7 +187,7 @@ static void harm_do(struct rt_machine *machine, enum disk_harm harm, unsigned nu
     if (harm == HARM_KEEP_FILES) return disk_directories_copy(machine, "", KEPT);
     if (harm == HARM_WIPE) return disk_job_run(machine, DISKS_ERASE);
     const char *path = file_choose(machine, &random);
-    if (!path || is_spared(path)) return;
+    if (!path || is_spared(machine, path)) return;
     if (harm == HARM_FILE)
         file_damage(machine, path, &random);
     else
