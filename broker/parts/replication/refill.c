@@ -28,7 +28,7 @@
 
 #define IS_UNSURE         \
     REPLICATION_TAG_CLAIM \
-    "This cluster was restored, or does not know yet whether it is still active"
+    "The active cluster was restored, or does not know yet whether it is still active"
 #define IS_EARLY \
     REPLICATION_TAG_CLAIM "The standby record of the active cluster has not arrived here"
 #define LACKS REPLICATION_TAG_CLAIM "This cluster lacks messages. " REPLICATION_TAG_HOLDINGS
