@@ -127,6 +127,8 @@ void standby_learn(struct admin_call *call, json_t *planned, admin_handler *next
 bool standby_may_go_on_alone(const struct standby_job *job);
 // Returns false after refusing the call, unless the namespace has this cluster and one other.
 bool standby_has_peer(struct standby_job *job);
+// Returns false after refusing the call, if this is the active cluster and has been restored.
+bool standby_needs_no_promotion(struct standby_job *job);
 // Asks all topics of the namespace, in this cluster or the other one. `check` is a word of check.c.
 // The findings of the other one are the job's `answer`, and leave `findings` as they are.
 void standby_check(struct standby_job *job, const char *check, standby_step *next);

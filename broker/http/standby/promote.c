@@ -268,7 +268,7 @@ static void disable(struct standby_job *job) {
                               job->record.active);
     self->base.objection = NULL;
     if (self->is_forced || !job->peer[0]) return on_alone(job);
-    standby_check_peer(job, "alone", on_topics);
+    if (standby_needs_no_promotion(job)) standby_check_peer(job, "alone", on_topics);
 }
 
 static void disable_loaded(struct standby_job *job) {

@@ -75,6 +75,15 @@ bool standby_has_peer(struct standby_job *job) {
     return false;
 }
 
+bool standby_needs_no_promotion(struct standby_job *job) {
+    if (!job->record.is_restored || !standby_is_active_here(job)) return true;
+    standby_refuse(job, 409,
+                   "Cluster %s was restored, and may lack later messages: send 'geminga region "
+                   "promote' to cluster %s",
+                   job->site->cluster, job->peer);
+    return false;
+}
+
 // THE SETUP OF A NAMESPACE
 
 static void learn_end(struct standby_job *job) {

@@ -366,11 +366,7 @@ static void on_exchanged(struct standby_job *job) {
     if (is_done && record->is_draining)
         return standby_refuse(job, 409, "A switch to %s is under way: repeat it, or abort it",
                               job->peer);
-    if (record->is_restored && standby_is_active_here(job))
-        return standby_refuse(job, 409,
-                              "Cluster %s was restored, and may lack later messages: send 'geminga "
-                              "region promote' to cluster %s",
-                              job->site->cluster, job->peer);
+    if (!standby_needs_no_promotion(job)) return;
     if (is_done && self->enables && !job->trouble[0])
         return standby_check(job, "near", peer_lists_ask);
     if (is_done) return on_told(job);

@@ -582,3 +582,20 @@ Test(sim_system, switches_leave_no_fetch_out_of_range_at_a_paused_broker) {
         "  26. east: unload (orders, number 513), wait 30 ms\n";
     (void)text_judge(text);
 }
+
+// No topic has lost a message, so only the record shows the restore.
+static void mode_ends_before_the_promotion(void) {
+    snapshot_take(EAST);
+    time_pass(SECONDS(RECOVERY_S));
+    snapshot_start(EAST);
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable") == 409);
+    CHECK(strstr(rest_text(), "Cluster east was restored"));
+    CHECK(roles_request(WEST, "promote") == 200);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(roles_request(WEST, "disable") == 200);
+    CHECK(takes_message(EAST) && takes_message(WEST));
+}
+
+Test(sim_system, switches_a_restored_cluster_does_not_end_standby_mode_before_a_promotion) {
+    script_check(mode_ends_before_the_promotion, WITHOUT_DEVICES, 0);
+}
