@@ -17,10 +17,12 @@ static void on_shards_record(struct broker_steps *steps, rt_err err) {
     else if (err)
         self->objection = "The record of MQTT's shards cannot be read";
     else
-        self->objection =
+        self->objection = rt_arena_print(
+            self->call.arena,
             "No broker runs the MQTT listener, whose shards may have sessions. Start one, or give "
-            "up the sessions, waiting and retained messages of all namespaces by deleting the "
-            "topic pulsar/system/" BROKER_OWN_LOG_LOCAL;
+            "up the sessions, wills, waiting and retained messages of all namespaces by deleting "
+            "the topic pulsar/system/" BROKER_OWN_LOG_LOCAL " in cluster %s",
+            job->site->cluster);
     json_decref(self->findings);
     self->findings = NULL;
     standby_pause(job, 0, self->checked);

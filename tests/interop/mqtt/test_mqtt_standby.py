@@ -179,7 +179,7 @@ class Standby(unittest.TestCase):
         self.standby.listens = False
         self.standby.restart()
         try:
-            advice = b"Start one, or give up the sessions, waiting and retained messages of all namespaces"
+            advice = f"deleting the topic pulsar/system/__mqtt_sessions in cluster {self.standby.name}".encode()
             wait_until("no other objection is left", lambda: advice in objection())
             self.publish([b"goes on"])
         finally:
