@@ -166,8 +166,8 @@ static void file_fall_back(struct rt_machine *machine, const char *path, enum di
 }
 
 // A bookie that has lost both copies of a cookie rightly refuses to start, as BookKeeper's does
-// with its only one. So each run spares one of the two, and the cookie of a first start that has
-// not yet written the copy.
+// with its only one. So each run spares one of the two, and a cookie that has no copy, as during a
+// first start.
 static bool is_spared(struct rt_machine *machine, const char *path) {
     const char *name = strrchr(path, '/');
     if (strcmp(name, run.plan->seed % 2 ? "/VERSION" : "/VERSION.copy") == 0) return true;
