@@ -268,7 +268,11 @@ static void disable(struct standby_job *job) {
                               job->record.active);
     self->base.objection = NULL;
     if (self->is_forced || !job->peer[0]) return on_alone(job);
-    if (standby_needs_no_promotion(job)) standby_check_peer(job, "alone", on_topics);
+    if (!standby_needs_no_promotion(job)) return;
+    if (!job->trouble[0]) return standby_check_peer(job, "alone", on_topics);
+    // Only the exchange of the records shows a snapshot that it is one.
+    self->base.objection = job->trouble;
+    on_alone(job);
 }
 
 static void disable_loaded(struct standby_job *job) {

@@ -599,3 +599,23 @@ static void mode_ends_before_the_promotion(void) {
 Test(sim_system, switches_a_restored_cluster_does_not_end_standby_mode_before_a_promotion) {
     script_check(mode_ends_before_the_promotion, WITHOUT_DEVICES, 0);
 }
+
+static void regions_join(struct rt_sim_event *event, struct rt_sim *sim) {
+    (void)event;
+    (void)sim;
+    regions_separate(false);
+}
+
+// The link returns after the exchange of the records has failed, in time for the checks.
+static void mode_ends_without_an_exchange(void) {
+    static struct rt_sim_event join = {regions_join, "repair"};
+    regions_separate(true);
+    rt_sim_schedule(run.sim, &join, SECONDS(4));
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable") == 409);
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(roles_request(EAST, "disable") == 200);
+}
+
+Test(sim_system, switches_standby_mode_does_not_end_before_the_records_are_compared) {
+    script_check(mode_ends_without_an_exchange, WITHOUT_DEVICES, 0);
+}
