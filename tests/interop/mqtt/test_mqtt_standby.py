@@ -179,7 +179,8 @@ class Standby(unittest.TestCase):
         self.standby.listens = False
         self.standby.restart()
         try:
-            advice = f"deleting the topic pulsar/system/__mqtt_sessions in cluster {self.standby.name}".encode()
+            advice = ("Start one, or give up the sessions, wills, waiting and retained messages of all namespaces by "
+                      f"deleting the topic pulsar/system/__mqtt_sessions in cluster {self.standby.name}").encode()
             wait_until("no other objection is left", lambda: advice in objection())
             self.publish([b"goes on"])
         finally:
