@@ -306,6 +306,7 @@ def outside(_: Release) -> None:
         values = ["broker.replicaCount=2", "proxy.autoscaling.enabled=false", f"broker.kafka.outside.host={host}",
                   "components.mqtt_front=true", "mqtt_front.replicaCount=1", "mqtt_front.service.type=NodePort",
                   "mqtt_front.ports.ws=8083", "tls.mqtt_front.enabled=true",
+                  "broker.configData.loadBalancerSheddingEnabled=false",  # bundles stay where the client puts them
                   *(f"tls.{key}.ipAddresses[0]={host}" for key in ("proxy", "mqtt_front")),
                   *(f"{key}.resources.requests.cpu=10m" for key in ("zookeeper", "bookkeeper", "broker", "mqtt_front"))]
         words = [*ONE_NODE, "-f", str(EXAMPLES / "tls-and-tokens.yaml"), "-f", str(EXAMPLES / "outside-clients.yaml"),

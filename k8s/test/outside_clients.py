@@ -30,15 +30,27 @@ from release import PATIENCE_S, expect
 
 HOST, AUTHORITY, TOKEN = sys.argv[1:4]
 TLS = ssl.create_default_context(cafile=AUTHORITY)
+PORTS = [(name, int(number)) for name, _, number in (word.partition("=") for word in sys.argv[4:])]
 TEXT = b"from outside"
+BROKERS = 2
 TOPICS = 8  # so that some belong to another broker than the one that a client reaches first
 
 
-def get(port: int, path: str, login: str) -> Any:
+def ask(port: int, path: str, login: str, method: str = "GET") -> Any:
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=TLS))
-    request = urllib.request.Request(f"https://{HOST}:{port}{path}", headers={"Authorization": login})
+    request = urllib.request.Request(f"https://{HOST}:{port}{path}", headers={"Authorization": login}, method=method)
     with opener.open(request, timeout=PATIENCE_S) as answer:
-        return json.load(answer)
+        return json.loads(answer.read() or "null")
+
+
+def spread_bundles(port: int) -> None:
+    """Gives the bundles of public/default to the brokers in turn. The load manager may leave all with one broker."""
+    login, space = f"Bearer {TOKEN}", "/admin/v2/namespaces/public/default"
+    brokers = ask(port, "/admin/v2/brokers", login)
+    expect(f"the number of the brokers {brokers}", len(brokers), BROKERS)
+    bounds = ask(port, f"{space}/bundles", login)["boundaries"]
+    for i, (low, high) in enumerate(zip(bounds, bounds[1:])):
+        ask(port, f"{space}/{low}_{high}/unload?destinationBroker={brokers[i % BROKERS]}", login, "PUT")
 
 
 def by_pulsar(port: int) -> None:
@@ -63,11 +75,13 @@ def by_http(port: int) -> None:
         with connect("consumer", f"{topic}/outside") as consumer, connect("producer", topic) as producer:
             producer.send(json.dumps({"payload": base64.b64encode(TEXT).decode()}))
             expect(topic, base64.b64decode(json.loads(consumer.recv())["payload"]), TEXT)
-        statistics = get(port, f"/admin/v2/persistent/public/default/{topic}/stats", login)
+        statistics = ask(port, f"/admin/v2/persistent/public/default/{topic}/stats", login)
         expect(f"messages into {topic}", statistics["msgInCounter"], 1)
 
 
 def by_kafka(port: int) -> None:
+    """After by_pulsar, which gives each bundle an owner. The names of the partitions hash to all four bundles."""
+    spread_bundles(dict(PORTS)["https"])
     settings = {"bootstrap.servers": f"{HOST}:{port}", "security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN",
                 "ssl.ca.location": AUTHORITY, "sasl.username": "admin", "sasl.password": f"token:{TOKEN}"}
     admin, producer = AdminClient(settings), kafka.Producer(settings)
@@ -79,7 +93,7 @@ def by_kafka(port: int) -> None:
         consumer.subscribe(["kafka"])
         expect("records", [record.value() for record in consumer.consume(TOPICS, PATIENCE_S)], [TEXT] * TOPICS)
     leaders = {partition.leader for partition in admin.list_topics("kafka").topics["kafka"].partitions.values()}
-    expect("several brokers were used", len(leaders) > 1, True)
+    expect(f"the number of brokers among the leaders {leaders}", len(leaders - {-1}), BROKERS)
 
 
 def by_mqtt(port: int, transport: Any = "tcp") -> None:
@@ -110,7 +124,7 @@ def by_amqp(port: int) -> None:
 def by_management(port: int) -> None:
     """After by_amqp"""
     login = "Basic " + base64.b64encode(f"admin:{TOKEN}".encode()).decode()
-    expect("the queue", get(port, "/api/queues/%2F/outside", login)["name"], "outside")
+    expect("the queue", ask(port, "/api/queues/%2F/outside", login)["name"], "outside")
 
 
 def by_nng(port: int) -> None:
@@ -126,5 +140,5 @@ CLIENTS = {"pulsarssl": by_pulsar, "https": by_http, "kafka": by_kafka, "mqtts":
            "wss": lambda port: by_mqtt(port, "websockets"), "amqp-management": by_management, "nng": by_nng}
 
 if __name__ == "__main__":
-    for name, _, number in (word.partition("=") for word in sys.argv[4:]):
-        CLIENTS[name](int(number))
+    for name, number in PORTS:
+        CLIENTS[name](number)
