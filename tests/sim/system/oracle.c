@@ -477,9 +477,7 @@ void oracle_broadcast_begins(struct audience_place place, uint64_t dialed_ns, co
     if (refusal && !is_excused_since(place.region, dialed_ns))
         rule_broken("nothing is refused without a reason", "%s: %s", audience_text(place), refusal);
     facts[place.region].is_broadcast[place.topic] = !refusal;
-    EACH_MESSAGE(m) {
-        fate_of(m, place)->is_excused |= m->topic == place.topic;
-    }
+    EACH_MESSAGE(m) fate_of(m, place)->is_excused |= m->topic == place.topic;
 }
 
 void oracle_broadcast_ends(struct audience_place place) {
@@ -660,6 +658,7 @@ void oracle_backup_ends(unsigned region) {
     EACH_MESSAGE(m) {  // No later reset takes an acknowledgement out of the backup.
         struct presence *saved = &facts[region].backup[m - messages], *now = &m->in[region];
         saved->is_dead_letter |= now->is_dead_letter;
+        saved->failures = now->failures;
         for (unsigned a = 0; a <= ROAMING; a++) saved->fates[a].is_excused |= now->fates[a].is_done;
     }
 }
@@ -687,6 +686,7 @@ void oracle_restore(unsigned region) {
             continue;
         }
         presence->may_be_twice |= m->region != region && !has_trait(STANDBY);
+        standby_excuse_read_letter(presence, saved);
         presence->is_dead_letter = saved->is_dead_letter;
         presence->may_die_twice = true;
         for (unsigned a = 0; a < AUDIENCES; a++) {

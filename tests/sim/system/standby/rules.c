@@ -165,6 +165,14 @@ void standby_excuse_consumed(struct presence *presence, const struct presence *f
     }
 }
 
+// The backup may have a dead letter that was read only later, unless the message has failed since.
+// Its reader's acknowledgement comes back from the other region, so the letter is not read again.
+void standby_excuse_read_letter(struct presence *presence, const struct presence *saved) {
+    presence->fates[SHARED].is_excused |= has_trait(STANDBY) && presence->is_dead_letter &&
+                                          !saved->is_dead_letter &&
+                                          presence->failures == saved->failures;
+}
+
 void standby_note_passive(unsigned region) {
     oracle_limits_apply();
     if (!regions[region].passive_ns) regions[region].passive_ns = now_ns();

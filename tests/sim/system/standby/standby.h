@@ -124,6 +124,8 @@ void standby_note_deletion(unsigned topic);  // in both regions
 void standby_doubt_acks(unsigned region);    // that a promotion may have undone
 // For a message that a region has lost: it need not come again where it had come.
 void standby_excuse_consumed(struct presence *presence, const struct presence *former);
+// For a message that a restore brings back, before `presence` is put back to `saved`.
+void standby_excuse_read_letter(struct presence *presence, const struct presence *saved);
 void standby_note_end(void);                                       // before the mode is turned off
 bool standby_is_passive_since(unsigned region, uint64_t time_ns);  // for certain, until now
 // From the promotion of the other region until the next switch.
