@@ -239,13 +239,17 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
     append_move_on(self, append);
 }
 
+static bool may_judge(struct broker_backlog *self, const struct append *append) {
+    return append->head.origin.attempt == BROKER_BACKLOG_FIRST || recall_advance(self);
+}
+
 static bool may_submit(struct broker_backlog *self, const struct append *append) {
     struct backlog_appends *appends = &self->appends;
     if (appends->producer.state == BROKER_PRODUCER_OUT && !appends->submitted_bytes)
         broker_topic_produce(self->topic, &appends->producer);
     return appends->producer.state == BROKER_PRODUCER_IN &&
            appends->submitted_bytes < SUBMITTED_BYTES_MAX && !rt_timer_is_armed(&appends->pause) &&
-           (append->head.origin.attempt == BROKER_BACKLOG_FIRST || recall_advance(self));
+           may_judge(self, append);
 }
 
 static void waiting_submit(struct broker_backlog *self) {
@@ -283,14 +287,21 @@ static void on_state_changed(struct broker_producer *producer) {
     backlog_wake(backlog_of(producer));
 }
 
+static bool is_stored(const struct backlog_appends *appends, const struct append_head *head) {
+    struct broker_entry_facts facts;
+    return !broker_entry_facts(rt_slice_bytes(head->entry), &facts) &&
+           repeat_judge(appends, &head->origin, facts.sequence) == BACKLOG_STORED;
+}
+
+// A repeat that is stored needs no producer. When its recall has ended, the producer asks again.
 static void on_refused(struct broker_producer *producer, const struct broker_refusal *refusal) {
     struct broker_backlog *self = backlog_of(producer);
     if (refusal->reason == BROKER_REASON_NOT_READY) return backlog_fail(self, RT_EAGAIN);
     if (rt_log_allows(&self->service->log_limit, "broker"))
         rt_log_warn("broker", "the topic of a queue refuses messages topic=%s why=%s",
                     self->topic->full, refusal->why);
-    for (struct append *append; (append = first_of(&self->appends.waiting));)
-        append_end(self, append, RT_EREFUSED);
+    for (struct append *next; (next = first_of(&self->appends.waiting)) && may_judge(self, next);)
+        append_end(self, next, is_stored(&self->appends, &next->head) ? RT_OK : RT_EREFUSED);
 }
 
 static void on_throttled(struct broker_producer *producer, uint64_t wait_ns) {
