@@ -110,6 +110,11 @@ static void on_written(struct broker_publish *publish, rt_err err) {
     struct writing *writing = rt_container_of(publish, struct writing, publish);
     struct broker_topic *topic = writing->owner->topic;
     if (err) announcements_forget(writing->owner);  // the next snapshot begins anew by itself
+    // It may have been a report. After other errors the log would refuse a repeat, too.
+    if ((err == RT_EUNREACHABLE || err == RT_EBUSY) && topic->state == BROKER_TOPIC_READY) {
+        replication_positions_interrupt(topic);
+        replication_positions_repeat(topic);
+    }
     rt_free(writing);
     broker_topic_drop(topic);
 }

@@ -561,11 +561,11 @@ static const char *positions_drains(struct broker_part *part) {
 }
 
 // Deleted records stay until a report has named them, and consumed ones while a cluster takes
-// reports. The mirror of a group keeps no entries.
+// reports or is about to, as after a load. The mirror of a group keeps no entries.
 static bool positions_trims(struct broker_part *part, uint64_t *consumed) {
     struct positions *self = rt_container_of(part, struct positions, part);
     const uint64_t first = broker_ledger_list_first(managed_ledger_spans(part->topic->log));
-    const bool has_partner = positions_have_partner(self);
+    const bool has_partner = positions_have_partner(self) || positions_await_partner(self);
     if (roll_call_is_open(self) && first < *consumed) *consumed = first;
     for (struct broker_subscription *at = part->topic->subscriptions; at; at = at->hh.next) {
         const bool keeps = at->is_mirror

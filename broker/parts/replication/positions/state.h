@@ -192,6 +192,8 @@ bool positions_note_creation(struct broker_subscription *subscription);
 int64_t positions_epoch_min(const struct broker_topic *topic);
 // Whether a cluster takes reports now.
 bool positions_have_partner(struct positions *self);
+// Whether a replicator is connecting, and has neither failed nor timed out yet.
+bool positions_await_partner(const struct positions *self);
 void positions_tick_later(struct positions *self);
 // Starts the commits that mirrors need. Returns whether any is needed or under way.
 bool positions_commit(struct positions *self);

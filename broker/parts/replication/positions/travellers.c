@@ -103,6 +103,16 @@ bool positions_have_partner(struct positions *self) {
     return has_new || (rests && !self->has_only_old_partners);
 }
 
+bool positions_await_partner(const struct positions *self) {
+    for (struct broker_subscription *at = self->part.topic->cursors; at; at = at->hh.next) {
+        const struct broker_replicator *replicator = broker_replicator_of(at);
+        if (replicator && replicator->state != REPLICATOR_STARTED && !replicator->is_idle &&
+            !replicator->standstill.why[0])
+            return !self->has_only_old_partners;
+    }
+    return false;
+}
+
 void positions_tick_later(struct positions *self) {
     if (rt_timer_is_armed(&self->tick) || self->part.topic->state == BROKER_TOPIC_CLOSING) return;
     rt_timer_after(&self->tick, self->tick_ms * RT_NS_PER_MS);

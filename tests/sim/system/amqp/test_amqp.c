@@ -32,17 +32,19 @@ Test(sim_system, amqp_keeps_its_rules_where_features_meet, .timeout = 100000,
         [AMQP_REACHED_PAGE] = "reads of messages that a queue in memory had put into storage"};
     unsigned long long reached[AMQP_REACHED_KINDS] = {0}, failures = 0;
     static const uint64_t known[] = {
-        664,      // a queue moves while the messages that its limit has dropped are under way
-        1687,     // a broker dies between a dead letter and the acknowledgement of its original
-        4150,     // publishes are repeated at a queue that they have filled
-        5792,     // a broker stops while it hands over a dead letter
-        9133,     // a consumer returns after the message that it holds has expired
-        19664,    // the last topic of a stopping broker waits for its namespace
-        105784,   // the message that a limit has to drop is in a store that hangs
-        105991,   // a lookup meets a half-open connection to the leader
-        112292,   // a declare arrives while a queue counts entries above its length
-        9000047,  // markers of replication lie behind offloaded messages that are not counted
-        9200944,  // publishes time out at a full queue whose consumer waits for the store
+        664,       // a queue moves while the messages that its limit has dropped are under way
+        1687,      // a broker dies between a dead letter and the acknowledgement of its original
+        4150,      // publishes are repeated at a queue that they have filled
+        5792,      // a broker stops while it hands over a dead letter
+        9133,      // a consumer returns after the message that it holds has expired
+        19664,     // the last topic of a stopping broker waits for its namespace
+        105784,    // the message that a limit has to drop is in a store that hangs
+        105991,    // a lookup meets a half-open connection to the leader
+        112292,    // a declare arrives while a queue counts entries above its length
+        9000047,   // markers of replication lie behind offloaded messages that are not counted
+        9200944,   // publishes time out at a full queue whose consumer waits for the store
+        10500763,  // a new owner could trim acknowledged messages before its replicator connects
+        10500870,  // stored publishes are repeated at a new owner whose backlog quota is reached
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
