@@ -51,6 +51,7 @@ struct replicated_subscriptions {
     struct snapshot *asking;  // the one whose answers are missing, or NULL
     uint32_t answered;        // one bit for each of its clusters
     bool is_second_round, was_completed;
+    bool has_lost_marker;        // and none was stored since
     bool has_reported_position;  // one of a former log
     uint64_t asked_ns;
     char id[ID_SIZE];
@@ -106,14 +107,22 @@ static void announcements_forget(struct replicated_subscriptions *self) {
     for (struct sent *sent = self->sent; sent; sent = sent->hh.next) sent->is_announced = false;
 }
 
+// The marker may have been a report. The request for a snapshot finds out when the log works again.
+static void marker_note_lost(struct replicated_subscriptions *self) {
+    announcements_forget(self);
+    self->has_lost_marker = true;
+    replicated_subscriptions_snapshot_again(self);
+    replication_positions_repeat_starts(self->topic);
+}
+
 static void on_written(struct broker_publish *publish, rt_err err) {
     struct writing *writing = rt_container_of(publish, struct writing, publish);
-    struct broker_topic *topic = writing->owner->topic;
-    if (err) announcements_forget(writing->owner);  // the next snapshot begins anew by itself
-    // It may have been a report. After other errors the log would refuse a repeat, too.
-    if ((err == RT_EUNREACHABLE || err == RT_EBUSY) && topic->state == BROKER_TOPIC_READY) {
-        replication_positions_interrupt(topic);
-        replication_positions_repeat(topic);
+    struct replicated_subscriptions *self = writing->owner;
+    struct broker_topic *topic = self->topic;
+    if (err) marker_note_lost(self);
+    if (!err && self->has_lost_marker && topic->state == BROKER_TOPIC_READY) {
+        self->has_lost_marker = false;
+        replication_positions_repeat_lost(topic);
     }
     rt_free(writing);
     broker_topic_drop(topic);

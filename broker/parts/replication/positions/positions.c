@@ -309,6 +309,25 @@ void replication_positions_repeat(struct broker_topic *topic) {
     positions_tick_later(self);
 }
 
+void replication_positions_repeat_starts(struct broker_topic *topic) {
+    if (!positions_of(topic)) return;
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (traveller_find(at)) traveller_find(at)->has_told_start = false;
+    }
+}
+
+// The lost report may have been a part of a repeat that is still going on.
+void replication_positions_repeat_lost(struct broker_topic *topic) {
+    if (!positions_of(topic)) return;
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        struct traveller *traveller = traveller_find(at);
+        if (traveller && traveller->repeats && traveller->repeat_from <= traveller->told.done)
+            broker_acks_reset(&traveller->told, traveller->repeat_from);
+    }
+    replication_positions_interrupt(topic);
+    replication_positions_repeat(topic);
+}
+
 void replication_positions_call_roll(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
     if (self) roll_call_begin(self);

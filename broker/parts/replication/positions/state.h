@@ -22,13 +22,14 @@ struct traveller {
     // Sending.
     struct broker_acks told;                      // the other clusters know these acknowledgements
     struct broker_ordinal_set retries, partials;  // entries whose state is to be told
-    uint64_t repeated;    // with `repeats`: entries up to here were told before
-    uint64_t snapshot;    // local ordinal of the last one that was told
-    uint64_t searched;    // the log was searched for snapshots up to here
-    uint64_t passed;      // a message follows this ordinal
-    uint64_t acked_ms;    // times.acked, when it was last looked at
-    uint64_t done;        // its mark-delete position, likewise
-    uint64_t expired_ms;  // times.expired, likewise
+    uint64_t repeated;     // with `repeats`: entries up to here were told before
+    uint64_t repeat_from;  // with `repeats`: it has begun behind this entry
+    uint64_t snapshot;     // local ordinal of the last one that was told
+    uint64_t searched;     // the log was searched for snapshots up to here
+    uint64_t passed;       // a message follows this ordinal
+    uint64_t acked_ms;     // times.acked, when it was last looked at
+    uint64_t done;         // its mark-delete position, likewise
+    uint64_t expired_ms;   // times.expired, likewise
     uint64_t told_ns, read_turn;
     uint64_t start_passed;  // the search for its start has found no copy up to here
     uint64_t start_wanted, start_wanted_ns;  // the entry that it waits for, or 0; since when

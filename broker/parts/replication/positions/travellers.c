@@ -160,9 +160,11 @@ static void traveller_start(struct traveller *self) {
 
 void traveller_repeat(struct traveller *self) {
     uint64_t told = self->told.done;
-    if (!self->repeats)
-        broker_acks_reset(&self->told, told > REPEATED_MAX ? told - REPEATED_MAX : 0);
-    if (!self->repeats) self->repeated = told;
+    if (!self->repeats) {
+        self->repeated = told;
+        self->repeat_from = told > REPEATED_MAX ? told - REPEATED_MAX : 0;
+        broker_acks_reset(&self->told, self->repeat_from);
+    }
     self->repeats = true;
     self->snapshot = 0;
     self->has_told_start = false;
@@ -179,8 +181,8 @@ void traveller_moved(struct traveller *self) {
     bool restarts =
         replication_is_group(self->subscription) || self->subscription->topic->settings.standby;
     held_drop(self);
-    broker_acks_reset(&self->told,
-                      restarts ? 0 : broker_subscription_acks(self->subscription)->done);
+    self->repeat_from = restarts ? 0 : broker_subscription_acks(self->subscription)->done;
+    broker_acks_reset(&self->told, self->repeat_from);
     broker_ordinal_set_clear(&self->retries);
     broker_ordinal_set_clear(&self->partials);
     self->snapshot = self->searched = self->passed = self->sifted = 0;
@@ -202,6 +204,7 @@ void traveller_note_news(struct traveller *self) {
 void traveller_start_over(struct traveller *self) {
     struct managed_cursor *cursor = self->subscription->cursor;
     traveller_moved(self);
+    self->repeat_from = 0;
     broker_acks_reset(&self->told, 0);
     self->repeats = true;
     traveller_note_news(self);
