@@ -309,10 +309,17 @@ void replication_positions_repeat(struct broker_topic *topic) {
     positions_tick_later(self);
 }
 
-void replication_positions_repeat_starts(struct broker_topic *topic) {
-    if (!positions_of(topic)) return;
+void replication_positions_note_lost(struct broker_topic *topic) {
+    struct positions *self = positions_of(topic);
+    if (!self || replication_is_terminated_here(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (traveller_find(at)) traveller_find(at)->has_told_start = false;
+        struct traveller *traveller = traveller_find(at);
+        if (!traveller) continue;
+        traveller->told_ns = rt_loop_now(topic->loop);  // it stays active for the repeat
+        if (!at->cursor || !start_id_of(at)) continue;
+        traveller->has_told_start = false;
+        held_empty(traveller);
+        report_writer_fini(&self->cleared);
     }
 }
 

@@ -223,6 +223,7 @@ void moves_note_consumers(struct broker_subscription *source);  // both, for all
 bool held_is_needed(const struct traveller *self);  // whether its news belong into `held.next`
 void held_ask(struct traveller *self);              // after news were added there
 void moves_ask_for_deletion(struct traveller *self);
+void held_empty(struct traveller *self);  // drops the reports, but ends no wait
 void held_drop(struct traveller *self);
 void held_send(struct positions *self);     // the cleared reports, which precede all later ones
 void moves_forget(struct positions *self);  // drops all that waits, and what has arrived
