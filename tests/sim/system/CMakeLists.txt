@@ -21,7 +21,7 @@ gem_sim_test(system
         standby/test_epochs.c
         standby/test_jobs.c
         standby/test_kinship.c
-        standby/test_letter_limits.c standby/test_lists.c
+        standby/test_letter_limits.c standby/test_lists.c standby/test_lost_reports.c
         standby/test_moves.c
         standby/test_refills.c
         standby/test_snapshots.c
