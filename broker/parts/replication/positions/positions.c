@@ -320,6 +320,7 @@ void replication_positions_note_lost(struct broker_topic *topic) {
         traveller->has_told_start = false;
         held_empty(traveller);
         report_writer_fini(&self->cleared);
+        report_writer_fini(&self->report);
     }
 }
 
