@@ -120,7 +120,6 @@ static void on_written(struct broker_publish *publish, rt_err err) {
     struct replicated_subscriptions *self = writing->owner;
     struct broker_topic *topic = self->topic;
     if (err) marker_note_lost(self);
-    if (rt_list_is_empty(&self->producer.publishes)) self->producer.is_stopped = false;
     if (!err && self->has_lost_marker && topic->state == BROKER_TOPIC_READY) {
         self->has_lost_marker = false;
         replication_positions_repeat_lost(topic);
@@ -580,7 +579,6 @@ struct replicated_subscriptions *replicated_subscriptions_new(struct broker_topi
     self->producer = (struct broker_producer){.events = &events,
                                               .name = RT_BYTES_LITERAL(BROKER_MARKER_PRODUCER),
                                               .is_unnumbered = true,
-                                              .stops_at_failure = true,
                                               .topic = topic,
                                               .state = BROKER_PRODUCER_IN};
     rt_list_init(&self->producer.link);

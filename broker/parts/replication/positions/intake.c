@@ -58,6 +58,10 @@ struct intake {
     struct report_reader reader;
     bool is_open, has_section;
     bool lacks_subscription;  // one that this report names could not be created
+    struct {
+        struct rt_bytes name;
+        int64_t id;
+    } unborn;  // the last start in this report whose subscription did not exist
     struct section section;
     struct broker_wait creation;
     struct rt_timer timer;
@@ -457,6 +461,10 @@ static bool start_apply(struct intake *self) {
     struct broker_subscription *subscription = self->subscription;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic_of(self)->log));
     struct origin_run run;
+    if (!subscription) {
+        self->unborn.name = section->arrival.head.bytes;
+        self->unborn.id = section->start;
+    }
     if (!subscription || !subscription->cursor) return true;
     // One that was made in an active cluster may begin to travel with the next section.
     if (!(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_OF_ACTIVE) &&
@@ -488,12 +496,19 @@ static void start_drop(struct intake *self) {
     if (subscription && subscription->cursor) traveller_get(subscription)->lacks_start = true;
 }
 
+// A copy that is made behind its start is owed no earlier messages, also when that is repeated.
+static void start_waive(const struct intake *self, struct broker_subscription *copy) {
+    if (copy->cursor && rt_bytes_equal(self->unborn.name, rt_bytes_of(copy->name)))
+        managed_cursor_set_number(copy->cursor, START_SEEN, &self->unborn.id);
+}
+
 static void intake_run(struct intake *self);
 
 static void on_created(struct broker_wait *wait, rt_err err) {
     struct intake *self = rt_container_of(wait, struct intake, creation);
     struct broker_topic *topic = topic_of(self);
     if (topic->state == BROKER_TOPIC_READY) {
+        if (!err) start_waive(self, wait->subscription);
         if (!err) arrival_created(&self->section.arrival, wait->subscription);
         if (err) section_end(self);
         self->positions->has_dropped |= err != RT_OK;
@@ -559,6 +574,7 @@ static void report_end(struct intake *self) {
     struct queued *first = first_of(self);
     self->bytes -= first->report.size;
     self->is_open = self->lacks_subscription = false;
+    self->unborn.name = RT_BYTES(NULL, 0);
     rt_list_remove(&first->link);
     rt_free(first);
 }

@@ -343,16 +343,12 @@ void held_ask(struct traveller *self) {
     rt_buf_fini(&targets);
 }
 
-void held_empty(struct traveller *self) {
-    report_writer_fini(&self->held.asked);
-    report_writer_fini(&self->held.next);
-    self->held.owed = 0;
-}
-
 void held_drop(struct traveller *self) {
     if (self->held.wait.job) positions_of(self->subscription->topic)->held_waits--;
     wait_abandon(self->subscription->topic, &self->held.wait);
-    held_empty(self);
+    report_writer_fini(&self->held.asked);
+    report_writer_fini(&self->held.next);
+    self->held.owed = 0;
     wait_abandon(self->subscription->topic, &self->deletion.wait);
     self->deletion.is_asked = false;
 }

@@ -310,17 +310,9 @@ void replication_positions_repeat(struct broker_topic *topic) {
 }
 
 void replication_positions_note_lost(struct broker_topic *topic) {
-    struct positions *self = positions_of(topic);
-    if (!self || replication_is_terminated_here(topic)) return;
+    if (!positions_of(topic) || replication_is_terminated_here(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        struct traveller *traveller = traveller_find(at);
-        if (!traveller) continue;
-        traveller->told_ns = rt_loop_now(topic->loop);  // it stays active for the repeat
-        if (!at->cursor || !start_id_of(at)) continue;
-        traveller->has_told_start = false;
-        held_empty(traveller);
-        report_writer_fini(&self->cleared);
-        report_writer_fini(&self->report);
+        if (traveller_find(at)) traveller_find(at)->told_ns = rt_loop_now(topic->loop);
     }
 }
 

@@ -58,8 +58,8 @@ void replication_positions_add(struct broker_topic *topic,
                                struct replicated_subscriptions *snapshots, uint64_t tick_ms);
 // Another cluster may have lost what it was told: it is new in the list, or was away.
 void replication_positions_repeat(struct broker_topic *topic);
-// A report may not have been stored. No position may overtake a start that it had. All else is
-// repeated only when the log takes entries again: a repeat delays the trimming that bookies need.
+// A report may not have been stored. The subscriptions stay active, but repeat their state only
+// when the log takes entries again, since a repeat delays the trimming that full bookies need.
 void replication_positions_note_lost(struct broker_topic *topic);
 void replication_positions_repeat_lost(struct broker_topic *topic);
 // A replicator's connection ends. If the other cluster loads the topic anew, it does not know which

@@ -63,7 +63,6 @@ void report_add(struct report_writer *writer, const struct report_item *item) {
 // The first origin of `other` names its ledger, and so will the first one behind it.
 void report_join(struct report_writer *writer, const struct report_writer *other) {
     const size_t version_size = writer->bytes.size ? 1 : 0;
-    if (!other->bytes.size) return;
     rt_buf_append(&writer->bytes, rt_bytes_skip(rt_buf_bytes(&other->bytes), version_size));
     writer->last = (struct entry_origin){0};
 }

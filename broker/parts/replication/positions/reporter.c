@@ -71,10 +71,6 @@ static void head_add(struct report_writer *report, const struct broker_subscript
     report_add(report, &item);
 }
 
-void reporter_begin(struct positions *self, const struct broker_subscription *subscription) {
-    head_add(&self->report, subscription);
-}
-
 void reporter_name_all(const struct broker_topic *topic, struct report_writer *report) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (replication_position_travels(at) && !broker_subscription_only_shows(at))
@@ -99,6 +95,9 @@ static void tell(struct telling *self, const struct report_item *item) {
         reporter_send(self->positions);
         self->has_head = false;
     }
+    // An earlier report with the start may have expired, or a crash may have undone it there.
+    if (item->kind == REPORT_POSITION && start_add(self->report, self->traveller->subscription))
+        self->has_head = false;
     if (!self->has_head) head_add(self->report, self->traveller->subscription);
     self->has_head = self->traveller->is_begun = true;
     report_add(self->report, item);

@@ -154,34 +154,35 @@ static void purge_tell(struct traveller *traveller) {
     traveller->has_told_start = true;
 }
 
-uint64_t start_tell(struct traveller *traveller) {
-    struct broker_subscription *subscription = traveller->subscription;
-    struct broker_topic *topic = subscription->topic;
-    const struct broker_subscription *partner;
-    const uint64_t wanted = start_find(traveller);
-    int64_t id;
-    if (wanted) return wanted;
-    if (broker_mirror_is_of_log_start(subscription)) purge_tell(traveller);
-    if (traveller->has_told_start || !topic->settings.standby ||
-        !managed_cursor_number(subscription->cursor, ID, &id) ||
-        !(partner = replication_partner_cursor(topic)))
-        return 0;
+bool start_add(struct report_writer *report, const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    const struct broker_subscription *partner = replication_partner_cursor(topic);
+    const uint64_t id = start_id_of(subscription);
+    if (!id || !topic->settings.standby || !partner) return false;
     const char *clusters[SIDES] = {topic->topics->spaces.cluster,
                                    broker_replication_cluster(partner)};
-    bool has_head = false;
+    const struct report_item head = reporter_head(subscription);
+    report_add(report, &head);
     for (size_t i = 0; i < SIDES; i++) {
-        struct report_item item = {
-            REPORT_START, {.cluster = rt_bytes_of(clusters[i])}, .id = (uint64_t)id};
+        struct report_item item = {REPORT_START, {.cluster = rt_bytes_of(clusters[i])}, .id = id};
         int64_t date = 0;
         item.origin.position = replication_cursor_position(subscription->cursor, names[i].position);
         if (item.origin.position.ledger < 0) continue;
         (void)managed_cursor_number(subscription->cursor, names[i].date, &date);
         item.origin.ledger_ms = (uint64_t)date;
-        if (!has_head) reporter_begin(positions_of(topic), subscription);
-        has_head = true;
-        report_add(&positions_of(topic)->report, &item);
+        report_add(report, &item);
     }
-    traveller->has_told_start = true;
+    return true;
+}
+
+uint64_t start_tell(struct traveller *traveller) {
+    struct broker_subscription *subscription = traveller->subscription;
+    const uint64_t wanted = start_find(traveller);
+    if (wanted) return wanted;
+    if (broker_mirror_is_of_log_start(subscription)) purge_tell(traveller);
+    if (!traveller->has_told_start)
+        traveller->has_told_start =
+            start_add(&positions_of(subscription->topic)->report, subscription);
     return 0;
 }
 

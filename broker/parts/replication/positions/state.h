@@ -211,7 +211,6 @@ void traveller_moved(struct traveller *self);       // its cursor was reset
 // read first; it is called again then.
 bool reporter_run(struct positions *self);
 struct report_item reporter_head(const struct broker_subscription *subscription);
-void reporter_begin(struct positions *self, const struct broker_subscription *subscription);
 void reporter_send(struct positions *self);
 // Adds a section without items for each subscription that travels and keeps messages.
 void reporter_name_all(const struct broker_topic *topic, struct report_writer *report);
@@ -223,7 +222,6 @@ void moves_note_consumers(struct broker_subscription *source);  // both, for all
 bool held_is_needed(const struct traveller *self);  // whether its news belong into `held.next`
 void held_ask(struct traveller *self);              // after news were added there
 void moves_ask_for_deletion(struct traveller *self);
-void held_empty(struct traveller *self);  // drops the reports, but ends no wait
 void held_drop(struct traveller *self);
 void held_send(struct positions *self);     // the cleared reports, which precede all later ones
 void moves_forget(struct positions *self);  // drops all that waits, and what has arrived
@@ -263,6 +261,8 @@ void log_start_forget(struct broker_subscription *subscription);      // a clien
 // Adds the start of the subscription to the report as a section of its own, if that is due. Returns
 // the entry that has to be read first, or 0.
 uint64_t start_tell(struct traveller *traveller);
+// Adds that section in any case. Returns false if there is no start.
+bool start_add(struct report_writer *report, const struct broker_subscription *subscription);
 // The log is not trimmed until the start is found, or consumed messages would count as missed. But
 // only trimming removes an entry that can never be read, so each entry is awaited for a minute.
 bool start_holds_log(const struct broker_subscription *subscription);

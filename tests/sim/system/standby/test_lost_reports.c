@@ -66,9 +66,8 @@ static void worker_start(unsigned region) {
     time_pass(SECONDS(3));
 }
 
-// West has trimmed both messages when it makes its own "work". It has no bookies when it reaches
-// east and tells that start, and its replicator stays connected.
-static void start_is_not_stored(void) {
+// West has trimmed both messages when it makes its own "work".
+static void namesakes_prepare(void) {
     tasks_prepare("old");
     tasks_call(WEST, "PUT", NULL, "/unload");
     regions_separate(true);
@@ -80,18 +79,120 @@ static void start_is_not_stored(void) {
     time_pass(SECONDS(3));
     tasks_call(WEST, "PUT", EARLIEST, "/subscription/work");
     backlog_expect(WEST, "");
-    bookies_stop(WEST);
-    regions_separate(false);
-    time_pass(SECONDS(RECOVERY_S));
-    bookies_start(WEST);
+}
+
+static void later_position_check(void) {
     worker_start(WEST);
     task_publish(WEST, 'c');
     time_pass(SECONDS(10));
     backlog_expect(EAST, "ab");
 }
 
+// West has no bookies when it reaches east and tells its start, and its replicator stays connected.
+static void start_is_not_stored(void) {
+    namesakes_prepare();
+    bookies_stop(WEST);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    bookies_start(WEST);
+    later_position_check();
+}
+
 Test(sim_system, lost_reports_let_no_position_pass_messages_that_the_sender_never_had) {
     script_check_without_retention(start_is_not_stored, WITHOUT_DEVICES, 0);
+}
+
+static void west_set(const char *method, const char *policy, const char *body) {
+    rest_insist(WEST, method, body, "/admin/v2/namespaces/" SPACE "/%s", policy);
+    time_pass(SECONDS(1));
+}
+
+// The start stays in the backlog of west's replicator, which is connected.
+static void start_hold_back(void) {
+    namesakes_prepare();
+    west_set("POST", "replicatorDispatchRate",
+             "{\"dispatchThrottlingRateInMsg\":1,\"dispatchThrottlingRateInByte\":-1,"
+             "\"ratePeriodInSecond\":3600}");
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+}
+
+static void start_is_skipped(void) {
+    start_hold_back();
+    tasks_call(WEST, "POST", NULL, "/subscription/pulsar.repl.east/skip_all");
+    west_set("DELETE", "replicatorDispatchRate", NULL);
+    time_pass(SECONDS(RECOVERY_S));
+    later_position_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_start_that_is_skipped) {
+    script_check_without_retention(start_is_skipped, WITHOUT_DEVICES, 0);
+}
+
+static void start_expires(void) {
+    start_hold_back();
+    west_set("POST", "messageTTL", "20");
+    time_pass(SECONDS(400));
+    west_set("DELETE", "messageTTL", NULL);
+    west_set("DELETE", "replicatorDispatchRate", NULL);
+    time_pass(SECONDS(RECOVERY_S));
+    later_position_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_start_that_expires) {
+    script_check_without_retention(start_expires, WITHOUT_DEVICES, 0);
+}
+
+// East stores the report, but its cursor gets no ledger. West writes a position before it notices
+// that east has failed, and repeats the start only behind that.
+static void start_is_forgotten(void) {
+    start_hold_back();
+    tasks_call(EAST, "PUT", NULL, "/unload");
+    time_pass(SECONDS(RECOVERY_S));
+    clients_stop(EAST, 0);
+    oracle_fault(EAST, SECONDS(3), now_ns() + SECONDS(2 * RECOVERY_S));
+    run.has_lost_server = true;
+    for (unsigned i = 0; i < region_member_count(); i++)
+        rt_sim_crash(region_member(EAST, i), RT_SIM_KILL);
+    west_set("DELETE", "replicatorDispatchRate", NULL);
+    time_pass(SECONDS(3));
+    regions_separate(true);
+    region_kill(EAST, RT_SIM_KILL);
+    worker_start(WEST);
+    region_start(EAST);
+    time_pass(SECONDS(RECOVERY_S));
+    regions_separate(false);
+    time_pass(SECONDS(2 * RECOVERY_S));
+    backlog_expect(EAST, "ab");
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_start_that_a_crash_has_undone) {
+    script_check_without_retention(start_is_forgotten, WITHOUT_DEVICES, 0);
+}
+
+// East keeps both messages for another subscription, and has no "work" until west makes one.
+static void copy_is_made_after_a_promotion(void) {
+    tasks_prepare("old");
+    tasks_call(WEST, "PUT", NULL, "/unload");
+    regions_separate(true);
+    tasks_call(EAST, "PUT", EARLIEST, "/subscription/other");
+    CHECK(roles_request(WEST, "promote") == 200);
+    tasks_call(WEST, "DELETE", NULL, "/subscription/old");
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(WEST, "POST", NULL, "/trim");
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(WEST, "PUT", EARLIEST, "/subscription/work");
+    backlog_expect(WEST, "");
+    time_pass(SECONDS(3));
+    worker_start(WEST);
+    task_publish(WEST, 'c');
+    time_pass(SECONDS(10));
+    backlog_expect(EAST, "");
+}
+
+Test(sim_system, lost_reports_keep_no_older_messages_for_a_new_copy) {
+    script_check_without_retention(copy_is_made_after_a_promotion, WITHOUT_DEVICES, 0);
 }
 
 // No snapshot passes "b" while "a" is open. A subscription without news rests after 120 s.
