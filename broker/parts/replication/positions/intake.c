@@ -466,12 +466,15 @@ static bool start_apply(struct intake *self) {
         self->unborn.id = section->start;
     }
     if (!subscription || !subscription->cursor) return true;
-    // One that was made in an active cluster may begin to travel with the next section.
+    if (start_is_seen(subscription, section->start)) return true;
+    // One that was made in an active cluster may begin to travel with the next section. If another
+    // one does, it takes positions only behind the next start.
     if (!(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_OF_ACTIVE) &&
         (!replication_position_travels(subscription) ||
-         positions_class_of(subscription) != section->arrival.head.subscription.class))
+         positions_class_of(subscription) != section->arrival.head.subscription.class)) {
+        traveller_get(subscription)->lacks_start = true;
         return true;
-    if (start_is_seen(subscription, section->start)) return true;
+    }
     // The cache may have entries from the time when their transaction was open, and it was aborted.
     if (!section->at) origins_forget(&self->positions->origins);
     const struct broker_acks *acks = broker_subscription_acks(subscription);
@@ -498,7 +501,8 @@ static void start_drop(struct intake *self) {
 
 // A copy that is made behind its start is owed no earlier messages, also when that is repeated.
 static void start_waive(const struct intake *self, struct broker_subscription *copy) {
-    if (copy->cursor && rt_bytes_equal(self->unborn.name, rt_bytes_of(copy->name)))
+    if (copy->cursor && rt_bytes_equal(self->unborn.name, rt_bytes_of(copy->name)) &&
+        positions_class_of(copy) == self->section.arrival.head.subscription.class)
         managed_cursor_set_number(copy->cursor, START_SEEN, &self->unborn.id);
 }
 

@@ -157,8 +157,8 @@ static void purge_tell(struct traveller *traveller) {
 bool start_add(struct report_writer *report, const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     const struct broker_subscription *partner = replication_partner_cursor(topic);
-    const uint64_t id = start_id_of(subscription);
-    if (!id || !topic->settings.standby || !partner) return false;
+    const uint64_t id = topic->settings.standby && partner ? start_id_of(subscription) : 0;
+    if (!id) return false;
     const char *clusters[SIDES] = {topic->topics->spaces.cluster,
                                    broker_replication_cluster(partner)};
     const struct report_item head = reporter_head(subscription);
