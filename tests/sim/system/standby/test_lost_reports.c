@@ -107,12 +107,16 @@ static void west_set(const char *method, const char *policy, const char *body) {
     time_pass(SECONDS(1));
 }
 
-// The start stays in the backlog of west's replicator, which is connected.
-static void start_hold_back(void) {
-    namesakes_prepare();
+static void west_throttle(void) {
     west_set("POST", "replicatorDispatchRate",
              "{\"dispatchThrottlingRateInMsg\":1,\"dispatchThrottlingRateInByte\":-1,"
              "\"ratePeriodInSecond\":3600}");
+}
+
+// The start stays in the backlog of west's replicator, which is connected.
+static void start_hold_back(void) {
+    namesakes_prepare();
+    west_throttle();
     regions_separate(false);
     time_pass(SECONDS(RECOVERY_S));
 }
@@ -168,6 +172,43 @@ static void start_is_forgotten(void) {
 
 Test(sim_system, lost_reports_let_no_position_pass_a_start_that_a_crash_has_undone) {
     script_check_without_retention(start_is_forgotten, WITHOUT_DEVICES, 0);
+}
+
+// West makes "work" again, as a replicated subscription and without the old messages. East's copy
+// of the former one changes its class only with the section that has the first position.
+static void start_has_another_class(void) {
+    tasks_call(EAST, "PUT", NULL, "");
+    switch_to(WEST);
+    tasks_call(WEST, "PUT", EARLIEST, "/subscription/work");
+    time_pass(SECONDS(3));
+    switch_to(EAST);
+    task_publish(EAST, 'a');
+    task_publish(EAST, 'b');
+    tasks_call(WEST, "PUT", NULL, "/unload");
+    regions_separate(true);
+    CHECK(roles_request(WEST, "promote") == 200);
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    west_throttle();
+    task_publish(WEST, 'c');  // uses up the rate
+    tasks_call(WEST, "DELETE", NULL, "/subscription/work");
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(WEST, "POST", NULL, "/trim");
+    time_pass(SECONDS(3));
+    tasks_call(WEST, "PUT", EARLIEST, "/subscription/work?replicated=true");
+    time_pass(SECONDS(3));
+    tasks_call(WEST, "POST", NULL, "/subscription/pulsar.repl.east/skip_all");
+    west_set("DELETE", "replicatorDispatchRate", NULL);
+    task_publish(WEST, 'd');
+    backlog_expect(WEST, "d");
+    backlog_expect(EAST, "abcd");
+    worker_start(WEST);
+    time_pass(SECONDS(10));
+    backlog_expect(EAST, "abc");
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_start_of_another_class) {
+    script_check_without_retention(start_has_another_class, WITHOUT_DEVICES, 0);
 }
 
 // East keeps both messages for another subscription, and has no "work" until west makes one.
