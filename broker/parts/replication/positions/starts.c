@@ -154,10 +154,23 @@ static void purge_tell(struct traveller *traveller) {
     traveller->has_told_start = true;
 }
 
+// A start may not have arrived when the mode is turned off, and the record names no cluster then.
+// So it is still told while the topic has one other cluster.
+static const struct broker_subscription *start_receiver(const struct broker_topic *topic) {
+    const struct broker_subscription *only = NULL;
+    if (topic->settings.standby) return replication_partner_cursor(topic);
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        if (!at->cursor || !broker_replication_cluster(at)) continue;
+        if (only) return NULL;
+        only = at;
+    }
+    return only;
+}
+
 bool start_add(struct report_writer *report, const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
-    const struct broker_subscription *partner = replication_partner_cursor(topic);
-    const uint64_t id = topic->settings.standby && partner ? start_id_of(subscription) : 0;
+    const struct broker_subscription *partner = start_receiver(topic);
+    const uint64_t id = partner ? start_id_of(subscription) : 0;
     if (!id) return false;
     const char *clusters[SIDES] = {topic->topics->spaces.cluster,
                                    broker_replication_cluster(partner)};

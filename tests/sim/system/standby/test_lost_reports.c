@@ -268,3 +268,35 @@ static void topic_is_loaded_without_the_standby(void) {
 Test(sim_system, lost_reports_hold_no_trimming_up_once_a_replicator_has_failed) {
     script_check_without_retention(topic_is_loaded_without_the_standby, WITHOUT_DEVICES, 0);
 }
+
+static void mode_end(const char *query) {
+    CHECK(rest(WEST, "POST", NULL, STANDBY_PATH "/disable%s", query) == 200);
+}
+
+static void mode_ends_while_apart(void) {
+    namesakes_prepare();
+    mode_end("?force=true");
+    time_pass(SECONDS(3));
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    backlog_expect(EAST, "ab");
+    later_position_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_start_after_a_forced_end_of_the_mode) {
+    script_check_without_retention(mode_ends_while_apart, WITHOUT_DEVICES, 0);
+}
+
+static void mode_ends_behind_a_start(void) {
+    start_hold_back();
+    tasks_call(WEST, "POST", NULL, "/subscription/pulsar.repl.east/skip_all");
+    mode_end("");
+    west_set("DELETE", "replicatorDispatchRate", NULL);
+    time_pass(SECONDS(RECOVERY_S));
+    backlog_expect(EAST, "ab");
+    later_position_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_skipped_start_after_the_end_of_the_mode) {
+    script_check_without_retention(mode_ends_behind_a_start, WITHOUT_DEVICES, 0);
+}
