@@ -13,7 +13,7 @@
 #include "broker/topic/entry_properties.h"
 #include "runtime/accounts/quota.h"
 
-enum { SUBMITTED_BYTES_MAX = 16 << 20, RECALL_ENTRIES_MAX = 1 << 17 };
+enum { SUBMITTED_BYTES_MAX = 16 << 20, RECALL_ENTRIES_MAX = 1 << 17, STORE_PATIENCE_MS = 5000 };
 
 struct append {
     struct append_head {
@@ -96,6 +96,7 @@ static void identity_note(struct broker_backlog *self, struct backlog_identities
 static void on_aging(struct rt_timer *timer) {
     struct backlog_appends *appends = rt_container_of(timer, struct backlog_appends, aging);
     bool has_former = backlog_identities_age(&appends->former_identities);
+    has_former |= backlog_identities_age(&appends->offloaded.identities);
     if (backlog_identities_age(&appends->present_identities) || has_former)
         rt_timer_after(timer, BROKER_QUEUE_IDENTITY_MS * RT_NS_PER_MS);
 }
@@ -132,7 +133,7 @@ static void on_recalled(void *context, const struct managed_read *read, rt_err e
     }
 }
 
-// Publishes wait for the recall, and must not depend on the object store.
+// All repeats wait for the recall, so it must not depend on the object store.
 static uint64_t last_off_bookies(const struct broker_backlog *self) {
     const struct proto_ml_info *info = managed_ledger_info(self->topic->log);
     for (size_t i = info->ledger_count; i-- > 0;) {
@@ -149,14 +150,16 @@ static uint64_t last_off_bookies(const struct broker_backlog *self) {
     return 0;
 }
 
-// Returns the ordinal behind which the recall begins.
-static uint64_t recall_start(const struct broker_backlog *self) {
+// Returns the ordinal behind which the recall begins, and notes what that leaves out.
+static uint64_t recall_start(struct broker_backlog *self) {
     const struct managed_ledger *log = self->topic->log;
     uint64_t last = self->appends.former_last;
     uint64_t count = last < RECALL_ENTRIES_MAX ? last : RECALL_ENTRIES_MAX;
     uint64_t bytes_max = managed_ledger_bytes_behind(log, last) + BROKER_QUEUE_RECALL_BYTES;
     while (count > 1 && managed_ledger_bytes_behind(log, last - count) > bytes_max) count /= 2;
     uint64_t offloaded = last_off_bookies(self);
+    self->appends.offloaded.recalled = last - count;
+    self->appends.offloaded.last = offloaded < last ? offloaded : last;
     return offloaded > last - count ? offloaded : last - count;
 }
 
@@ -171,12 +174,47 @@ static bool recall_advance(struct broker_backlog *self) {
     return false;
 }
 
+static void on_offloaded_read(void *context, const struct managed_read *read, rt_err err) {
+    struct broker_backlog *self = context;
+    struct backlog_offloaded *offloaded = &self->appends.offloaded;
+    offloaded->is_reading = false;
+    if (err) offloaded->recalled = err == RT_ENOTFOUND && read->gone ? read->gone : offloaded->last;
+    for (unsigned i = 0; !err && i < read->count; i++) {
+        struct broker_entry_facts facts;
+        uint64_t publisher;
+        offloaded->recalled = read->entries[i].ordinal;
+        if (!broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts) &&
+            !facts.is_replicated && backlog_entry_publisher(&facts, &publisher))
+            identity_note(self, &offloaded->identities, identity_of(&facts));
+    }
+}
+
+// Only a repeat with an identity asks the object store, and the appends wait for that only once and
+// for a short time. Returns true when they need not wait any longer.
+static bool offloaded_advance(struct broker_backlog *self) {
+    struct backlog_offloaded *offloaded = &self->appends.offloaded;
+    if (offloaded->recalled >= offloaded->last) return true;
+    if (!offloaded->has_begun)
+        rt_timer_after(&offloaded->patience, STORE_PATIENCE_MS * RT_NS_PER_MS);
+    offloaded->has_begun = true;
+    if (!rt_timer_is_armed(&offloaded->patience)) return true;
+    if (offloaded->is_reading) return false;
+    offloaded->is_reading = true;
+    backlog_read(self, offloaded->recalled + 1, offloaded->last, on_offloaded_read, self);
+    return false;
+}
+
+static void on_patience_over(struct rt_timer *timer) {
+    backlog_wake(rt_container_of(timer, struct broker_backlog, appends.offloaded.patience));
+}
+
 static enum backlog_verdict repeat_judge(const struct backlog_appends *appends,
                                          const struct broker_backlog_origin *origin,
                                          uint64_t sequence) {
     if (origin->identity &&
         (backlog_identities_have(&appends->present_identities, origin->identity) ||
-         backlog_identities_have(&appends->former_identities, origin->identity)))
+         backlog_identities_have(&appends->former_identities, origin->identity) ||
+         backlog_identities_have(&appends->offloaded.identities, origin->identity)))
         return BACKLOG_STORED;
     if (origin->attempt == BROKER_BACKLOG_FIRST) return BACKLOG_NEW;
     enum backlog_verdict former =
@@ -240,7 +278,9 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
 }
 
 static bool may_judge(struct broker_backlog *self, const struct append *append) {
-    return append->head.origin.attempt == BROKER_BACKLOG_FIRST || recall_advance(self);
+    const struct broker_backlog_origin *origin = &append->head.origin;
+    if (origin->attempt == BROKER_BACKLOG_FIRST) return true;
+    return recall_advance(self) && (!origin->identity || offloaded_advance(self));
 }
 
 static bool may_submit(struct broker_backlog *self, const struct append *append) {
@@ -332,12 +372,15 @@ void backlog_appends_init(struct broker_backlog *self) {
     rt_list_init(&appends->submitted);
     rt_timer_init(&appends->pause, self->loop, on_pause_over, "backlog.throttle");
     rt_timer_init(&appends->aging, self->loop, on_aging, "backlog.identities");
+    rt_timer_init(&appends->offloaded.patience, self->loop, on_patience_over, "backlog.recall");
 }
 
 void backlog_appends_end(struct broker_backlog *self) {
     broker_topic_produced(&self->appends.producer);
     rt_timer_cancel(&self->appends.pause);
     rt_timer_cancel(&self->appends.aging);
+    rt_timer_cancel(&self->appends.offloaded.patience);
+    backlog_identities_clear(&self->appends.offloaded.identities);
     backlog_identities_clear(&self->appends.former_identities);
     backlog_identities_clear(&self->appends.present_identities);
     backlog_publishers_clear(&self->appends.former);

@@ -69,6 +69,13 @@ struct backlog_appends {
     uint64_t recalled, former_last;  // ordinals: `former` has the entries up to the first
     bool recalls_early;  // The former owner had identities, and the next one has to know that.
     bool is_recalling, has_failed, has_marked_copy;
+    // The entries that the recall has left out because only the object store has them.
+    struct backlog_offloaded {
+        struct backlog_identities identities;
+        uint64_t recalled, last;  // ordinals
+        struct rt_timer patience;
+        bool has_begun, is_reading;
+    } offloaded;
 };
 
 #define BACKLOG_NUMBER_PREFIX "geminga.backlog."

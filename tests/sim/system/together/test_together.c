@@ -78,6 +78,7 @@ Test(sim_system, all_protocols_keep_their_rules_in_one_system, .timeout = 100000
         9600480,   // a chart shows the lag of a Kafka group across the leap of a restore
         10200606,  // a queue is purged, the other region is installed anew, and all is sent again
         10500843,  // the append of a report of positions fails for lack of bookies
+        10603102,  // a dead letter of AMQP is repeated after its first copy has left the bookies
         11000421,  // Kafka deletes records while a shard of MQTT is unloaded
         11000969,  // another broker loads topics while their namespace is deleted
         11001459,  // the same, and it creates a record below the deleted topic
