@@ -3,7 +3,8 @@
 //
 // A few topics are loaded at a time, and none while a client waits for a topic that is being
 // loaded. If loading fails, it is tried again a minute later. Loading never acquires a bundle:
-// topics whose bundle has moved to another broker are skipped.
+// topics whose bundle has moved to another broker are skipped. So are those that a restore has yet
+// to complete.
 //
 // Loop: the topics'.
 #ifndef GEMINGA_BROKER_TOPIC_BUNDLE_LOADING_H

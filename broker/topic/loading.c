@@ -136,6 +136,7 @@ static void log_open(struct broker_topic *topic) {
     broker_name_managed(&topic->name, &name);
     rt_buf_append(&name, RT_BYTES("", 1));
     options.creates = topic->creates;
+    options.spares_unfinished = topic->loading->only_held;
     if (topic->loading->shadow_source.size)
         options.shadow_source = (const char *)topic->loading->shadow_source.data;
     options.retention_ms = topic->settings.retention_ms;

@@ -22,7 +22,6 @@
 #include "runtime/text/base64.h"
 
 #define MARK "geminga.restoredFrom"
-#define UNFINISHED_MARK "geminga.restoring"
 #define SUBSCRIPTION "restored"
 
 enum { INSTANCE_MAX = 63 };
@@ -175,7 +174,7 @@ static void on_log_created(struct broker_steps *steps, rt_err err) {
 }
 
 static void log_create(struct topic_call *self) {
-    const struct proto_ml_property mark = property_of(UNFINISHED_MARK, self->instance);
+    const struct proto_ml_property mark = property_of(MANAGED_UNFINISHED_MARK, self->instance);
     const struct proto_ml_info info = {.properties = &mark, .property_count = 1};
     if (self->is_begun) return on_log_created(&self->call.steps, RT_OK);
     if (admin_path(&self->call, "%s", self->log_path))
@@ -228,7 +227,8 @@ static bool log_is_marked(struct topic_call *self, const char *mark) {
 static void on_log(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    self->is_begun = !err && !call->steps.record.version && log_is_marked(self, UNFINISHED_MARK);
+    self->is_begun =
+        !err && !call->steps.record.version && log_is_marked(self, MANAGED_UNFINISHED_MARK);
     if (err && self->numbered)
         return admin_refuse(call, 409, "The topic was deleted after its first part; begin again");
     if (!err && !self->is_begun)

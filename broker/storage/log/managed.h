@@ -88,6 +88,8 @@ struct managed_options {
     struct broker_record_codec record, cursor_record;
     size_t page_ledgers;  // [0: none are made] ledgers in a page (pages/README.md)
     bool creates;         // create the topic if it does not exist
+    // A record that a restore has yet to fill counts as missing, since opening would write it.
+    bool spares_unfinished;
     // Name of the source topic if this is a partition of a shadow topic, valid until the topic is
     // open. Pulsar's brokers store it in the record of the partitioned topic only. NULL: none, or
     // the topic's own record has it.
@@ -103,6 +105,9 @@ struct managed_options {
 void managed_options_init(struct managed_options *options);  // Pulsar's defaults
 
 // OPENING AND CLOSING
+
+// Property of the empty record that a restore creates first. It can fill only the version 0.
+#define MANAGED_UNFINISHED_MARK "geminga.restoring"
 
 struct managed_open;
 typedef void managed_open_done_fn(struct managed_open *open, rt_err err);

@@ -201,6 +201,11 @@ static void on_created(struct meta_record_op *op, rt_err err) {
     opened(ledger, RT_OK);
 }
 
+static bool is_unfinished(const struct proto_ml_info *info, int32_t version) {
+    return version == 0 && info->property_count == 1 &&
+           rt_bytes_equal(info->properties[0].key, RT_BYTES_LITERAL(MANAGED_UNFINISHED_MARK));
+}
+
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(op, struct managed_job_state, record)->owner;
     if (err == RT_ENOTFOUND && ledger->options.creates) {
@@ -212,6 +217,9 @@ static void on_read(struct meta_record_op *op, rt_err err) {
         rt_why_set(&ledger->opening->why, err, "reading %s", ledger->path);
     else
         err = managed_info_load(ledger, op->data, &ledger->opening->why);
+    if (!err && ledger->options.spares_unfinished &&
+        is_unfinished(&ledger->info->info, op->version))
+        err = rt_why_set(&ledger->opening->why, RT_ENOTFOUND, "%s is being restored", ledger->name);
     if (err) return opened(ledger, err);
     ledger->version = op->version;
     ledger->made_zxid = op->made_zxid;

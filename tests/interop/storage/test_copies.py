@@ -287,6 +287,25 @@ class RestoredTopics(StoreCase):
         self.assertEqual(self.records(new, 0), [(1, values[0][1]), (2, values[0][2])])
         self.assertEqual(self.records(new, 1), [(0, values[1][0]), (1, values[1][1]), (2 ** 40 + 3, "g")])
 
+    def test_a_broker_that_loads_a_bundle_leaves_an_interrupted_restore_to_be_completed(self):
+        new = self.enterContext(self.server())
+        new.ask("PUT", "namespaces/public/one", {"bundles": {"numBundles": 1}})
+        folder = "/managed-ledgers/public/one/persistent"
+        record = fields(f3=fields(f1=b"geminga.restoring", f2=b"lost"))
+        with metadata_of(new) as meta:
+            for topic in ("begun", "used"):
+                meta.create(f"{folder}/{topic}", record, makepath=True)
+            meta.set(f"{folder}/used", record)  # as if a client had loaded it
+            # Loading writes the record. The first round has ended when the second one begins.
+            for _ in range(2):
+                new.ask("PUT", "namespaces/public/one/unload")
+                version = meta.exists(f"{folder}/used").version
+                new.ask("PUT", f"persistent/public/one/other/subscription/s{version}")  # takes the bundle
+                wait_until("the bundle is loaded", lambda old=version: meta.exists(f"{folder}/used").version > old)
+        for topic, state in (("begun", "restored"), ("used", "exists")):
+            path = f"persistent/public/one/{topic}/restoredLedgers?from={self.store}"
+            self.assertEqual(new.ask("PUT", path, {"instance": "lost", "ledgers": []})["state"], state)
+
     def test_topics_come_back_with_their_offsets_and_each_gap_is_named(self):
         middle = self.lose_cluster()
         next(self.store.glob(f"[!.]*-ledger-{middle}-index")).unlink()
