@@ -53,7 +53,7 @@ static void bookies_start(unsigned region) {
     time_pass(SECONDS(RECOVERY_S));
 }
 
-static char left_open;
+static uint8_t left_open;
 
 static void task_take(struct audience_place place, struct rt_bytes data) {
     (void)place;
