@@ -35,6 +35,7 @@ struct application {
     struct rt_sim_node *node;
     bool publishes;
     unsigned region, topic, number;
+    unsigned partitions;  // of its topic, when it started
     uint64_t ended_ns;
     char trouble[200];
     struct process process;
@@ -107,6 +108,12 @@ static void consumer_reply_handle(struct application *self, const char *reply) {
 
 // THE REQ SOCKET
 
+// Each partition deduplicates for itself, and an added one changes the partition of a key.
+static void repeat_excuse(const struct application *self) {
+    if (self->partitions == run.partitions[self->topic]) return;
+    for (unsigned r = 0; r < REGIONS; r++) self->process.publishing->in[r].may_be_twice = true;
+}
+
 static void request_send(struct application *self) {
     struct process *process = &self->process;
     if (!process->request[0] && self->publishes) publish_compose(self);
@@ -114,6 +121,7 @@ static void request_send(struct application *self) {
         snprintf(process->request, NNG_TEXT_SIZE, "receive " TOPIC " %s wait=1 lease=2",
                  topic_names[self->topic], audience_rows[LEASING].name);
     if (!process->request[0]) return;
+    if (self->publishes && process->sends) repeat_excuse(self);
     nng_send(&process->socket, process->request_id, process->request);
     process->sends++;
     rt_timer_after(&process->timer, SECONDS(RESEND_S));
@@ -191,6 +199,7 @@ static struct application *application_start(unsigned region, unsigned topic, bo
     self->publishes = publishes;
     self->region = region;
     self->topic = topic;
+    self->partitions = run.partitions[topic];
     self->number = FIRST_NUMBER + ++process_count;
     self->program.boot = application_boot;
     snprintf(name, sizeof(name), "nng%u.%s", process_count, region_names[region]);

@@ -159,8 +159,9 @@ static struct totals seeds_judge(struct test_seeds seeds, uint64_t given_feature
 Test(sim_system, no_message_is_lost_or_stuck_where_features_meet, .timeout = 100000,
      .description = TEST_SEEDED) {
     // Other seeds that have found a fault. A new row can change their plans.
-    static const uint64_t known[] = {392, 397, 405,  431,   450,    474,    483,     611,    652,
-                                     686, 709, 1918, 40160, 101235, 111742, 2003799, 9000505};
+    static const uint64_t known[] = {392,   397,    405,    431,     450,     474,
+                                     483,   611,    652,    686,     709,     1918,
+                                     40160, 101235, 111742, 2003799, 9000505, 10700419};
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     struct totals totals = seeds_judge(seeds, 0, known, COUNT_OF(known));
     cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);
