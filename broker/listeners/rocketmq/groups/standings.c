@@ -137,8 +137,13 @@ static void pull_judge(struct rocketmq_standing *self, struct place *place,
     pull->done(pull, is_off ? &off : NULL, is_held_by_reset(place) ? place->reset_offset : -1);
 }
 
+// The coordinator ignores a higher offset with an earlier stamp, as from a broker whose clock is
+// behind. Only the client knows whether it is still wanted.
 static void place_succeed(struct rocketmq_standing *self, struct place *place,
                           const struct rocketmq_mark *said) {
+    static const struct broker_refusal late = {
+        BROKER_REASON_NOT_READY, "The group has an offset with a later time: commit again"};
+    const bool is_late = !said->reset && said->offset >= 0 && said->offset < place->sent.offset;
     if (memcmp(&said->topic_id, &place->next.topic_id, sizeof(said->topic_id)) == 0) {
         place->reset = said->reset;
         place->reset_offset = said->offset;
@@ -146,10 +151,13 @@ static void place_succeed(struct rocketmq_standing *self, struct place *place,
     }
     if (is_held_by_reset(place)) place->next.offset = -1;
     for (struct rt_list *node; (node = rt_list_pop_front(&place->asking));) {
-        if (exchange_of(node)->is_pull)
-            pull_judge(self, place, exchange_of(node));
+        struct rocketmq_exchange *exchange = exchange_of(node);
+        if (exchange->is_pull)
+            pull_judge(self, place, exchange);
+        else if (is_late && exchange->commit >= 0 && exchange->commit != said->offset)
+            exchange->done(exchange, &late, -1);
         else
-            exchange_of(node)->done(exchange_of(node), NULL, said->offset);
+            exchange->done(exchange, NULL, said->offset);
     }
 }
 
