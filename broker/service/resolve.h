@@ -85,6 +85,7 @@ struct broker_owner_query {
     // runs. Any other error: not known.
     void (*done)(struct broker_owner_query *query, rt_err err);
     struct broker_location location;  // result
+    uint32_t bundle_end;              // result: the upper boundary of its bundle; 0: not known
     const char *why;                  // result after an error: a static text for the client
     rt_err cause;                     // result after an error
 

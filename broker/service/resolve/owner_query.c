@@ -100,6 +100,7 @@ static void owner_answer(struct broker_owner_search *search, rt_err err) {
     case RT_ENOTFOUND:
         search->query->location = location_of(search, !err);
         search->query->location.epoch = search->ask.epoch;
+        search->query->bundle_end = search->ask.range.high;
         return query_answer(search, RT_OK, NULL);
     case RT_EINVAL: return query_answer(search, err, "Invalid topic name");
     case RT_ECANCELED: return query_answer(search, err, "The broker is stopping, or is cut off");

@@ -79,10 +79,24 @@ static void on_limit(struct rt_timer *timer) {
 
 // ASKING
 
+static void owner_find(struct owners_search *search, size_t first, size_t end);
+
+// The bundle may have been split since its partitions were found. The answer then holds only for
+// the part with the first one, and the others are asked for again.
+static void bundle_narrow(struct bundle *bundle) {
+    const uint32_t high = bundle->query.bundle_end;
+    size_t end = bundle->first + 1;
+    if (!high || high == UINT32_MAX) return;
+    while (end < bundle->end && bundle->search->partitions[end].hash < high) end++;
+    if (end < bundle->end) owner_find(bundle->search, end, bundle->end);
+    bundle->end = end;
+}
+
 static void on_owner(struct broker_owner_query *query, rt_err err) {
     struct bundle *bundle = rt_container_of(query, struct bundle, query);
     struct owners_search *search = bundle->search;
     struct broker_location *location = &query->location;
+    if (!err) bundle_narrow(bundle);
     if (!err) location->url = rt_arena_text(&search->arena, rt_bytes_of(location->url));
     location->url_tls = location->web_url = location->web_url_tls = "";
     for (size_t i = bundle->first; i < bundle->end && !err; i++)
