@@ -50,7 +50,8 @@ void copies_ask_status(unsigned region);  // of the active region
 void roamer_reset(const struct step *step);
 void roamer_skip(const struct step *step);
 // Whether a reset since the last switch has brought back messages that the standby may have
-// trimmed, or a withheld message may be in a backlog: after any reset, or in that of Kafka's group.
+// trimmed, or a withheld message may be in a backlog: after any reset or promotion, or in that of
+// Kafka's group.
 bool backlogs_may_reach_lacked(unsigned topic);
 // Whether a time to live or an eviction may have taken the message from a replicator that a fault
 // or a quota held up.

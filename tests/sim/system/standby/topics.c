@@ -11,7 +11,7 @@ enum { POSITIONS_TRAVEL_S = 2, RECONNECT_S = 12, DELETION_TIMEOUT_MS = 5000 };
 
 // Messages that a reset has brought back. The standby may not know of it before the next switch.
 static bool is_brought_back[MESSAGES_MAX];
-static bool was_brought_back[MESSAGES_MAX];  // also before the last switch
+static bool was_brought_back[MESSAGES_MAX];  // also before the last switch, or by a promotion
 
 static bool is_active_for_certain(void) {
     roles_learn();
@@ -76,9 +76,13 @@ void resets_note_switch(void) {
     for (unsigned i = 0; i < message_count; i++) is_brought_back[i] = false;
 }
 
+// A promotion undoes what expires in the deposed region. A message whose receipt the outage has
+// held up still counts as taken from the replicator there (docs/failover.md, "Limits").
 void resets_note_promotion(unsigned to) {
-    for (unsigned i = 0; i < message_count; i++)
+    for (unsigned i = 0; i < message_count; i++) {
         messages[i].in[to].fates[ROAMING].is_excused |= is_brought_back[i];
+        was_brought_back[i] |= messages[i].region != to;
+    }
 }
 
 // KAFKA'S DELETETOPICS
