@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "client/routing.h"
 #include "tests/sim/system/nng_one_way.h"
 #include "tests/sim/system/nng_wire.h"
 
@@ -46,6 +47,7 @@ static unsigned process_count;
 
 #define APPLICATION_OF(pointer, member) rt_container_of(pointer, struct application, process.member)
 #define TOPIC SPACE "/%s"
+#define KEY "%u.%u"  // producer and key
 
 static bool begins_with(const char *text, const char *prefix) {
     return strncmp(text, prefix, strlen(prefix)) == 0;
@@ -60,7 +62,7 @@ static void publish_compose(struct application *self) {
     if (m == messages + message_count) return;
     struct rt_bytes payload = oracle_payload(m, text);
     snprintf(self->process.request, NNG_TEXT_SIZE,
-             "publish " TOPIC " key=%u.%u producer=n%u sequence=%d delay=%ums -- %.*s",
+             "publish " TOPIC " key=" KEY " producer=n%u sequence=%d delay=%ums -- %.*s",
              topic_names[self->topic], m->producer, m->key, self->number, (int)(m - messages),
              m->delay_ms, (int)payload.size, text);
     m->state = SENT;
@@ -108,10 +110,16 @@ static void consumer_reply_handle(struct application *self, const char *reply) {
 
 // THE REQ SOCKET
 
-// Each partition deduplicates for itself, and an added one changes the partition of a key.
+// Each partition deduplicates for itself, and an added one can change the partition of a key. The
+// application is stopped as soon as the partition has been added.
 static void repeat_excuse(const struct application *self) {
-    if (self->partitions == run.partitions[self->topic]) return;
-    for (unsigned r = 0; r < REGIONS; r++) self->process.publishing->in[r].may_be_twice = true;
+    struct message *m = self->process.publishing;
+    char text[24];
+    if (!self->partitions) return;
+    snprintf(text, sizeof(text), KEY, m->producer, m->key);
+    uint32_t hash = client_hash_java(rt_bytes_of(text));
+    if (hash % self->partitions == hash % run.partitions[self->topic]) return;
+    for (unsigned r = 0; r < REGIONS; r++) m->in[r].may_be_twice = true;
 }
 
 static void request_send(struct application *self) {
