@@ -15,7 +15,8 @@ enum {
     GROWTH_BACKLOG = 256,
     LOAD_COUNT_MAX = 256,
     LOAD_BYTES_MAX = 512 << 10,
-    DROPS_MAX = 1024  // for one new message; a lowered limit takes effect gradually
+    SWEEP_KEPT_MAX = 256,  // a removal moves all items before it
+    DROPS_MAX = 1024       // for one new message; a lowered limit takes effect gradually
 };
 
 void mqtt_delivering_open(struct mqtt_attachment *conn, const struct mqtt_device_facts *device) {
@@ -54,6 +55,13 @@ static void item_release(struct mqtt_attachment *conn, uint32_t index) {
         (uint32_t)mqtt_shard_mark(conn->engine->shard);
 }
 
+// The next owner of the shard sends every item that has an id. So the item behind a dropped one,
+// now at `index`, waits until the drop is stored: the dropped one must not follow it after a crash.
+static void successor_hold(struct mqtt_engine *engine, struct mqtt_inbox *inbox, uint32_t index) {
+    if (index < inbox->begun)
+        mqtt_inbox_at(inbox, index)->mark = (uint32_t)mqtt_shard_mark(engine->shard);
+}
+
 // The number of items that some connection may have got. They are the first ones.
 static uint32_t count_possibly_sent(const struct mqtt_inbox *inbox) {
     uint32_t low = 0, high = inbox->begun;
@@ -90,6 +98,7 @@ void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *sessi
                        inbox->bytes > (uint64_t)settings->inbox_bytes_max;
         if (!is_full && (drops || !exceeds_share(engine, session, waiting))) return;
         item_remove(engine, session, oldest);
+        successor_hold(engine, &session->inbox, oldest);
         mqtt_session_count_drop(session, MQTT_DROP_FULL);
     }
 }
@@ -167,21 +176,41 @@ static void item_publish(struct mqtt_attachment *conn, struct mqtt_inbox_item *i
     item->is_unsent = false;
 }
 
-// Returns false if the device may have the message. `item` is the next one.
-static bool item_drop_if_unfit(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item,
+// Returns false if the device may have the message. The item is not sent yet.
+static bool item_drop_if_unfit(struct mqtt_attachment *conn, uint32_t index,
                                const struct mqtt_message *message) {
-    if (item->is_unsent && mqtt_message_has_expired(message, mqtt_engine_wall_ms(conn->engine)))
+    const struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, index);
+    const uint64_t now_ms = conn->sweep_ms ? conn->sweep_ms : mqtt_engine_wall_ms(conn->engine);
+    if (item->is_unsent && mqtt_message_has_expired(message, now_ms))
         mqtt_session_count_drop(conn->session, MQTT_DROP_EXPIRED);
     else if (!mqtt_session_may_receive(conn->session, message))
         mqtt_session_count_drop(conn->session, MQTT_DROP_DENIED);
     else
         return false;
     // Without PUBREL the device might keep the id, and ignore a later message that has it.
-    if (item->qos == 2 && !item->is_unsent)
-        item_release(conn, conn->sent);
-    else
-        item_finish(conn, conn->sent);
+    if (item->qos == 2 && !item->is_unsent) {
+        item_release(conn, index);
+        return true;
+    }
+    if (index > conn->sent) mqtt_transients_keep_turns(conn, index);
+    item_finish(conn, index);
+    successor_hold(conn->engine, &conn->session->inbox, index);
     return true;
+}
+
+// After a drop nothing is sent until it is stored. Further unfit items share that write. The others
+// do not expire during it, or a backlog that expires steadily would never be sent.
+static void unfit_sweep(struct mqtt_attachment *conn) {
+    const struct mqtt_inbox *inbox = &conn->session->inbox;
+    conn->sweep_ms = mqtt_engine_wall_ms(conn->engine);
+    for (uint32_t i = conn->sent; i < inbox->begun && i < conn->sent + SWEEP_KEPT_MAX;) {
+        const struct mqtt_inbox_item *item = mqtt_inbox_at(inbox, i);
+        struct mqtt_message message;
+        if (item->is_released || !mqtt_payload_peek(conn->engine->shard, item->payload, &message) ||
+            !item_drop_if_unfit(conn, i, &message))
+            i++;
+    }
+    conn->sweep_mark = mqtt_shard_mark(conn->engine->shard);
 }
 
 // Returns false if the next item has to wait.
@@ -198,7 +227,10 @@ static bool item_send_next(struct mqtt_attachment *conn) {
             payloads_load(conn);
             return false;
         }
-        if (item_drop_if_unfit(conn, item, &message)) return true;
+        if (item_drop_if_unfit(conn, conn->sent, &message)) {
+            unfit_sweep(conn);
+            return true;
+        }
         if (conn->awaits_rules) return false;
         mqtt_releasing_precede(conn, item);
         item_publish(conn, item, &message);
@@ -214,7 +246,10 @@ void mqtt_delivering_send(struct mqtt_attachment *conn) {
     bool goes_on = mqtt_attachment_may_send(conn);
     if (goes_on) mqtt_releasing_begin(conn);
     while (goes_on)
-        goes_on = mqtt_transients_send(conn) && conn->sent < inbox->begun && item_send_next(conn);
+        goes_on = !mqtt_attachment_awaits_mark(conn, conn->sweep_mark) &&
+                  mqtt_transients_send(conn) && conn->sent < inbox->begun && item_send_next(conn);
+    if (!mqtt_attachment_awaits_mark(conn, conn->sweep_mark) && !conn->load.loading)
+        conn->sweep_ms = 0;
     mqtt_delivering_begin(conn);
 }
 

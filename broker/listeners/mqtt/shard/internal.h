@@ -123,10 +123,12 @@ struct mqtt_attachment {
 
     uint32_t subacks;  // deliveries wait until these have been sent
     uint32_t window, window_max;
-    uint32_t sent;      // the first items of the inbox, which this attachment has sent
-    uint32_t loans;     // unacknowledged messages of shared subscriptions
-    uint32_t passed;    // counts the items that were sent or dropped, and may wrap
-    uint32_t finished;  // counts the finished deliveries, up to a limit
+    uint32_t sent;        // the first items of the inbox, which this attachment has sent
+    uint32_t loans;       // unacknowledged messages of shared subscriptions
+    uint32_t passed;      // counts the items that were sent or dropped, and may wrap
+    uint32_t finished;    // counts the finished deliveries, up to a limit
+    uint64_t sweep_mark;  // of the latest drops of expired or denied items; sending waits for it
+    uint64_t sweep_ms;    // their time, by which items expire until sending has resumed; 0: none
     struct rt_list transients;
     size_t transient_bytes;
     struct mqtt_payload_load load;
@@ -242,6 +244,8 @@ uint64_t mqtt_engine_next_key(struct mqtt_engine *engine);
 void mqtt_transient_offer(struct mqtt_fanout *fanout, const struct mqtt_recipient *recipient);
 // Sends what is due before the next item of the inbox. Returns false if the peer is full.
 bool mqtt_transients_send(struct mqtt_attachment *conn);
+// Before the unsent item at `index` is dropped: what precedes it still waits for earlier items.
+void mqtt_transients_keep_turns(struct mqtt_attachment *conn, uint32_t index);
 // The queues of the namespace have used up their memory.
 bool mqtt_transients_lack_memory(const struct mqtt_served_space *served);
 void mqtt_transients_clear(struct mqtt_attachment *conn);

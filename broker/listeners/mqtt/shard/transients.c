@@ -137,6 +137,15 @@ bool mqtt_transients_send(struct mqtt_attachment *conn) {
     return true;
 }
 
+void mqtt_transients_keep_turns(struct mqtt_attachment *conn, uint32_t index) {
+    const uint32_t turn = conn->passed + (index - conn->sent);
+    rt_list_each (node, &conn->transients) {
+        struct transient *transient = rt_container_of(node, struct transient, link);
+        if ((int32_t)(transient->turn - turn) > 0) break;
+        transient->turn++;
+    }
+}
+
 void mqtt_transients_clear(struct mqtt_attachment *conn) {
     rt_list_each_safe (node, &conn->transients) {
         transient_free(conn, rt_container_of(node, struct transient, link));

@@ -30,12 +30,13 @@ Test(sim_system, mqtt_keeps_its_rules_where_features_meet, .timeout = 100000,
         [MQTT_RECORDS_COUNTED] = "counts of the metadata"};
     unsigned long long reached[MQTT_REACHED_KINDS] = {0}, failures = 0;
     static const uint64_t known[] = {
-        8036,     // a new owner publishes before its feed has found the end of the partition
-        14778,    // SUBSCRIBE comes before the watch has reported a new partition
-        1020370,  // a former owner's report would create a hold that has ended
-        9200987,  // the load manager moves a shard while QoS 0 waits behind a full window
-        9600332,  // a topic gets a page of ledgers between the two counts of records
-        9600486,  // the same, without a policy for offloads
+        8036,      // a new owner publishes before its feed has found the end of the partition
+        14778,     // SUBSCRIBE comes before the watch has reported a new partition
+        1020370,   // a former owner's report would create a hold that has ended
+        9200987,   // the load manager moves a shard while QoS 0 waits behind a full window
+        9600332,   // a topic gets a page of ledgers between the two counts of records
+        9600486,   // the same, without a policy for offloads
+        10800942,  // a broker dies before it has stored the drop of an expired message
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
