@@ -42,6 +42,7 @@ rt_err broker_standby_from_json(const json_t *record, struct broker_standby *sta
         !origin_take(json_object_get(record, "originMs"), &read.origin_ms) ||
         !beat_take(json_object_get(record, "pastBeats"), &read.past_beats) ||
         !beat_take(json_object_get(record, "staleEpoch"), &read.stale_epoch) ||
+        !beat_take(json_object_get(record, "aborts"), &read.aborts) ||
         read.forced_epoch > read.epoch || (json_string_length(active) && !read.epoch))
         return RT_ECORRUPT;
     memcpy(read.active, json_string_value(active), json_string_length(active));
@@ -61,7 +62,8 @@ rt_err broker_standby_decode(struct rt_bytes data, struct broker_standby *standb
 
 json_t *broker_standby_to_json(const struct broker_standby *standby) {
     return json_pack(
-        "{s:o, s:I, s:I, s:I, s:b, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
+        "{s:o, s:I, s:I, s:I, s:b, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I,"
+        " s:I}",
         "active", broker_json_text(rt_bytes_of(standby->active)), "epoch",
         (json_int_t)standby->epoch, "forcedEpoch", (json_int_t)standby->forced_epoch,
         "deposedEpoch", (json_int_t)standby->deposed_epoch, "isDraining", standby->is_draining,
@@ -71,7 +73,7 @@ json_t *broker_standby_to_json(const struct broker_standby *standby) {
         "formerEpoch", (json_int_t)standby->former_epoch, "formerBeat",
         (json_int_t)standby->former_beat, "leapEpoch", (json_int_t)standby->leap_epoch, "originMs",
         (json_int_t)standby->origin_ms, "pastBeats", (json_int_t)standby->past_beats, "staleEpoch",
-        (json_int_t)standby->stale_epoch);
+        (json_int_t)standby->stale_epoch, "aborts", (json_int_t)standby->aborts);
 }
 
 bool broker_standby_is_later(const struct broker_standby *a, const struct broker_standby *b) {

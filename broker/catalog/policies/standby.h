@@ -5,7 +5,7 @@
 //   {"active": "east", "epoch": 3, "forcedEpoch": 2, "deposedEpoch": 0, "isDraining": false,
 //    "isPeerAway": false, "isRestored": false, "beat": 52, "resumedBeat": 0, "refilledBeat": 0,
 //    "copyBeat": 0, "formerEpoch": 2, "formerBeat": 9, "leapEpoch": 2, "originMs": 1767225600000,
-//    "pastBeats": 20, "staleEpoch": 0}
+//    "pastBeats": 20, "staleEpoch": 0, "aborts": 0}
 //
 // The first three members, the beats and the leap travel between the clusters, and the later record
 // wins (broker_standby_is_ahead). The others say what this cluster is doing.
@@ -61,11 +61,14 @@ struct broker_standby {
     // Kafka's offsets lie behind all that were given out before this epoch; 0: no leap is due. It
     // is above `epoch` if the active cluster has gone on from a state that may be an old one.
     uint64_t leap_epoch;
-    int64_t origin_ms;    // when this cluster's clock showed the epoch 0; 0: it has no record
+    int64_t origin_ms;    // when this cluster's clock showed the epoch 0; 0: it has no epoch
     uint64_t past_beats;  // of the earlier epochs from which the active cluster's state descends
     // The epoch or leap epoch of a promotion of the active cluster after it had lost some of its
     // state; 0: this cluster knows of none since the last planned change.
     uint64_t stale_epoch;
+    // How often this cluster has been told to abort, in all epochs. A switch goes on only while the
+    // number is the one that it began with.
+    uint64_t aborts;
 };
 
 // The age of the active cluster's state, in beats. Only a restore or a snapshot lowers it.

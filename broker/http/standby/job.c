@@ -141,7 +141,10 @@ static bool space_share(struct broker_steps *steps, json_t *record) {
 static void store_begin(struct standby_job *job, const struct broker_standby *wanted,
                         standby_step *next) {
     job->wanted = *wanted;
-    job->wanted.origin_ms = broker_standby_origin_of(&job->record, wanted, standby_now_ms(job));
+    // An abort also stores a record if the mode was never on. The epochs' clock does not run yet.
+    if (wanted->epoch)
+        job->wanted.origin_ms = broker_standby_origin_of(&job->record, wanted, standby_now_ms(job));
+    if (wanted->aborts < job->record.aborts) job->wanted.aborts = job->record.aborts;
     job->stored = next;
     job->is_stored = false;
     if (wanted->epoch > BROKER_STANDBY_EPOCH_MAX || wanted->leap_epoch > BROKER_STANDBY_EPOCH_MAX ||

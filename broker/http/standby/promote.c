@@ -181,11 +181,16 @@ static void post_promote(struct admin_call *call) {
 
 // ABORTING A SWITCH
 
+// The record does not show a switch that has yet to stop the producers, so every abort is counted.
 static void switch_abort(struct standby_job *job) {
     struct broker_standby wanted = job->record;
     wanted.is_draining = false;
-    if (job->record.is_draining) return standby_store(job, &wanted, switch_abort);
-    if (!wanted.active[0] || standby_is_active_here(job)) return state_reply(job);
+    wanted.aborts++;
+    if (job->is_stored) return state_reply(job);
+    if (job->record.is_draining || standby_is_active_here(job) ||
+        (!wanted.active[0] && job->peer[0]))
+        return standby_store(job, &wanted, switch_abort);
+    if (!wanted.active[0]) return state_reply(job);
     standby_refuse(job, 409,
                    "Cluster %s is active. A switch is aborted in the cluster that it began in, and "
                    "only before that has handed the namespace over",

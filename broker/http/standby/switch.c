@@ -7,12 +7,14 @@
 //   4. It stores that the other cluster is active, in the next epoch, and tells it so.
 //   5. It waits until the topics there take producers.
 //
-// Step 1 refuses it if a topic with subscriptions is replicated in only one direction.
+// Step 1 refuses it if a topic with subscriptions is replicated in only one direction. An abort
+// ends it before step 4: it changes the record, on which the stores of steps 2 and 4 depend.
 //
 // Turning the mode on is the same, except that the other cluster's producers go on all the time, so
 // that only the messages of this one are waited for. Subscriptions travel only once the mode is on,
 // so the call then waits for them.
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "broker/http/call/fields.h"
 #include "broker/http/standby/job.h"
@@ -36,6 +38,7 @@ struct switch_call {
     uint64_t timeout_s, began_ns;
     uint64_t ready_ns;    // since when it waits only for replicators to connect; 0: not yet
     uint64_t epoch;       // in which this cluster drains
+    uint64_t aborts;      // of this cluster's record when the switch began
     uint64_t drained_ns;  // since when this call knows that it does; 0: it does not yet
     int32_t version;      // of the record during the clean rounds
     unsigned clean_rounds;
@@ -149,10 +152,18 @@ static void on_handed_over(struct standby_job *job) {
     standby_tell(job, on_told);
 }
 
+// Returns false after refusing the call. If the record drains after an abort, a later switch does.
+static bool is_still_wanted(struct standby_job *job) {
+    if (job->record.aborts == switch_of(job)->aborts) return true;
+    standby_refuse(job, 409, "The switch was aborted");
+    return false;
+}
+
 static void give_up(struct standby_job *job) {
     const struct switch_call *self = switch_of(job);
     struct broker_standby wanted = job->record;
     if (wanted.epoch != self->epoch) return standby_exchange(job, on_told);
+    if (!is_still_wanted(job)) return;
     wanted.is_draining = false;
     if (job->record.is_draining) return standby_store(job, &wanted, give_up);
     standby_refuse(job, 503, "Nothing has changed: after %" PRIu64 " s it was not ready. %s",
@@ -317,6 +328,7 @@ static void round_begin(struct standby_job *job) {
         return standby_refuse(job, 409, "The clusters of the namespace have changed meanwhile");
     bool is_giver = self->enables ? !job->record.active[0] : standby_is_active_here(job);
     if (job->record.epoch != self->epoch || !is_giver) return standby_exchange(job, on_told);
+    if (!is_still_wanted(job)) return;
     if (!job->record.is_draining && self->drained_ns)
         return standby_refuse(job, 409, "The switch was aborted");
     if (!job->record.is_draining) return standby_check(job, "near", on_near);
@@ -333,16 +345,19 @@ static void on_forwarded(struct standby_job *job) {
     standby_refuse(job, 503, "%s. Repeat the command to see the outcome", job->trouble);
 }
 
-// The other cluster gives the namespace up, so it has to do the work.
+// The other cluster gives the namespace up, so it has to do the work. The request has that
+// cluster's count of aborts, since an abort may overtake it.
 static void forward(struct standby_job *job) {
     enum { SLACK_S = 30 };
     struct switch_call *self = switch_of(job);
+    const uint64_t aborts = (uint64_t)json_integer_value(json_object_get(job->answer, "aborts"));
     if (admin_query_is_true(&self->base.call, "forwarded", false))
         return standby_refuse(job, 409, "The two clusters do not agree yet: try again");
-    standby_ask(job, "POST",
-                rt_arena_print(&job->arena, "/%s?to=%s&timeout=%" PRIu64 "&forwarded=true",
-                               self->enables ? "enable" : "switch", self->to, self->timeout_s),
-                "", (self->timeout_s + SLACK_S) * 1000, on_forwarded);
+    standby_ask(
+        job, "POST",
+        rt_arena_print(&job->arena, "/%s?to=%s&timeout=%" PRIu64 "&forwarded=true&aborts=%" PRIu64,
+                       self->enables ? "enable" : "switch", self->to, self->timeout_s, aborts),
+        "", (self->timeout_s + SLACK_S) * 1000, on_forwarded);
 }
 
 // Returns false after refusing the call.
@@ -393,7 +408,9 @@ static void on_exchanged(struct standby_job *job) {
 }
 
 static void on_loaded(struct standby_job *job) {
-    const struct switch_call *self = switch_of(job);
+    struct switch_call *self = switch_of(job);
+    const char *aborts = admin_query(&self->base.call, "aborts");
+    self->aborts = aborts ? strtoull(aborts, NULL, 10) : job->record.aborts;
     if (!standby_has_peer(job)) return;
     if (!standby_names_pair(job, self->to))
         return standby_refuse(job, 412, "The clusters of the namespace are %s and %s",

@@ -9,7 +9,7 @@ static const char record_text[] =
     "{\"active\":\"east\",\"epoch\":3,\"forcedEpoch\":2,\"deposedEpoch\":1,\"isDraining\":true,"
     "\"isPeerAway\":false,\"isRestored\":true,\"beat\":52,\"resumedBeat\":40,\"refilledBeat\":30,"
     "\"copyBeat\":7,\"formerEpoch\":2,\"formerBeat\":9,"
-    "\"leapEpoch\":2,\"originMs\":1767225600000,\"pastBeats\":20,\"staleEpoch\":2}";
+    "\"leapEpoch\":2,\"originMs\":1767225600000,\"pastBeats\":20,\"staleEpoch\":2,\"aborts\":4}";
 static const char tails_text[] =
     "{\"cluster\":\"west\",\"found\":3,\"tails\":"
     "[[9,0,11,4,500,true],[7,10,12,0,600,false,8,2,3,5,400],[6,0,13,0,700,false,[1,8]]]}";

@@ -33,6 +33,7 @@ Test(sim_system, rocketmq_keeps_its_rules_where_features_meet, .timeout = 100000
         800133,    // a message becomes due while only its companion is replicated
         10500162,  // a restored bookie loses power between its cookie and the copy
         10800385,  // a commit comes by a broker whose clock is behind that of the former one
+        10800657,  // an abort comes before a forwarded switch has stopped the producers
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {

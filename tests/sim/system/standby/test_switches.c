@@ -265,6 +265,70 @@ Test(sim_system, switches_pause_briefly_right_after_a_topic_was_created) {
     cr_expect_eq(text_judge(text).standby_reached[STANDBY_SWITCH], 4);
 }
 
+// ABORTS
+
+static void west_broker_kill(struct rt_sim_event *event, struct rt_sim *sim) {
+    (void)event;
+    (void)sim;
+    rt_sim_crash(region_broker(WEST, 0), RT_SIM_KILL);
+}
+
+// West's broker is killed before it forwards the request to east, and during east's first checks.
+static void aborts_sweep(const char *space, const char *request) {
+    enum { LATENCY_MS = 20, LAST_MS = 180 };
+    static struct rt_sim_event kill = {west_broker_kill, "fault"};
+    const struct rt_sim_link slow = {.latency_min_ns = MILLISECONDS(LATENCY_MS),
+                                     .latency_max_ns = MILLISECONDS(LATENCY_MS)};
+    char path[80];
+    snprintf(path, sizeof(path), "/admin/v2/namespaces/%s/standby", space);
+    rt_sim_link_set(run.sim, region_broker(EAST, 0), region_broker(WEST, 0), &slow);
+    for (unsigned delay_ms = LATENCY_MS / 2; delay_ms < LAST_MS; delay_ms += LATENCY_MS) {
+        rt_sim_schedule(run.sim, &kill, MILLISECONDS(delay_ms));
+        CHECK(rest(WEST, "POST", NULL, "%s/%s?to=west&timeout=10", path, request) == 0);
+        CHECK(rest(EAST, "POST", NULL, "%s/abort", path) == 200);
+        rt_sim_start(region_broker(WEST, 0));
+        time_pass(SECONDS(12));
+        CHECK(!shows(EAST, path, "\"active\":\"west\""));
+    }
+    CHECK(rest(WEST, "POST", NULL, "%s/%s?to=west", path, request) == 200);
+}
+
+static void switch_is_aborted(void) {
+    aborts_sweep(SPACE, "switch");
+}
+
+// The namespace has no record yet.
+static void enabling_is_aborted(void) {
+    for (unsigned r = 0; r < 2; r++) {
+        rest_insist(r, "PUT", NULL, "/admin/v2/namespaces/shop/new");
+        rest_insist(r, "POST", "[\"east\",\"west\"]", "/admin/v2/namespaces/shop/new/replication");
+    }
+    CHECK(rest(EAST, "POST", NULL, "/admin/v2/namespaces/shop/new/standby/abort") == 200);
+    CHECK(!record_number(EAST, "shop/new", "originMs"));
+    aborts_sweep("shop/new", "enable");
+}
+
+Test(sim_system, switches_that_have_not_stopped_the_producers_end_with_an_abort) {
+    script_check(switch_is_aborted, WITHOUT_DEVICES, 0);
+    script_check(enabling_is_aborted, WITHOUT_DEVICES, 0);
+}
+
+// The test sends the request that west forwards after it has read east's record.
+static void abort_overtakes_the_request(void) {
+    const long long aborts = record_number(EAST, SPACE, "aborts");
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/abort") == 200);
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/switch?to=west&forwarded=true&aborts=%lld",
+               aborts) == 409);
+    CHECK(takes_message(EAST));
+    switch_to(WEST);
+    switch_to(EAST);
+    CHECK(record_number(EAST, SPACE, "aborts") == aborts + 1);
+}
+
+Test(sim_system, switches_that_an_abort_has_overtaken_are_refused) {
+    script_check(abort_overtakes_the_request, WITHOUT_DEVICES, 0);
+}
+
 // THE ROUNDS
 
 static void one_namespace_stays_restored(void) {
