@@ -77,9 +77,10 @@ static void on_partitioned_topic(struct broker_steps *steps, rt_err err) {
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     if (!err) whole = broker_partitions_read(steps->record.data);
     if (whole.is_broken) return broker_steps_refuse_err(steps, RT_ECORRUPT, NULL);
-    if (name->partition < 0 && whole.count) return refuse_existing(job);
-    if (err && !broker_partitions_are_current(broker_service_records(job->service)))
+    const bool is_taken = name->partition < 0 && whole.count;
+    if ((err || is_taken) && !broker_partitions_are_current(broker_service_records(job->service)))
         return broker_steps_refuse_err(steps, RT_ETIMEDOUT, NULL);
+    if (is_taken) return refuse_existing(job);
     if (!new_topics_may_add_to(job, whole)) return;
     bool is_copy = err && job->request->is_local;
     if (name->partition >= 0 && (uint32_t)name->partition >= whole.count && !is_copy)

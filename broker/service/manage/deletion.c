@@ -22,6 +22,7 @@ struct deletion {
     struct manage_job job;
     bool is_used, is_replicated;  // a partition is, and the deletion is not forced
     bool is_whole_current;
+    bool doubts_absence;  // a shared store was away when the deletion began
     const char *made_ms;  // of the record that was marked
     uint32_t listed;      // partitions whose cursors were looked at
     struct broker_name partition;
@@ -374,11 +375,25 @@ static void on_shared_record(struct broker_steps *steps, rt_err err) {
     (job->partitions ? partitions_delete : manage_finish)(job);
 }
 
+// While a shared store is away, its copy lacks the partitioned topics that others have created.
 // A deletion from another cluster may arrive long after it was made, so it leaves the policies and
 // grants of a missing topic alone.
+static void on_refused(struct manage_job *job) {
+    const bool is_doubtful = deletion_of(job)->doubts_absence ||
+                             !broker_partitions_are_current(broker_service_records(job->service));
+    const bool is_missing =
+        job->result->error == BROKER_MANAGE_NOT_FOUND && !job->result->peer_status;
+    if (!is_missing || job->name.partition >= 0 || !is_doubtful)
+        return job->request->value ? manage_finish(job) : topic_cleanup_complete(job);
+    job->result->error = BROKER_MANAGE_OK;
+    if (manage_partitions_path(job)) broker_steps_refuse_err(&job->steps, RT_ETIMEDOUT, NULL);
+}
+
 static void deletion_begin(struct manage_job *job) {
     const struct broker_manage_request *request = job->request;
-    if (!request->value) job->undo = topic_cleanup_complete;
+    deletion_of(job)->doubts_absence =
+        !broker_partitions_are_current(broker_service_records(job->service));
+    job->undo = on_refused;
     if (request->action == BROKER_MANAGE_DELETE_PARTITIONED && request->is_forced) return mark(job);
     if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);
 }

@@ -193,8 +193,17 @@ static bool can_be_frozen(const char *path) {
            !meta_path_is_within(bytes, RT_BYTES_LITERAL("/admin/partitioned-topics"));
 }
 
+// While a shared store is away, its copy refuses to create a record that it has. Another broker may
+// have deleted that record since.
+static void on_doubtful_change(struct meta_record_op *op, rt_err err) {
+    on_record(op, err == RT_EEXIST ? RT_ETIMEDOUT : err);
+}
+
 static void change_send(struct broker_steps *steps, const struct meta_record_arguments *change) {
-    meta_record_change(broker_service_records(steps->service), &steps->record, change, on_record);
+    struct meta_records *records = broker_service_records(steps->service);
+    const bool is_current = meta_records_are_current(records, change->path);
+    meta_record_change(records, &steps->record, change,
+                       is_current ? on_record : on_doubtful_change);
 }
 
 static void on_flag(struct meta_record_op *op, rt_err err) {

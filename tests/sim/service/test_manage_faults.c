@@ -249,6 +249,67 @@ Test(manage, a_local_growth_prepares_each_cluster_that_shares_its_number) {
     }
 }
 
+// The brokers form one cluster. The second one reaches its metadata, but no longer the store.
+static void store_cut(void (*prepare)(void)) {
+    static const char *const apart[] = {"--metadataStoreUrl=m.own:2181",
+                                        "--configurationMetadataStoreUrl=m:2181", NULL};
+    static struct world own;
+    cluster_open(7, NULL);
+    own = (struct world){.suffix = ".own", .sim = cluster.world.sim};
+    world_service_init(&own);
+    rt_sim_start(own.service.sim_node);
+    cluster.flags = apart;
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_stop(i);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_start(i);
+    if (prepare) prepare();
+    rt_sim_cut(own.sim, cluster.brokers[1].sim_node, cluster.world.service.sim_node);
+    cluster_pass_ms(SESSION_END_MS);
+}
+
+static void store_heal(void) {
+    rt_sim_heal_all(cluster.world.sim);
+    cluster_pass_ms(SESSION_END_MS);
+}
+
+static const struct {
+    const char *path, *body;
+} doomed[] = {{P "/partitions", "2"},
+              {"/admin/v2/namespaces/public/n", "{}"},
+              {"/admin/v2/tenants/t", "{\"allowedClusters\":[\"c\"]}"}};
+enum { DOOMED = sizeof(doomed) / sizeof(*doomed) };
+
+static void doomed_create(void) {
+    for (size_t i = 0; i < DOOMED; i++) change(0, "PUT", doomed[i].path, doomed[i].body);
+}
+
+Test(manage, a_broker_without_the_store_does_not_say_that_a_deleted_name_is_taken) {
+    store_cut(doomed_create);
+    for (size_t i = 0; i < DOOMED; i++) {
+        change(0, "DELETE", doomed[i].path, NULL);
+        const int status = cluster_admin(1, "PUT", doomed[i].path, doomed[i].body);
+        cr_expect_eq(status, 503, "%s answers %d", doomed[i].path, status);
+    }
+    EXPECT_ERROR(UNAVAILABLE, REQUEST(CREATE, .broker = 1, .topic = "p"));
+    store_heal();
+    for (size_t i = 0; i < DOOMED; i++) {
+        change(1, "PUT", doomed[i].path, doomed[i].body);
+        cr_expect_eq(cluster_admin(1, "PUT", doomed[i].path, doomed[i].body), 409);
+    }
+    EXPECT_ERROR(EXISTS, REQUEST(CREATE, .broker = 1, .topic = "p"));
+    cluster_close();
+}
+
+Test(manage, a_broker_without_the_store_does_not_say_that_a_new_topic_is_gone) {
+    store_cut(NULL);
+    change(0, "PUT", P "/partitions", "2");
+    cr_expect_eq(cluster_admin(1, "DELETE", P "/partitions", NULL), 503);
+    cr_expect_eq(cluster_admin(1, "DELETE", P "/partitions?force=true", NULL), 503);
+    store_heal();
+    change(1, "DELETE", P "/partitions", NULL);
+    cr_expect_eq(cluster_admin(1, "DELETE", P "/partitions", NULL), 404);
+    cluster_close();
+}
+
 // NAMESPACES
 
 static void slow_owner_open(void) {

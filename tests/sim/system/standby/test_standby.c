@@ -81,6 +81,7 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         9800542,   // a restored region offers expired messages, and the promoted one has later ones
         10500913,  // a backup has a dead letter that is read before the restore
         10800034,  // a promotion brings back messages that expired before their receipts came
+        10800813,  // a broker without the configuration store is asked to create a deleted topic
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
