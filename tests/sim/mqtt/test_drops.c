@@ -146,3 +146,38 @@ Test(mqtt_drops, a_backlog_that_keeps_expiring_is_delivered, .description = TEST
         scene_close();
     }
 }
+
+// One write stores the packet ids, and the next one the drop of the first message.
+Test(mqtt_drops, a_message_that_expires_during_a_long_write_is_dropped,
+     .description = TEST_SEEDED) {
+    enum { WINDOW = 2, LATER_S = 7, LONG_WRITE_MS = 2000 };
+    struct test_seeds seeds = test_seeds_begin(2, NULL, 0);
+    for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
+        story_open(seed, WINDOW, NULL);
+        while (published < WINDOW) publish(1, LASTING_S);
+        publish(1, BRIEF_S);
+        publish(1, LATER_S);
+        publish(1, LASTING_S);
+        cluster_pass_ms((BRIEF_S + 2) * 1000);
+        writes_delay(LONG_WRITE_MS);
+        device_hold_acks(reader, false);
+        for (unsigned n = 1; n <= WINDOW; n++) cr_assert_eq(receive(), n);
+        cr_assert_eq(receive(), published);
+        scene_close();
+    }
+}
+
+// The first messages wait for their packet ids to be stored while the inbox fills.
+Test(mqtt_drops, a_full_inbox_keeps_the_order_across_qos_levels, .description = TEST_SEEDED) {
+    enum { WINDOW = 4, COUNT = 30 };
+    struct test_seeds seeds = test_seeds_begin(2, NULL, 0);
+    for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
+        story_open(seed, WINDOW, "--geminga.mqttMaxInboxMessages=8");
+        device_hold_acks(reader, false);
+        writes_delay(SLOW_WRITE_MS);
+        while (published < COUNT) publish(published == WINDOW - 1 ? 0 : 1, LASTING_S);
+        for (unsigned n = 1; n <= WINDOW + 1; n++) cr_assert_eq(receive(), n);
+        cr_assert_gt(receive(), WINDOW + 2, "the inbox was not full");
+        scene_close();
+    }
+}

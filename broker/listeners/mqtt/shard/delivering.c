@@ -16,7 +16,8 @@ enum {
     LOAD_COUNT_MAX = 256,
     LOAD_BYTES_MAX = 512 << 10,
     SWEEP_KEPT_MAX = 256,  // a removal moves all items before it
-    DROPS_MAX = 1024       // for one new message; a lowered limit takes effect gradually
+    SWEEP_GRACE_MS = 1000,
+    DROPS_MAX = 1024  // for one new message; a lowered limit takes effect gradually
 };
 
 void mqtt_delivering_open(struct mqtt_attachment *conn, const struct mqtt_device_facts *device) {
@@ -35,6 +36,7 @@ static void item_remove(struct mqtt_engine *engine, struct mqtt_session *session
     struct mqtt_attachment *conn = session->attachment;
     mqtt_record_remove(&engine->sessions, session, index);
     if (!conn) return;
+    if (index > conn->sent) mqtt_transients_keep_turns(conn, index);
     if (index < conn->sent)
         conn->sent--;
     else
@@ -180,7 +182,8 @@ static void item_publish(struct mqtt_attachment *conn, struct mqtt_inbox_item *i
 static bool item_drop_if_unfit(struct mqtt_attachment *conn, uint32_t index,
                                const struct mqtt_message *message) {
     const struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, index);
-    const uint64_t now_ms = conn->sweep_ms ? conn->sweep_ms : mqtt_engine_wall_ms(conn->engine);
+    uint64_t now_ms = mqtt_engine_wall_ms(conn->engine);
+    if (conn->sweep_ms && now_ms - conn->sweep_ms <= SWEEP_GRACE_MS) now_ms = conn->sweep_ms;
     if (item->is_unsent && mqtt_message_has_expired(message, now_ms))
         mqtt_session_count_drop(conn->session, MQTT_DROP_EXPIRED);
     else if (!mqtt_session_may_receive(conn->session, message))
@@ -192,14 +195,13 @@ static bool item_drop_if_unfit(struct mqtt_attachment *conn, uint32_t index,
         item_release(conn, index);
         return true;
     }
-    if (index > conn->sent) mqtt_transients_keep_turns(conn, index);
     item_finish(conn, index);
     successor_hold(conn->engine, &conn->session->inbox, index);
     return true;
 }
 
 // After a drop nothing is sent until it is stored. Further unfit items share that write. The others
-// do not expire during it, or a backlog that expires steadily would never be sent.
+// do not expire during a quick one, or a backlog that expires steadily would never be sent.
 static void unfit_sweep(struct mqtt_attachment *conn) {
     const struct mqtt_inbox *inbox = &conn->session->inbox;
     conn->sweep_ms = mqtt_engine_wall_ms(conn->engine);
