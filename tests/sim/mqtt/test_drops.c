@@ -84,28 +84,32 @@ Test(mqtt_drops, an_expired_message_does_not_return_behind_qos_0, .description =
     expire_before(0);
 }
 
-// Only a busy connection has packet ids beyond its window, where a full inbox drops.
+// Only a busy connection has packet ids beyond its window.
+static void busy_become(unsigned count) {
+    device_hold_acks(reader, false);
+    while (published < count) {
+        publish(1, LASTING_S);
+        cr_assert_eq(receive(), published);
+    }
+}
+
 Test(mqtt_drops, what_a_full_inbox_drops_does_not_return, .description = TEST_SEEDED) {
-    enum { WINDOW = 4, WAITING_MAX = 8, BUSY = 70 };
+    enum { WINDOW = 4, WAITING_MAX = 8, BUSY = 70, WITH_ID = WINDOW + BUSY };
     struct test_seeds seeds = test_seeds_begin(2, NULL, 0);
     for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
         story_open(seed, WINDOW, "--geminga.mqttMaxInboxMessages=8");
         struct device *witness = scene_device("witness", !owner);
-        device_hold_acks(reader, false);
-        while (published < BUSY) {
-            publish(1, LASTING_S);
-            cr_assert_eq(receive(), published);
-        }
+        busy_become(BUSY);
         cluster_pass_ms(100);
         device_hold_acks(reader, true);
-        while (published < BUSY + WINDOW + WAITING_MAX) scene_await(publish(1, LASTING_S));
+        while (published < BUSY + WITH_ID + WAITING_MAX) scene_await(publish(1, LASTING_S));
         cluster_pass_ms(1000);
         scene_connect(witness);
         scene_subscribe(witness, "t", 0);
         writes_delay(SLOW_WRITE_MS);
         publish(1, LASTING_S);
         scene_receive(witness);  // so the shard has routed it
-        expect_lasting_drop(BUSY + WINDOW + 1);
+        expect_lasting_drop(BUSY + WITH_ID + 1);
     }
 }
 
@@ -178,6 +182,44 @@ Test(mqtt_drops, a_full_inbox_keeps_the_order_across_qos_levels, .description = 
         while (published < COUNT) publish(published == WINDOW - 1 ? 0 : 1, LASTING_S);
         for (unsigned n = 1; n <= WINDOW + 1; n++) cr_assert_eq(receive(), n);
         cr_assert_gt(receive(), WINDOW + 2, "the inbox was not full");
+        scene_close();
+    }
+}
+
+// The expired message is the last one of the inbox, so QoS 0 finds no queue.
+Test(mqtt_drops, qos_0_waits_for_the_drop_of_the_last_message, .description = TEST_SEEDED) {
+    struct test_seeds seeds = test_seeds_begin(1, NULL, 0);
+    for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
+        for (unsigned delay_ms = 50; delay_ms <= 350; delay_ms += SLOW_WRITE_MS) {
+            story_open(seed, 2, NULL);
+            publish(1, LASTING_S);
+            publish(1, LASTING_S);
+            publish(1, BRIEF_S);
+            cluster_pass_ms((BRIEF_S + 2) * 1000);
+            writes_delay(SLOW_WRITE_MS);
+            device_hold_acks(reader, false);
+            cluster_pass_ms(delay_ms);
+            publish(0, LASTING_S);
+            expect_lasting_drop(3);
+        }
+    }
+}
+
+// The reader keeps up, and then pauses until its inbox is full.
+Test(mqtt_drops, a_reader_catches_up_after_a_full_inbox, .description = TEST_SEEDED) {
+    enum { WINDOW = 4, BUSY = 100, PHASES = 4, PAUSED_PHASE = 1, EACH = 1500 };
+    struct test_seeds seeds = test_seeds_begin(1, NULL, 0);
+    for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
+        unsigned got = 0;
+        story_open(seed, WINDOW, "--geminga.mqttMaxInboxMessages=300");
+        busy_become(BUSY);
+        writes_delay(15);
+        for (unsigned phase = 0; phase < PHASES; phase++) {
+            device_hold_acks(reader, phase == PAUSED_PHASE);
+            for (unsigned i = 0; i < EACH; i++, cluster_pass_ms(1)) publish(1, LASTING_S);
+            for (got = 0; scene_unread(reader); got++) receive();
+        }
+        cr_assert_gt(got, EACH * 9 / 10);
         scene_close();
     }
 }

@@ -93,14 +93,14 @@ void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *sessi
     const struct mqtt_inbox *inbox = &session->inbox;
     uint32_t window = session->attachment ? session->attachment->window : 0;
     if (inbox->count <= window + 1) return;
-    uint32_t oldest = (uint32_t)mqtt_greater(window, count_possibly_sent(inbox));
+    // Items with an id stay: sending would wait for each drop, and never catch up.
+    uint32_t oldest = (uint32_t)mqtt_greater(window, inbox->begun);
     for (unsigned drops = 0; drops < DROPS_MAX && inbox->count > oldest + 1; drops++) {
         uint32_t waiting = inbox->count - oldest;
         bool is_full = waiting > settings->inbox_messages_max ||
                        inbox->bytes > (uint64_t)settings->inbox_bytes_max;
         if (!is_full && (drops || !exceeds_share(engine, session, waiting))) return;
         item_remove(engine, session, oldest);
-        successor_hold(engine, &session->inbox, oldest);
         mqtt_session_count_drop(session, MQTT_DROP_FULL);
     }
 }

@@ -95,7 +95,8 @@ static bool queue_is_full(const struct mqtt_attachment *conn, const struct mqtt_
 void mqtt_transient_offer(struct mqtt_fanout *fanout, const struct mqtt_recipient *recipient) {
     struct mqtt_attachment *conn = recipient->session->attachment;
     bool is_next = !conn->transient_bytes && conn->sent == conn->session->inbox.count;
-    if (is_next && mqtt_attachment_may_send(conn) && mqtt_attachment_can_take(conn)) {
+    if (is_next && mqtt_attachment_may_send(conn) &&
+        !mqtt_attachment_awaits_mark(conn, conn->sweep_mark) && mqtt_attachment_can_take(conn)) {
         struct mqtt_delivery delivery = {.message = fanout->message,
                                          .retain = recipient->retain,
                                          .identifiers = recipient->identifiers.values,
