@@ -45,6 +45,7 @@ struct mqtt_offer {
     struct broker_version version;  // of a message with RETAIN
     // An earlier owner of the shard may have been offered the message, so it is not sent at QoS 0.
     bool is_catching_up;
+    bool is_replicated;  // it came from another cluster
     // The receiver's own pointer for this namespace, which saves it a lookup. NULL at first.
     void **cache;
     size_t *work;  // the receiver adds its effort, in units of about one level of a filter

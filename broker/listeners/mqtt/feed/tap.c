@@ -85,6 +85,7 @@ static void message_offer(struct mqtt_tap *tap, const struct mqtt_item *item,
                                .position = tap->position,
                                .version = item->version,
                                .work = &feed->work,
+                               .is_replicated = item->source.ledger >= 0,
                                .is_catching_up = !is_after(tap->position, tap->inherited)};
     feed->work += message->payload.size / BYTES_PER_WORK;
     size_t first =

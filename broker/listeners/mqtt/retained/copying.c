@@ -88,6 +88,12 @@ bool mqtt_retained_range_write(struct mqtt_shard *shard, struct rt_bytes name,
     return true;
 }
 
+uint64_t mqtt_retained_replicated_count(const struct mqtt_shard *shard, struct rt_bytes name) {
+    const struct mqtt_retained_space *space =
+        mqtt_retained_space_find(shard->parts[MQTT_PART_RETAINED], name);
+    return space ? space->replicated_count : 0;
+}
+
 // APPLYING
 
 // Forgets the writer's topics between two names. An empty `before` is the end.

@@ -72,6 +72,8 @@ struct mqtt_leader {
     uint64_t retained_ms;
     struct mqtt_feed_wait retained_barrier;
     struct rt_buf retained_cursor, retained;
+    bool has_sent_range;        // in this series
+    uint64_t replicated_count;  // of the retained messages, at its first range
 };
 
 static void step(struct mqtt_leader *self);
@@ -307,6 +309,16 @@ static void entry_write(struct mqtt_leader *self, uint8_t flags) {
     messages_forget(self);
 }
 
+static uint64_t replicated_count(const struct mqtt_leader *self) {
+    return mqtt_retained_replicated_count(self->shard, self->options.space->name);
+}
+
+// After a forced promotion, a data topic may store messages of the other cluster behind the
+// barrier: they were being written, or its owner learns of the promotion later.
+static bool ranges_are_outdated(const struct mqtt_leader *self) {
+    return self->has_sent_range && self->replicated_count != replicated_count(self);
+}
+
 // Ranges are sent between the rounds.
 static void retained_send(struct mqtt_leader *self) {
     if (!self->retained_ms || self->retained_barrier.barrier || self->load.loading ||
@@ -314,6 +326,8 @@ static void retained_send(struct mqtt_leader *self) {
         !mqtt_retained_range_write(self->shard, self->options.space->name, &self->retained_cursor,
                                    &self->retained, &self->load, on_loaded))
         return;
+    if (!self->has_sent_range) self->replicated_count = replicated_count(self);
+    self->has_sent_range = true;
     entry_write(self, 0);
     if (!self->retained_cursor.size) self->retained_ms = 0;
 }
@@ -358,6 +372,7 @@ static void on_proven(struct mqtt_waiter *waiter) {
 static void series_end(struct mqtt_leader *self) {
     self->phase = PHASE_PROVES;
     self->is_first_round = true;
+    self->has_sent_range = false;
     self->options.space->observer = NULL;
     mqtt_waiter_cancel(&self->proof);
     mqtt_payload_load_cancel(&self->load);
@@ -373,6 +388,8 @@ static void series_end(struct mqtt_leader *self) {
 // A former owner of the shard cannot write to its log, and so begins no series.
 static void on_timer(struct rt_timer *timer) {
     struct mqtt_leader *self = rt_container_of(timer, struct mqtt_leader, timer);
+    // A new series makes the followers ask for the retained messages again.
+    if (self->phase == PHASE_RESTS && ranges_are_outdated(self)) series_end(self);
     if (self->phase == PHASE_RESTS) round_begin(self);
     if (self->phase != PHASE_PROVES) return step(self);
     self->series_ns = rt_loop_now(self->shard->loop);
@@ -447,7 +464,7 @@ bool mqtt_leader_has_finished(const struct mqtt_leader *leader) {
 }
 
 uint64_t mqtt_leader_whole_series(const struct mqtt_leader *leader) {
-    return leader->is_first_round ? 0 : leader->series;
+    return leader->is_first_round || ranges_are_outdated(leader) ? 0 : leader->series;
 }
 
 void mqtt_leader_free(struct mqtt_leader *leader) {

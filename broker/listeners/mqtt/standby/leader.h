@@ -22,7 +22,8 @@ struct mqtt_leader *mqtt_leader_new(const struct mqtt_leader_options *options);
 // devices' messages are stored.
 void mqtt_leader_finish(struct mqtt_leader *leader);
 bool mqtt_leader_has_finished(const struct mqtt_leader *leader);
-// Returns the present series once it has named every session, and otherwise 0.
+// Returns the present series once it has named every session, unless its retained messages are out
+// of date. Otherwise 0.
 uint64_t mqtt_leader_whole_series(const struct mqtt_leader *leader);
 void mqtt_leader_free(struct mqtt_leader *leader);  // NULL is permitted
 

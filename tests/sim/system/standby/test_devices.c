@@ -480,3 +480,46 @@ static void publish_behind_gate(void) {
 Test(sim_system, devices_cost_no_fetch_for_each_round_behind_a_ledger_that_is_dated_ahead) {
     script_check(publish_behind_gate, WITH_DEVICES, 0);
 }
+
+// RETAINED MESSAGES THAT ARE STORED AFTER A PROMOTION
+
+static size_t retained_count(unsigned region) {
+    rest_insist(region, "GET", NULL, "/admin/v3/mqtt/" SPACE "/retained?limit=1000");
+    return json_array_size(rest_json("retained", NULL));
+}
+
+static int64_t west_stored(void) {
+    rest_insist(WEST, "GET", NULL, TOPIC_PATH "/stats", "mqtt-partition-0");
+    return json_integer_value(rest_json("msgInCounter", NULL));
+}
+
+// West takes a backlog at once, and stores it in many small ledgers. With this latency, east's
+// request for the retained messages arrives when west leads, and before it has stored them all.
+static void promote_amid_backlog(void) {
+    const struct rt_sim_link link = {.latency_min_ns = MILLISECONDS(20),
+                                     .latency_max_ns = MILLISECONDS(20)};
+    rt_sim_link_set(run.sim, region_broker(EAST, 0), region_broker(WEST, 0), &link);
+    rt_sim_link_set(run.sim, region_broker(WEST, 0), region_broker(EAST, 0), &link);
+    rover_start();
+    rover_visit(EAST, (struct proto_mqtt_packet){.id = 0});
+    time_pass(SECONDS(RECOVERY_S));
+    rest_insist(EAST, "POST", RATE(1, 3600), TOPIC_PATH "/replicatorDispatchRate", "mqtt");
+    time_pass(SECONDS(3));
+    for (unsigned i = 0; i < 900; i++) {
+        struct device_message message = {.text = "1", .qos = 1, .retain = true};
+        snprintf(message.topic, sizeof(message.topic), "state/%u", i);
+        device_publish(&rover, &message);
+    }
+    time_pass(SECONDS(3));
+    const int64_t before = west_stored();
+    rest_insist(EAST, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", "mqtt");
+    for (unsigned i = 0; i < 10000 && west_stored() == before; i++) time_pass(MILLISECONDS(5));
+    CHECK(roles_request(WEST, "promote?force=true") == 200);
+    time_pass(SECONDS(RECOVERY_S));
+    const size_t count = retained_count(WEST);
+    CHECK(count && retained_count(EAST) == count);
+}
+
+Test(sim_system, devices_have_equal_retained_messages_after_a_promotion_amid_a_backlog) {
+    script_check(promote_amid_backlog, WITH_DEVICES, 0);
+}

@@ -80,6 +80,7 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         9600648,   // a former owner uploads an object after its deletion, and is killed
         9800542,   // a restored region offers expired messages, and the promoted one has later ones
         10500913,  // a backup has a dead letter that is read before the restore
+        10800018,  // a promoted region stores retained messages of the other after it sent its own
         10800034,  // a promotion brings back messages that expired before their receipts came
         10800813,  // a broker without the configuration store is asked to create a deleted topic
     };
