@@ -26,14 +26,15 @@
 static const uint64_t settle_ms = 10;
 
 // Rule 4. The holder keeps the permission until its frame is complete and released; other
-// connections queue for it.
+// connections queue for it. One that has queued gets it only by its `grant` task, also if it is
+// woken earlier: it would otherwise pass the permission on twice.
 static bool overdraft_take(struct rt_conn *conn) {
     struct rt_budget *budget = conn->options.budget;
     struct rt_overdraft *overdraft = &budget->overdraft;
     pthread_mutex_lock(&budget->waiters_lock);
     if (!overdraft->holder) overdraft->holder = conn;
-    bool taken = overdraft->holder == conn;
-    if (!taken && !conn->in_overdraft_queue) {
+    bool taken = overdraft->holder == conn && !conn->grant_posted;
+    if (overdraft->holder != conn && !conn->in_overdraft_queue) {
         conn->in_overdraft_queue = true;
         conn->next_overdraft = NULL;
         if (overdraft->last) overdraft->last->next_overdraft = conn;

@@ -60,6 +60,54 @@ Test(runtime_stream_budget, connections_that_wait_for_memory_can_change_their_ac
     }
 }
 
+// The permission to exceed the budget passes to a connection that was woken just before. That one
+// leaves the budget before the task that tells it of the permission has run.
+static struct {
+    void (*server_start)(struct harness *harness, struct rt_loop *loop);
+    struct rt_timer timer;
+    struct rt_task task;
+    struct rt_budget roomy;
+    size_t filler;  // keeps the budget used up
+    unsigned moves;
+} race;
+
+static void holder_move(void) {
+    rt_conn_set_budget(run.budget.overdraft.holder, &race.roomy);
+    race.moves++;
+}
+
+static void race_end(struct rt_task *task) {
+    (void)task;
+    holder_move();
+    rt_budget_release(&run.budget, race.filler);
+}
+
+static void race_fire(struct rt_timer *timer) {
+    const size_t used = rt_budget_used(&run.budget);
+    rt_budget_release(&run.budget, used);  // wakes those that wait
+    rt_budget_charge(&run.budget, used);
+    rt_task_init(&race.task, race_end, "race");
+    rt_post(timer->loop, &race.task);
+    holder_move();
+    race.filler = used - rt_budget_used(&run.budget);
+    rt_budget_charge(&run.budget, race.filler);
+}
+
+static void race_start(struct harness *harness, struct rt_loop *loop) {
+    race.server_start(harness, loop);
+    rt_timer_init(&race.timer, loop, race_fire, "race");
+    rt_timer_after(&race.timer, 40 * RT_NS_PER_MS);
+}
+
+Test(runtime_stream_budget, a_woken_connection_passes_its_permission_on_only_once) {
+    crowd_set(HARNESS_TWO_NODES, 300 << 10);
+    rt_budget_init(&race.roomy, "roomy", CROWD_BUDGET);
+    race.server_start = run.harness.sides[0].start;
+    run.harness.sides[0].start = race_start;
+    cr_assert(harness_run_sim(&run.harness), "%s", run.harness.failure);
+    cr_assert_eq(race.moves, 2);
+}
+
 // A budget without free memory. Each connection has one kilobyte beyond it, which is enough for
 // short frames.
 static struct rt_budget used_up;
