@@ -164,10 +164,10 @@ static void grant_run(struct rt_task *task) {
     pthread_mutex_unlock(&budget->waiters_lock);
     conn->overdraws = !conn->grant_is_void;
     conn->grant_is_void = false;
-    if (conn->state == CONN_OPEN && conn->parked)
-        unpark(conn);
-    else
-        overdraft_end(conn);
+    // Without a frame under way, or in a pause, no timeout would end the others' wait.
+    const bool reads_frame = conn->parked && !conn->paused && conn->in.end > conn->in.start;
+    if (conn->state != CONN_OPEN || !reads_frame) overdraft_end(conn);
+    if (conn->state == CONN_OPEN) unpark(conn);
     rt_conn_task_ran(conn);
 }
 

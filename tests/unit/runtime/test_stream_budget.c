@@ -60,14 +60,15 @@ Test(runtime_stream_budget, connections_that_wait_for_memory_can_change_their_ac
     }
 }
 
-// The permission to exceed the budget passes to a connection that was woken just before. That one
-// leaves the budget before the task that tells it of the permission has run.
+// Steps at a time when one connection has the permission to exceed the budget, and others queue.
 static struct {
+    void (*fire)(struct rt_timer *timer);
     void (*server_start)(struct harness *harness, struct rt_loop *loop);
     struct rt_timer timer;
     struct rt_task task;
     struct rt_budget roomy;
     size_t filler;  // keeps the budget used up
+    struct rt_conn *paused;
     unsigned moves;
 } race;
 
@@ -82,6 +83,8 @@ static void race_end(struct rt_task *task) {
     rt_budget_release(&run.budget, race.filler);
 }
 
+// The permission passes to a connection that was woken just before. That one leaves the budget
+// before the task that tells it of the permission has run.
 static void race_fire(struct rt_timer *timer) {
     const size_t used = rt_budget_used(&run.budget);
     rt_budget_release(&run.budget, used);  // wakes those that wait
@@ -95,17 +98,41 @@ static void race_fire(struct rt_timer *timer) {
 
 static void race_start(struct harness *harness, struct rt_loop *loop) {
     race.server_start(harness, loop);
-    rt_timer_init(&race.timer, loop, race_fire, "race");
+    rt_timer_init(&race.timer, loop, race.fire, "race");
     rt_timer_after(&race.timer, 40 * RT_NS_PER_MS);
 }
 
-Test(runtime_stream_budget, a_woken_connection_passes_its_permission_on_only_once) {
+static void race_run(void (*fire)(struct rt_timer *timer)) {
     crowd_set(HARNESS_TWO_NODES, 300 << 10);
     rt_budget_init(&race.roomy, "roomy", CROWD_BUDGET);
+    race.fire = fire;
     race.server_start = run.harness.sides[0].start;
     run.harness.sides[0].start = race_start;
     cr_assert(harness_run_sim(&run.harness), "%s", run.harness.failure);
+}
+
+Test(runtime_stream_budget, a_woken_connection_passes_its_permission_on_only_once) {
+    race_run(race_fire);
     cr_assert_eq(race.moves, 2);
+}
+
+static void pause_end(struct rt_task *task) {
+    (void)task;
+    HARNESS_CHECK(&run.harness, run.budget.overdraft.holder != race.paused);
+    rt_conn_resume(race.paused);
+}
+
+static void pause_fire(struct rt_timer *timer) {
+    race.paused = run.budget.overdraft.first;
+    rt_conn_pause(race.paused);
+    holder_move();
+    rt_task_init(&race.task, pause_end, "race");
+    rt_post(timer->loop, &race.task);
+}
+
+Test(runtime_stream_budget, a_paused_connection_passes_its_permission_on_at_once) {
+    race_run(pause_fire);
+    cr_assert_eq(race.moves, 1);
 }
 
 // A budget without free memory. Each connection has one kilobyte beyond it, which is enough for
