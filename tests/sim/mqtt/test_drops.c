@@ -223,3 +223,22 @@ Test(mqtt_drops, a_reader_catches_up_after_a_full_inbox, .description = TEST_SEE
         scene_close();
     }
 }
+
+Test(mqtt_drops, packet_ids_beyond_the_window_keep_the_limit_of_bytes, .description = TEST_SEEDED) {
+    enum { WINDOW = 4, BUSY = 70, SIZE = 10 << 10, FITTING = 10, COUNT = 60 };
+    struct test_seeds seeds = test_seeds_begin(1, NULL, 0);
+    for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
+        const struct device_message large = {"t", "0", .padding = SIZE, .qos = 1};
+        story_open(seed, WINDOW, "--geminga.mqttMaxInboxBytes=100K");
+        busy_become(BUSY);
+        cluster_pass_ms(100);
+        device_hold_acks(reader, true);
+        for (unsigned i = 0; i < COUNT; i++) scene_await(device_publish(sender, &large));
+        cluster_pass_ms(1000);
+        device_hold_acks(reader, false);
+        cluster_pass_ms(1000);
+        cr_assert_geq(scene_unread(reader), FITTING - 1);
+        cr_assert_leq(scene_unread(reader), WINDOW + FITTING);
+        scene_close();
+    }
+}

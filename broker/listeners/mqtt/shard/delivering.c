@@ -109,11 +109,15 @@ void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *sessi
 
 // A busy connection gets ids ahead of its window, enough for two round trips of the log, so that a
 // free place in the window does not wait for storage. After a crash these items count as sent,
-// which is why a quiet connection gets none.
+// which is why a quiet connection gets none. A full inbox cannot drop them, so they take about half
+// of its bytes at most.
 static uint64_t ids_wanted(const struct mqtt_attachment *conn) {
     uint32_t window = mqtt_attachment_window(conn);
     if (conn->finished < AHEAD_MIN || window < conn->window) return window;
     uint64_t ahead = mqtt_greater(conn->finished, 2 * (uint64_t)conn->acknowledgements);
+    const struct mqtt_inbox *inbox = &conn->session->inbox;
+    const uint64_t half = (uint64_t)conn->engine->settings->inbox_bytes_max / 2;
+    if (inbox->bytes > half) ahead = mqtt_lesser(ahead, half / (inbox->bytes / inbox->count + 1));
     return mqtt_lesser(window + ahead, MQTT_INBOX_BEGUN_MAX);
 }
 
