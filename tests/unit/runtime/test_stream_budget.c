@@ -87,7 +87,7 @@ static void race_end(struct rt_task *task) {
 // before the task that tells it of the permission has run.
 static void race_fire(struct rt_timer *timer) {
     const size_t used = rt_budget_used(&run.budget);
-    rt_budget_release(&run.budget, used);  // wakes those that wait
+    rt_budget_release(&run.budget, used);  // wakes the parked connections
     rt_budget_charge(&run.budget, used);
     rt_task_init(&race.task, race_end, "race");
     rt_post(timer->loop, &race.task);

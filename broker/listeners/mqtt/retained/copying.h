@@ -29,7 +29,7 @@ bool mqtt_retained_range_write(struct mqtt_shard *shard, struct rt_bytes space,
                                void (*loaded)(struct mqtt_payload_load *load));
 
 // Rises with each retained message that the shard takes from another cluster. That cluster does not
-// apply its own messages on top of ranges, so those that were written before are out of date.
+// apply its own messages on top of ranges, so ranges written before that are out of date.
 uint64_t mqtt_retained_replicated_count(const struct mqtt_shard *shard, struct rt_bytes name);
 
 struct mqtt_retained_range {

@@ -109,8 +109,8 @@ void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *sessi
 
 // A busy connection gets ids ahead of its window, enough for two round trips of the log, so that a
 // free place in the window does not wait for storage. After a crash these items count as sent,
-// which is why a quiet connection gets none. A full inbox cannot drop them, so they take about half
-// of its bytes at most.
+// which is why a quiet connection gets none. A full inbox cannot drop these items, so their number
+// is limited to what fits into half of its bytes at the average size.
 static uint64_t ids_wanted(const struct mqtt_attachment *conn) {
     uint32_t window = mqtt_attachment_window(conn);
     if (conn->finished < AHEAD_MIN || window < conn->window) return window;
