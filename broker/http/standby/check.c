@@ -22,7 +22,6 @@
 #include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/figures.h"
 #include "broker/service/definitions/definitions.h"
-#include "proto/decimal.h"
 
 enum { TRANSACTIONS_MAX = 100, ENDS_MAX = 2000, CHECK_PATIENCE_MS = 15000 };
 enum { AWAIT_MS = 1500, AWAIT_PAUSE_MS = 20 };
@@ -80,13 +79,6 @@ static void objection_note(struct check_call *self, const char *subject, const c
     if (!why || json_object_get(self->topic.result, "objection")) return;
     const char *text = rt_arena_print(self->topic.call.arena, "%s: %s", subject, why);
     json_object_set_new(self->topic.result, "objection", broker_json_text(rt_bytes_of(text)));
-}
-
-static uint64_t barrier_of(struct admin_call *call) {
-    const char *text = admin_query(call, "barrier");
-    int64_t barrier = 0;
-    if (text) (void)proto_decimal_read(rt_bytes_of(text), &barrier);
-    return (uint64_t)barrier;
 }
 
 // ONE BUNDLE
@@ -317,9 +309,8 @@ static const struct check *check_find(struct admin_call *call) {
 
 static void get_check(struct admin_call *call) {
     const struct check *check = check_find(call);
-    if (!check) return;
+    if (!check || !standby_number_read(call, "barrier", &check_of(call)->barrier)) return;
     check_of(call)->check = check;
-    check_of(call)->barrier = barrier_of(call);
     if (!admin_name_is_valid(admin_param(call, "tenant")) ||
         !admin_name_is_valid(admin_param(call, "namespace")))
         return admin_refuse(call, 412, "A standby namespace is named TENANT/NAMESPACE");
@@ -358,9 +349,8 @@ static void await_try(struct standby_job *job) {
 static void get_await(struct admin_call *call) {
     struct await_call *self = rt_container_of(call, struct await_call, base.call);
     const struct check *check = check_find(call);
-    if (!check) return;
+    if (!check || !standby_number_read(call, "barrier", &self->base.barrier)) return;
     self->check = check;
-    self->base.barrier = barrier_of(call);
     self->until_ns = rt_loop_now(call->site->topics->loop) + AWAIT_MS * RT_NS_PER_MS;
     standby_call_begin(call, await_try);
 }

@@ -115,6 +115,8 @@ static inline struct standby_call *standby_call_of(struct standby_job *job) {
 }
 // The seconds of the query's `timeout`, or the default. 0: the call has been refused.
 uint64_t standby_timeout_of(struct admin_call *call);
+// Leaves `number` as it is if the query lacks `name`. Returns false after refusing the call.
+bool standby_number_read(struct admin_call *call, const char *name, uint64_t *number);
 // Loads the record of the namespace in the path. From then on the call is answered only by the next
 // two functions.
 void standby_call_begin(struct admin_call *call, standby_step *next);

@@ -5,6 +5,7 @@
 
 #include "broker/http/call/http_server.h"
 #include "broker/http/standby/job.h"
+#include "proto/decimal.h"
 #include "runtime/log.h"
 
 // CALLS
@@ -47,6 +48,18 @@ uint64_t standby_timeout_of(struct admin_call *call) {
     if (!*end && seconds && seconds <= TIMEOUT_MAX_S) return seconds;
     admin_refuse(call, 400, "The timeout is 1 to %d seconds", TIMEOUT_MAX_S);
     return 0;
+}
+
+bool standby_number_read(struct admin_call *call, const char *name, uint64_t *number) {
+    const char *text = admin_query(call, name);
+    int64_t value;
+    if (!text) return true;
+    if (!proto_decimal_read(rt_bytes_of(text), &value) || value < 0) {
+        admin_refuse(call, 400, "Give a whole number that is not negative as `%s`", name);
+        return false;
+    }
+    *number = (uint64_t)value;
+    return true;
 }
 
 static bool has_standby_name(struct admin_call *call) {

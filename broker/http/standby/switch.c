@@ -14,7 +14,6 @@
 // that only the messages of this one are waited for. Subscriptions travel only once the mode is on,
 // so the call then waits for them.
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "broker/http/call/fields.h"
 #include "broker/http/standby/job.h"
@@ -409,8 +408,7 @@ static void on_exchanged(struct standby_job *job) {
 
 static void on_loaded(struct standby_job *job) {
     struct switch_call *self = switch_of(job);
-    const char *aborts = admin_query(&self->base.call, "aborts");
-    self->aborts = aborts ? strtoull(aborts, NULL, 10) : job->record.aborts;
+    if (!admin_query(&self->base.call, "aborts")) self->aborts = job->record.aborts;
     if (!standby_has_peer(job)) return;
     if (!standby_names_pair(job, self->to))
         return standby_refuse(job, 412, "The clusters of the namespace are %s and %s",
@@ -427,7 +425,7 @@ static void switch_begin(struct admin_call *call, bool enables) {
     if (!self->to || !self->to[0] || !admin_name_is_valid(self->to))
         return admin_refuse(call, 400, "Give the name of a cluster as `to`");
     self->timeout_s = standby_timeout_of(call);
-    if (!self->timeout_s) return;
+    if (!self->timeout_s || !standby_number_read(call, "aborts", &self->aborts)) return;
     call->audit_detail = rt_arena_print(call->arena, "to %s", self->to);
     standby_call_begin(call, on_loaded);
 }

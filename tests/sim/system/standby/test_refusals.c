@@ -1,4 +1,5 @@
-// Fixed plans after which a cluster seems to lack messages, or does lack them.
+// Fixed plans after which a cluster seems to lack messages, or does lack them. Scripts for
+// malformed queries.
 #include <criterion/criterion.h>
 
 #include "tests/sim/system/clients.h"
@@ -633,4 +634,33 @@ Test(sim_system, refusals_and_retained_messages_ignore_unsent_messages_of_device
             seeds[i]);
         text_check(text);
     }
+}
+
+// QUERIES
+
+static const char *const no_numbers[] = {"x", "", "0x", "-1", "18446744073709551616"};
+
+static void aborts_are_no_number(void) {
+    for (size_t i = 0; i < COUNT_OF(no_numbers); i++) {
+        const char *text = no_numbers[i];
+        CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/switch?to=west&aborts=%s", text) == 400);
+        CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/enable?to=east&aborts=%s", text) == 400);
+    }
+    CHECK(shows(EAST, STANDBY_PATH, "\"active\":\"east\"") && takes_message(EAST));
+}
+
+Test(sim_system, refusals_meet_a_switch_whose_aborts_are_no_number) {
+    script_check(aborts_are_no_number, WITHOUT_DEVICES, 0);
+}
+
+static void barrier_is_no_number(void) {
+    for (size_t i = 0; i < COUNT_OF(no_numbers); i++) {
+        const char *text = no_numbers[i];
+        CHECK(rest(EAST, "GET", NULL, STANDBY_PATH "/check?check=near&barrier=%s", text) == 400);
+        CHECK(rest(EAST, "GET", NULL, STANDBY_PATH "/await?check=near&barrier=%s", text) == 400);
+    }
+}
+
+Test(sim_system, refusals_meet_a_check_whose_barrier_is_no_number) {
+    script_check(barrier_is_no_number, WITHOUT_DEVICES, 0);
 }
