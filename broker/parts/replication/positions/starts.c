@@ -154,36 +154,32 @@ static void purge_tell(struct traveller *traveller) {
     traveller->has_told_start = true;
 }
 
-// A start may not have arrived when the mode is turned off, and the record names no cluster then.
-// So it is still told while the topic has one other cluster.
-static const struct broker_subscription *start_receiver(const struct broker_topic *topic) {
-    const struct broker_subscription *only = NULL;
-    if (topic->settings.standby) return replication_partner_cursor(topic);
-    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
-        if (!at->cursor || !broker_replication_cluster(at)) continue;
-        if (only) return NULL;
-        only = at;
-    }
-    return only;
+static void side_add(struct report_writer *report, const struct broker_subscription *subscription,
+                     size_t side, const char *cluster) {
+    struct report_item item = {
+        REPORT_START, {.cluster = rt_bytes_of(cluster)}, .id = start_id_of(subscription)};
+    int64_t date = 0;
+    item.origin.position = replication_cursor_position(subscription->cursor, names[side].position);
+    if (item.origin.position.ledger < 0) return;
+    (void)managed_cursor_number(subscription->cursor, names[side].date, &date);
+    item.origin.ledger_ms = (uint64_t)date;
+    report_add(report, &item);
 }
 
+// A start may not have arrived when the mode is turned off, and the record names no cluster then.
+// So the start of the copies is told for each other cluster. For a wrong one, it only leaves some
+// older messages to be acknowledged by name.
 bool start_add(struct report_writer *report, const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
-    const struct broker_subscription *partner = start_receiver(topic);
-    const uint64_t id = partner ? start_id_of(subscription) : 0;
-    if (!id) return false;
-    const char *clusters[SIDES] = {topic->topics->spaces.cluster,
-                                   broker_replication_cluster(partner)};
+    const bool is_off = !topic->settings.standby;
+    const struct broker_subscription *partner = replication_partner_cursor(topic);
+    if ((!is_off && !partner) || !start_id_of(subscription)) return false;
     const struct report_item head = reporter_head(subscription);
     report_add(report, &head);
-    for (size_t i = 0; i < SIDES; i++) {
-        struct report_item item = {REPORT_START, {.cluster = rt_bytes_of(clusters[i])}, .id = id};
-        int64_t date = 0;
-        item.origin.position = replication_cursor_position(subscription->cursor, names[i].position);
-        if (item.origin.position.ledger < 0) continue;
-        (void)managed_cursor_number(subscription->cursor, names[i].date, &date);
-        item.origin.ledger_ms = (uint64_t)date;
-        report_add(report, &item);
+    side_add(report, subscription, OWN, topic->topics->spaces.cluster);
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        const char *cluster = at->cursor ? broker_replication_cluster(at) : NULL;
+        if (cluster && (is_off || at == partner)) side_add(report, subscription, COPY, cluster);
     }
     return true;
 }

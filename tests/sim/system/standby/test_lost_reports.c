@@ -66,8 +66,7 @@ static void worker_start(unsigned region) {
     time_pass(SECONDS(3));
 }
 
-// West has trimmed both messages when it makes its own "work".
-static void namesakes_prepare(void) {
+static void west_promote_and_trim(void) {
     tasks_prepare("old");
     tasks_call(WEST, "PUT", NULL, "/unload");
     regions_separate(true);
@@ -77,6 +76,11 @@ static void namesakes_prepare(void) {
     time_pass(SECONDS(RECOVERY_S));
     tasks_call(WEST, "POST", NULL, "/trim");
     time_pass(SECONDS(3));
+}
+
+// West has trimmed both messages when it makes its own "work".
+static void namesakes_prepare(void) {
+    west_promote_and_trim();
     tasks_call(WEST, "PUT", EARLIEST, "/subscription/work");
     backlog_expect(WEST, "");
 }
@@ -299,4 +303,37 @@ static void mode_ends_behind_a_start(void) {
 
 Test(sim_system, lost_reports_let_no_position_pass_a_skipped_start_after_the_end_of_the_mode) {
     script_check_without_retention(mode_ends_behind_a_start, WITHOUT_DEVICES, 0);
+}
+
+static void reunion_check(void) {
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+    backlog_expect(EAST, "ab");
+    later_position_check();
+}
+
+// A snapshot needs north's answer, so north replicates to west, too.
+static void north_add(void) {
+    region_create(NORTH);
+    region_found(NORTH);
+    cluster_name(WEST, NORTH);
+    cluster_name(NORTH, WEST);
+    rest_insist(WEST, "POST", "{\"allowedClusters\":[\"east\",\"west\",\"north\"]}",
+                "/admin/v2/tenants/shop");
+    rest_insist(NORTH, "PUT", "{\"allowedClusters\":[\"west\",\"north\"]}",
+                "/admin/v2/tenants/shop");
+    rest_insist(NORTH, "PUT", NULL, SPACE_PATH);
+    rest_insist(NORTH, "POST", "[\"west\",\"north\"]", SPACE_PATH "/replication");
+    west_set("POST", "replication", "[\"east\",\"west\",\"north\"]");
+}
+
+static void third_cluster_comes_first(void) {
+    namesakes_prepare();
+    mode_end("?force=true");
+    north_add();
+    reunion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_start_after_a_third_cluster_is_added) {
+    script_check_without_retention(third_cluster_comes_first, WITHOUT_DEVICES, 0);
 }
