@@ -61,6 +61,11 @@ void replication_follower_note(struct broker_subscription *subscription) {
     if (record) epoch_store(subscription, FOLLOWS_SINCE, record->epoch);
 }
 
+bool replication_outlasts_mode(const struct broker_subscription *subscription) {
+    const struct broker_standby *record = broker_topic_standby(subscription->topic);
+    return record && !record->active[0] && epoch_load(subscription, FOLLOWS_SINCE) < record->epoch;
+}
+
 void replication_twin_note(struct broker_subscription *subscription,
                            const struct report_item *head) {
     const int64_t number = (int64_t)head->subscription.late_epoch;

@@ -29,6 +29,8 @@ void replication_late_forget(struct broker_subscription *subscription);  // it w
 // The other cluster has just created the subscription, or a client has while this one is not
 // active.
 void replication_follower_note(struct broker_subscription *subscription);
+// Whether standby mode has been turned off, and the subscription is older than that.
+bool replication_outlasts_mode(const struct broker_subscription *subscription);
 // The subscription was created as a copy of the one that `head` names, or has taken its report.
 void replication_twin_note(struct broker_subscription *subscription,
                            const struct report_item *head);

@@ -289,7 +289,8 @@ static bool news_tell(struct telling *self) {
     if (!has_room(self)) return false;
     report_choose(self);
     (void)broker_acks_add_upto(&traveller->told, log_first(subscription));
-    const bool tells_only_names = withheld_pass(traveller) || replication_is_held(subscription);
+    const bool tells_only_names = withheld_pass(traveller) || replication_is_held(subscription) ||
+                                  start_holds_positions(subscription);
     if (!tells_only_names && !snapshot_tell(self)) return false;
     if (!acks_tell(self) || !retries_tell(self) || !partials_tell(self)) return false;
     if (!tells_only_names && !floors_tell(self)) return false;

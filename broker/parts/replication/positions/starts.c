@@ -10,6 +10,7 @@
 #include "broker/parts/dedup/losses.h"
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/positions/terminated.h"
 #include "broker/parts/replication/refill.h"
@@ -103,11 +104,30 @@ static void start_store(struct broker_subscription *subscription,
     replication_cursor_flush(subscription->cursor);
 }
 
-static bool start_is_wanted(const struct broker_subscription *subscription) {
+// After the end of the mode the record names no cluster. NULL then unless there is just one other.
+static const struct broker_subscription *start_partner(const struct broker_topic *topic) {
+    const struct broker_subscription *only = NULL;
+    if (topic->settings.standby) return replication_partner_cursor(topic);
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        if (!at->cursor || !broker_replication_cluster(at)) continue;
+        if (only) return NULL;
+        only = at;
+    }
+    return only;
+}
+
+static bool start_is_unknown(const struct broker_subscription *subscription) {
     int64_t id;
-    return subscription->cursor && subscription->topic->settings.standby &&
-           managed_cursor_number(subscription->cursor, ID, &id) && !id &&
-           replication_partner_cursor(subscription->topic);
+    return subscription->cursor && managed_cursor_number(subscription->cursor, ID, &id) && !id &&
+           (subscription->topic->settings.standby || replication_outlasts_mode(subscription));
+}
+
+static bool start_is_wanted(const struct broker_subscription *subscription) {
+    return start_is_unknown(subscription) && start_partner(subscription->topic);
+}
+
+bool start_holds_positions(const struct broker_subscription *subscription) {
+    return !subscription->topic->settings.standby && start_is_unknown(subscription);
 }
 
 bool start_holds_log(const struct broker_subscription *subscription) {
@@ -123,8 +143,7 @@ bool start_holds_log(const struct broker_subscription *subscription) {
 static uint64_t start_find(struct traveller *traveller) {
     struct entry_origin sides[SIDES];
     if (!start_is_wanted(traveller->subscription)) return 0;
-    const struct broker_subscription *partner =
-        replication_partner_cursor(traveller->subscription->topic);
+    const struct broker_subscription *partner = start_partner(traveller->subscription->topic);
     const uint64_t wanted = copy_find(traveller, partner, &sides[COPY]);
     if (wanted != traveller->start_wanted)
         traveller->start_wanted_ns = rt_loop_now(partner->topic->loop);

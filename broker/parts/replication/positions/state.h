@@ -266,6 +266,9 @@ bool start_add(struct report_writer *report, const struct broker_subscription *s
 // The log is not trimmed until the start is found, or consumed messages would count as missed. But
 // only trimming removes an entry that can never be read, so each entry is awaited for a minute.
 bool start_holds_log(const struct broker_subscription *subscription);
+// Whether the start is still unknown after the end of the mode, so that only names are told. It is
+// not searched for then while the topic has several other clusters.
+bool start_holds_positions(const struct broker_subscription *subscription);
 void starts_find(struct positions *self);  // also while the other cluster is unavailable
 uint64_t start_id_of(const struct broker_subscription *subscription);  // 0: none is told
 enum { FLOORS = 2 };

@@ -337,3 +337,34 @@ static void third_cluster_comes_first(void) {
 Test(sim_system, lost_reports_let_no_position_pass_a_start_after_a_third_cluster_is_added) {
     script_check_without_retention(third_cluster_comes_first, WITHOUT_DEVICES, 0);
 }
+
+// West has to read its log to find the start, and has no bookies until the mode has ended.
+static void start_stay_unknown(void) {
+    west_promote_and_trim();
+    tasks_call(WEST, "PUT", NULL, "/unload");
+    tasks_call(WEST, "PUT", EARLIEST, "/subscription/work");
+    bookies_stop(WEST);
+    time_pass(SECONDS(3));
+    mode_end("?force=true");
+}
+
+static void mode_ends_before_a_start_is_found(void) {
+    start_stay_unknown();
+    bookies_start(WEST);
+    reunion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_start_that_is_found_after_the_mode) {
+    script_check_without_retention(mode_ends_before_a_start_is_found, WITHOUT_DEVICES, 0);
+}
+
+static void third_cluster_comes_before_a_start_is_found(void) {
+    start_stay_unknown();
+    north_add();
+    bookies_start(WEST);
+    reunion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_an_unknown_start_among_three_clusters) {
+    script_check_without_retention(third_cluster_comes_before_a_start_is_found, WITHOUT_DEVICES, 0);
+}
