@@ -2,6 +2,7 @@
 #include "broker/parts/dedup/losses.h"
 #include "broker/parts/dedup/move_mark.h"
 #include "broker/topic/entry.h"
+#include "broker/topic/entry_properties.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "runtime/codec.h"
 
@@ -64,8 +65,10 @@ static struct broker_source_history history_of(struct rt_bytes metadata) {
     struct rt_reader r = rt_reader_over(metadata);
     while (proto_pb_next(&r, &item)) {
         if (item.number != PROTO_METADATA_PROPERTIES || item.wire != PROTO_PB_LENGTH) continue;
+        const struct rt_bytes key = broker_property_decode(item.bytes).key;
+        if (!rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_SOURCE_PROPERTY))) continue;
         struct rt_reader pair = rt_reader_over(item.bytes);
-        is_known = false;  // the position is the last property
+        is_known = false;  // the last position counts
         while (proto_pb_next(&pair, &part)) {
             if (part.number < HISTORY_FIRST || part.number >= HISTORY_FIRST + HISTORY_COUNT)
                 continue;

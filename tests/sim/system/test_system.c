@@ -240,7 +240,8 @@ Test(sim_system, kafka_keeps_its_rules_where_features_meet, .timeout = 100000,
         [KAFKA_ACCEPTED] = "records that a share group has accepted",
         [KAFKA_ABORT] = "aborted transactions",
         [KAFKA_TXN_OFFSET] = "offsets of transactions that were read"};
-    static const uint64_t known[] = {2437, 2441, 9200245, 9300004, 9200596, 9400284, 10800066};
+    static const uint64_t known[] = {2437,    2441,    9200245,  9300004,
+                                     9200596, 9400284, 10800066, 11200128};
     enum { WITHOUT_ELASTICITY = 3 };  // the first ones have failed in such plans
     struct test_seeds seeds = test_seeds_begin(KAFKA_SEEDS, known, COUNT_OF(known));
     struct totals totals = seeds_judge(seeds, WITH(KAFKA), known, WITHOUT_ELASTICITY);
@@ -575,6 +576,24 @@ Test(sim_system, a_deletion_of_records_spares_those_that_never_reached_its_regio
         "   4. east: cut the regions apart (for 8000 ms, number 571)\n"
         "   5. east: interrupt requests of Kafka by a fault (orders, number 95), wait 1200 ms\n"
         "   6. east: publish (orders, number 492), wait 1200 ms\n";
+    (void)text_judge(text);
+}
+
+// Only the first entry that the new east gets from west tells what it has lost. It is of Kafka.
+Test(sim_system, a_deletion_of_records_spares_those_that_its_region_has_lost) {
+    char text[] =
+        "seed 11200128:\n"
+        "  features: replication, quotas, Kafka, deletion of records\n"
+        "   1. west: publish by Kafka (orders, number 285), wait 1200 ms\n"
+        "   2. east: publish (orders, number 618), wait 10 ms\n"
+        "   3. east: install the region anew (orders, number 947)\n"
+        "   4. east: publish by Kafka (orders, number 5)\n"
+        "   5. west: publish by Kafka (orders, number 410)\n"
+        "   6. east: consume (orders, number 724)\n"
+        "   7. east: consume (orders-eu, number 513)\n"
+        "   8. west: publish (orders, number 386)\n"
+        "   9. east: set a backlog quota (orders-eu, number 719)\n"
+        "  10. east: consume by Kafka (orders, number 961)\n";
     (void)text_judge(text);
 }
 

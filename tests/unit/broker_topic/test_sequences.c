@@ -183,6 +183,25 @@ Test(broker_dedup_table, replicated_entry_is_known_by_its_position_in_the_source
     cr_expect(ids.ledger == 3 && ids.last == 9);
 }
 
+// In an entry of Kafka's form, `entry.format` stands behind the position.
+Test(broker_dedup_table, history_of_a_replicator_is_found_in_front_of_another_property) {
+    const struct rt_bytes metadata = RT_BYTES_LITERAL(
+        "\x0a\x02p1\x10\x04\x18\x01"
+        "\x22\x32\x0a\x1f__MSG_PROP_REPL_SOURCE_POSITION\x12\x03"
+        "3:9\xc8\x3e\x02\xd0\x3e\x07\xd8\x3e\x01\xe0\x3e\x05\x2a\x01"
+        "A\x22\x15\x0a\x0c"
+        "entry.format\x12\x05kafka");
+    struct broker_sequence_ids ids;
+    struct rt_buf entry = {0};
+    struct rt_writer w = rt_writer_into(&entry);
+    proto_pulsar_entry_head_encode(metadata, RT_BYTES(NULL, 0), &w);
+    cr_assert(!broker_sequence_ids_of(rt_buf_bytes(&entry), &ids));
+    cr_expect(ids.is_replicated && ids.history.is_known);
+    cr_expect(ids.history.confirmed.ledger == 2 && ids.history.confirmed.entry == 7);
+    cr_expect(ids.history.gone.ledger == 1 && ids.history.gone.entry == 5);
+    rt_buf_fini(&entry);
+}
+
 Test(broker_dedup_table, positions_of_a_replicator_are_compared_by_ledger_first) {
     struct broker_dedup_table sequences = {0}, next = {0};
     struct broker_dedup_producer *sender =
