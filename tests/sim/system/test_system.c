@@ -240,8 +240,8 @@ Test(sim_system, kafka_keeps_its_rules_where_features_meet, .timeout = 100000,
         [KAFKA_ACCEPTED] = "records that a share group has accepted",
         [KAFKA_ABORT] = "aborted transactions",
         [KAFKA_TXN_OFFSET] = "offsets of transactions that were read"};
-    static const uint64_t known[] = {2437,    2441,    9200245,  9300004,
-                                     9200596, 9400284, 10800066, 11200128};
+    static const uint64_t known[] = {2437,    2441,     9200245,  9300004, 9200596,
+                                     9400284, 10800066, 11200128, 11200093};
     enum { WITHOUT_ELASTICITY = 3 };  // the first ones have failed in such plans
     struct test_seeds seeds = test_seeds_begin(KAFKA_SEEDS, known, COUNT_OF(known));
     struct totals totals = seeds_judge(seeds, WITH(KAFKA), known, WITHOUT_ELASTICITY);

@@ -225,13 +225,39 @@ void offsets_accept(const struct channel *channel, int64_t offset) {
     }
 }
 
+static void message_purge(const struct message *message, unsigned region, bool travels) {
+    for (unsigned r = 0; r < run.regions; r++) {
+        struct presence *presence = &messages[message - messages].in[r];
+        presence->may_be_purged |= r == region || travels;
+        presence->may_be_purged_elsewhere |= r != region && travels;
+    }
+}
+
 static void records_purge(struct log *log, int64_t offset, unsigned region, bool travels) {
     EACH_RECORD(known, log) {
-        for (unsigned r = 0; known->offset < offset && r < run.regions; r++) {
-            struct presence *presence = &messages[known->message - messages].in[r];
-            presence->may_be_purged |= r == region || travels;
-            presence->may_be_purged_elsewhere |= r != region && travels;
-        }
+        if (known->offset < offset) message_purge(known->message, region, travels);
+    }
+}
+
+static bool lies_before(const struct message *message, const struct message *other,
+                        unsigned region) {
+    const struct position a = message->in[region].position, b = other->in[region].position;
+    if (message->topic != other->topic || message->partition != other->partition) return false;
+    return a.is_known && b.is_known &&
+           (a.ledger == b.ledger ? a.entry < b.entry : a.ledger < b.ledger);
+}
+
+// The region may have trimmed messages before a client saw their offsets. The other regions delete
+// them with the records behind them (docs/geo-definitions.md, "Deleting records").
+static void trimmed_purge(struct log *log, int64_t offset, unsigned region) {
+    const struct known_record *first = NULL;
+    EACH_RECORD(known, log) {
+        if (known->offset < (first ? first->offset : offset) &&
+            known->message->in[region].position.is_known)
+            first = known;
+    }
+    for (const struct message *m = messages; first && m < messages + message_count; m++) {
+        if (lies_before(m, first->message, region)) message_purge(m, region, true);
     }
 }
 
@@ -242,6 +268,7 @@ void offsets_purge(const struct channel *channel, int64_t offset) {
     const bool travels = !standby_is_passive_since(region, now_ns());
     if (offset > log->purged) log->purged = offset;
     records_purge(log, offset, region, travels);
+    if (travels) trimmed_purge(log, offset, region);
     // The standby also deletes records that a time to live or a quota has kept from this region.
     if (has_trait(STANDBY) && travels)
         records_purge(&logs[!region][channel->process->topic][channel->index], offset, region,
