@@ -3,6 +3,7 @@
 #include "broker/catalog/policies/standby.h"
 #include "broker/parts/clock.h"
 #include "broker/parts/replication/positions/group_state.h"
+#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
@@ -46,8 +47,9 @@ void feed_note_copy(struct broker_subscription *feed) {
 bool replication_feed_join(struct broker_subscription *feed) {
     static const int64_t yes = 1;
     if (feed->topic->settings.standby != BROKER_STANDBY_FOLLOWS || is_fed_apart(feed)) return false;
-    if (!replication_is_group(feed))
-        managed_cursor_set_number(feed->cursor, REPLICATION_SHARE_MARK, &yes);
+    if (replication_is_group(feed)) return true;
+    replication_late_note(feed);
+    managed_cursor_set_number(feed->cursor, REPLICATION_SHARE_MARK, &yes);
     return true;
 }
 

@@ -1,6 +1,7 @@
 #include "broker/parts/replication/positions/late.h"
 
 #include "broker/parts/replication/positions/group_state.h"
+#include "broker/parts/replication/positions/state.h"
 #include "broker/share_names.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/queue_topic.h"
@@ -36,12 +37,35 @@ bool replication_is_apart(const struct broker_subscription *subscription) {
            (replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE);
 }
 
+void replication_start_forget(struct broker_subscription *subscription) {
+    static const int64_t unknown = 0;
+    struct positions *positions = positions_of(subscription->topic);
+    struct traveller *traveller = traveller_find(subscription);
+    if (!positions) return;
+    managed_cursor_set_number(subscription->cursor, REPLICATION_START_ID, &unknown);
+    if (traveller) traveller->has_told_start = false;
+    if (subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
+        positions->handover = HANDOVER_NONE;
+}
+
+// A crash can come between the creation of a cursor and its numbers, among them the start. Such a
+// subscription that goes on to travel as a share group is in conflict and needs none, except a
+// feed.
+static bool has_lost_start(const struct broker_subscription *subscription,
+                           const struct broker_standby *record) {
+    return (subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS ||
+            record->forced_epoch == record->epoch) &&
+           (!replication_is_group(subscription) || broker_subscription_feeds_queue(subscription)) &&
+           replication_since(subscription) < 0 && !epoch_load(subscription, FOLLOWS_SINCE);
+}
+
 // The standby of a restored cluster can have later copies from the same epoch. The feed of a queue
 // begins in each cluster by itself (../feed_starts.h).
 void replication_late_note(struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     const struct broker_standby *record =
         topic->settings.standby ? broker_topic_standby(subscription->topic) : NULL;
+    if (record && has_lost_start(subscription, record)) replication_start_forget(subscription);
     if (!record || broker_subscription_feeds_queue(subscription) ||
         (replication_group_load(subscription).flags & SHARED_FLAGS) ||
         (!replication_is_apart(subscription) &&

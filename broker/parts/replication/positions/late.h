@@ -19,6 +19,10 @@
 #include "broker/parts/replication/positions/report.h"
 #include "broker/topic/subscription.h"
 
+#define REPLICATION_START_ID "geminga.start.id"  // random; 0: the start has yet to be found
+
+// Its start (starts.c) has to be found, and told before the next switch.
+void replication_start_forget(struct broker_subscription *subscription);
 // Returns the epoch of the namespace in which it began to travel, or 0 if it is not late.
 uint64_t replication_late_epoch(const struct broker_subscription *subscription);
 // Whether it travels only because of standby mode, and the other cluster's namesake is another one.

@@ -21,7 +21,7 @@
 #include "broker/topic/mirror.h"
 #include "broker/topic/standby_record.h"
 
-#define ID "geminga.start.id"  // random; 0: the start has yet to be found
+#define ID REPLICATION_START_ID
 
 static const struct {
     const char *position, *date;
@@ -47,14 +47,7 @@ static bool has_start(const struct broker_subscription *subscription) {
 }
 
 void replication_start_note(struct broker_subscription *subscription) {
-    static const int64_t unknown = 0;
-    struct positions *positions = positions_of(subscription->topic);
-    struct traveller *traveller = traveller_find(subscription);
-    if (!positions || !has_start(subscription)) return;
-    managed_cursor_set_number(subscription->cursor, ID, &unknown);
-    if (traveller) traveller->has_told_start = false;
-    if (subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
-        positions->handover = HANDOVER_NONE;
+    if (has_start(subscription)) replication_start_forget(subscription);
 }
 
 // Returns the entry that has to be read first, or 0. Without a copy in the log, the start is the

@@ -2,10 +2,14 @@
 #include <criterion/criterion.h>
 #include <ctype.h>
 
+#include "broker/topic/queue_topic.h"
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/library.h"
 #include "tests/sim/system/standby/script.h"
 
 #define EARLIEST "{\"ledgerId\":-1,\"entryId\":-1}"
+
+static const char *work = "work";  // the subscription whose backlog is checked
 
 static void tasks_call(unsigned region, const char *method, const char *body, const char *path) {
     rest_insist(region, method, body, TOPIC_PATH "%s", "tasks", path);
@@ -30,7 +34,7 @@ static void backlog_expect(unsigned region, const char *letters) {
     char found[8] = "";
     for (unsigned i = 1, count = 0;; i++) {
         const int status =
-            rest(region, "GET", NULL, SUBSCRIPTION_PATH "/position/%u", "tasks", "work", i);
+            rest(region, "GET", NULL, SUBSCRIPTION_PATH "/position/%u", "tasks", work, i);
         if (status == 404) break;
         CHECK(status == 200 && count < sizeof(found) - 1);
         if (strlen(rest_text()) == 1 && islower((unsigned char)*rest_text()))
@@ -61,7 +65,7 @@ static void task_take(struct audience_place place, struct rt_bytes data) {
 }
 
 static void worker_start(unsigned region) {
-    reader_start((struct audience_place){region, 0, READER}, "persistent://" SPACE "/tasks", "work",
+    reader_start((struct audience_place){region, 0, READER}, "persistent://" SPACE "/tasks", work,
                  task_take);
     time_pass(SECONDS(3));
 }
@@ -367,4 +371,136 @@ static void third_cluster_comes_before_a_start_is_found(void) {
 
 Test(sim_system, lost_reports_let_no_position_pass_an_unknown_start_among_three_clusters) {
     script_check_without_retention(third_cluster_comes_before_a_start_is_found, WITHOUT_DEVICES, 0);
+}
+
+// CRASHES. A new cursor has its record first, and its numbers a few milliseconds later.
+
+// A consumer in west that begins at the earliest message, and takes none.
+static struct {
+    struct rt_sim_program program;
+    struct rt_sim_node *node;
+    struct client_consumer_owner owner;
+    bool replicates;
+} maker;
+
+static void maker_arrived(struct client_consumer_owner *owner) {
+    (void)owner;
+}
+
+static void maker_opened(struct client_consumer_owner *owner, client_result result,
+                         const char *why) {
+    (void)owner;
+    if (result) rule_broken("the script", "%s", why);
+}
+
+static void maker_boot(struct rt_sim_program *program, struct rt_machine *machine) {
+    const char *topics[] = {"persistent://" SPACE "/tasks"};
+    const struct client_consumer_options options = {.topics = topics,
+                                                    .topic_count = 1,
+                                                    .subscription = work,
+                                                    .type = PROTO_PULSAR_SUB_FAILOVER,
+                                                    .initial = PROTO_PULSAR_INITIAL_EARLIEST,
+                                                    .replicates_subscription = maker.replicates};
+    (void)program;
+    maker.owner = (struct client_consumer_owner){
+        .opened = maker_opened, .arrived = maker_arrived, .ended = maker_opened};
+    (void)client_consumer_open(application_client_open(rt_machine_loop(machine, 0), WEST), &options,
+                               &maker.owner);
+}
+
+static void maker_start(bool replicates) {
+    maker.replicates = replicates;
+    maker.program.boot = maker_boot;
+    maker.node = rt_sim_node_add(run.sim, "maker.west", 1, &maker.program);
+    rt_sim_start(maker.node);
+}
+
+static void west_crash_at_creation(void) {
+    const uint64_t end_ns = now_ns() + SECONDS(10);
+    while (!shows(WEST, "/admin/v2/persistent/" SPACE "/tasks/subscriptions", work))
+        CHECK(now_ns() < end_ns);
+    oracle_fault(WEST, SECONDS(3), now_ns() + SECONDS(RECOVERY_S));
+    run.has_lost_server = true;
+    region_kill(WEST, RT_SIM_KILL);
+    start(WEST);
+    if (maker.node) rt_sim_crash(maker.node, RT_SIM_KILL);
+    backlog_expect(WEST, "");
+}
+
+// The consumer connects again before the first tick, and marks the subscription as replicated.
+static void namesake_is_made_before_a_crash(void) {
+    west_promote_and_trim();
+    clients_stop(WEST, 0);
+    maker_start(true);
+    west_crash_at_creation();
+    reunion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_the_start_of_a_namesake_after_a_crash) {
+    script_check_without_retention(namesake_is_made_before_a_crash, WITHOUT_DEVICES, 0);
+}
+
+// The standby is cut off, and trims both messages.
+static void standby_trim(void) {
+    tasks_prepare("old");
+    tasks_call(WEST, "PUT", NULL, "/unload");
+    regions_separate(true);
+    tasks_call(WEST, "DELETE", NULL, "/subscription/old");
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(WEST, "POST", NULL, "/trim");
+    time_pass(SECONDS(3));
+    clients_stop(WEST, 0);
+}
+
+static void regions_meet(void) {
+    regions_separate(false);
+    time_pass(SECONDS(RECOVERY_S));
+}
+
+static void promotion_check(void) {
+    CHECK(roles_request(WEST, "promote") == 200);
+    reunion_check();
+}
+
+static void copy_is_made_before_a_crash(void) {
+    standby_trim();
+    regions_meet();
+    tasks_call(EAST, "PUT", EARLIEST, "/subscription/work?replicated=true");
+    west_crash_at_creation();
+    time_pass(SECONDS(RECOVERY_S));
+    regions_separate(true);
+    promotion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_the_start_of_a_copy_after_a_crash) {
+    script_check_without_retention(copy_is_made_before_a_crash, WITHOUT_DEVICES, 0);
+}
+
+// The consumer stands for the standby's copy of an AMQP queue with an x-pulsar-topic.
+static void feed_crash(void) {
+    work = BROKER_QUEUE_NAME_PREFIX "jobs.0123456789abcdef";
+    standby_trim();
+    rest_insist(EAST, "PUT", EARLIEST, SUBSCRIPTION_PATH, "tasks", work);
+    maker_start(false);
+    west_crash_at_creation();
+}
+
+static void feed_is_made_before_a_crash(void) {
+    feed_crash();
+    regions_meet();
+    regions_separate(true);
+    promotion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_the_start_of_a_feed_after_a_crash) {
+    script_check_without_retention(feed_is_made_before_a_crash, WITHOUT_DEVICES, 0);
+}
+
+static void feed_is_promoted_behind_a_crash(void) {
+    feed_crash();
+    promotion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_the_start_of_a_promoted_feed_after_a_crash) {
+    script_check_without_retention(feed_is_promoted_behind_a_crash, WITHOUT_DEVICES, 0);
 }
