@@ -48,15 +48,23 @@ void replication_start_forget(struct broker_subscription *subscription) {
         positions->handover = HANDOVER_NONE;
 }
 
+static bool is_at_log_start(const struct broker_subscription *subscription) {
+    return broker_subscription_acks(subscription)->done <=
+           broker_ledger_list_first(managed_ledger_spans(subscription->topic->log));
+}
+
 // A crash can come between the creation of a cursor and its numbers, among them the start. Such a
 // subscription that goes on to travel as a share group is in conflict and needs none, except a
-// feed.
-static bool has_lost_start(const struct broker_subscription *subscription,
-                           const struct broker_standby *record) {
-    return (subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS ||
-            record->forced_epoch == record->epoch) &&
-           (!replication_is_group(subscription) || broker_subscription_feeds_queue(subscription)) &&
-           replication_since(subscription) < 0 && !epoch_load(subscription, FOLLOWS_SINCE);
+// feed. A replicated one that a client has made on the standby needs one unless it is late.
+static bool needs_start(const struct broker_subscription *subscription,
+                        const struct broker_standby *record) {
+    const bool follows = subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS;
+    const bool is_feed = broker_subscription_feeds_queue(subscription);
+    if ((replication_is_group(subscription) && !is_feed) || replication_since(subscription) >= 0)
+        return false;
+    if (epoch_load(subscription, FOLLOWS_SINCE))
+        return follows && !is_feed && is_at_log_start(subscription);
+    return follows || record->forced_epoch == record->epoch;
 }
 
 // The standby of a restored cluster can have later copies from the same epoch. The feed of a queue
@@ -65,12 +73,10 @@ void replication_late_note(struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     const struct broker_standby *record =
         topic->settings.standby ? broker_topic_standby(subscription->topic) : NULL;
-    if (record && has_lost_start(subscription, record)) replication_start_forget(subscription);
+    if (record && needs_start(subscription, record)) replication_start_forget(subscription);
     if (!record || broker_subscription_feeds_queue(subscription) ||
         (replication_group_load(subscription).flags & SHARED_FLAGS) ||
-        (!replication_is_apart(subscription) &&
-         broker_subscription_acks(subscription)->done <=
-             broker_ledger_list_first(managed_ledger_spans(topic->log))))
+        (!replication_is_apart(subscription) && is_at_log_start(subscription)))
         return;
     const bool is_restored = topic->settings.standby == BROKER_STANDBY_ASKS && record->is_restored;
     epoch_store(subscription, LATE, record->epoch + is_restored);

@@ -504,3 +504,15 @@ static void feed_is_promoted_behind_a_crash(void) {
 Test(sim_system, lost_reports_let_no_position_pass_the_start_of_a_promoted_feed_after_a_crash) {
     script_check_without_retention(feed_is_promoted_behind_a_crash, WITHOUT_DEVICES, 0);
 }
+
+static void namesake_is_made_on_standby(void) {
+    standby_trim();
+    tasks_call(EAST, "PUT", EARLIEST, "/subscription/work?replicated=true");
+    tasks_call(WEST, "PUT", EARLIEST, "/subscription/work?replicated=true");
+    backlog_expect(WEST, "");
+    promotion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_the_start_of_a_namesake_made_on_standby) {
+    script_check_without_retention(namesake_is_made_on_standby, WITHOUT_DEVICES, 0);
+}
