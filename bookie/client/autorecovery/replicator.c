@@ -36,6 +36,7 @@ static struct rt_bytes lock_path(const struct worker *worker, struct rt_buf *buf
 static void job_make_due(struct job *job) {
     if (rt_list_is_linked(&job->link)) return;
     rt_timer_cancel(&job->timer);
+    job->has_failed = false;
     rt_list_push_back(&job->replicator->due, &job->link);
     job->replicator->due_count++;
 }
@@ -59,7 +60,6 @@ static void job_new(struct replicator *replicator, int64_t ledger) {
 static void job_take(struct job *job) {
     if (rt_list_is_linked(&job->link)) job->replicator->due_count--;
     rt_list_remove(&job->link);
-    job->has_failed = false;
 }
 
 static void job_free(struct job *job) {
@@ -209,6 +209,7 @@ static void locked(struct meta_record_op *op, rt_err err) {
 static void worker_start(struct worker *worker, struct job *job) {
     struct replicator *replicator = worker->replicator;
     struct rt_buf path = {0}, text = {0};
+    assert(!rt_timer_is_armed(&job->timer));  // or a second worker would get it
     job_take(job);
     worker->job = job;
     worker->since_ns = rt_loop_now(replicator->access->loop);
