@@ -53,37 +53,52 @@ static bool is_at_log_start(const struct broker_subscription *subscription) {
            broker_ledger_list_first(managed_ledger_spans(subscription->topic->log));
 }
 
-// A crash can come between the creation of a cursor and its numbers, among them the start. Such a
-// subscription that goes on to travel as a share group is in conflict and needs none, except a
-// feed. A replicated one that a client has made on the standby needs one unless it is late.
-static bool needs_start(const struct broker_subscription *subscription,
-                        const struct broker_standby *record) {
-    const bool follows = subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS;
-    const bool is_feed = broker_subscription_feeds_queue(subscription);
-    if ((replication_is_group(subscription) && !is_feed) || replication_since(subscription) >= 0)
-        return false;
-    if (epoch_load(subscription, FOLLOWS_SINCE))
-        return follows && !is_feed && is_at_log_start(subscription);
-    return follows || record->forced_epoch == record->epoch;
+static bool has_start_id(const struct broker_subscription *subscription) {
+    int64_t id;
+    return managed_cursor_number(subscription->cursor, REPLICATION_START_ID, &id);
+}
+
+// For one that a client has made in the active cluster, positions.c has decided that.
+void replication_start_ensure(struct broker_subscription *subscription) {
+    if ((subscription->topic->settings.standby || replication_outlasts_mode(subscription)) &&
+        replication_since(subscription) != 0 && !has_start_id(subscription))
+        replication_start_forget(subscription);
 }
 
 // The standby of a restored cluster can have later copies from the same epoch. The feed of a queue
 // begins in each cluster by itself (../feed_starts.h).
-void replication_late_note(struct broker_subscription *subscription) {
-    const struct broker_topic *topic = subscription->topic;
-    const struct broker_standby *record =
-        topic->settings.standby ? broker_topic_standby(subscription->topic) : NULL;
-    if (record && needs_start(subscription, record)) replication_start_forget(subscription);
-    if (!record || broker_subscription_feeds_queue(subscription) ||
+static bool late_store(struct broker_subscription *subscription,
+                       const struct broker_standby *record) {
+    if (broker_subscription_feeds_queue(subscription) ||
         (replication_group_load(subscription).flags & SHARED_FLAGS) ||
         (!replication_is_apart(subscription) && is_at_log_start(subscription)))
-        return;
-    const bool is_restored = topic->settings.standby == BROKER_STANDBY_ASKS && record->is_restored;
+        return false;
+    const bool is_restored =
+        subscription->topic->settings.standby == BROKER_STANDBY_ASKS && record->is_restored;
     epoch_store(subscription, LATE, record->epoch + is_restored);
+    return true;
 }
 
+// Two kinds need no start yet. One that is late on the standby gets it with a reset. One that
+// travels as a share group is in conflict with a namesake until an operator joins them, except a
+// feed.
+void replication_late_note(struct broker_subscription *subscription) {
+    const enum broker_standby_role role = subscription->topic->settings.standby;
+    const struct broker_standby *record = role ? broker_topic_standby(subscription->topic) : NULL;
+    if (record && late_store(subscription, record) && role == BROKER_STANDBY_FOLLOWS) return;
+    if (!replication_is_group(subscription) || (record && record->forced_epoch == record->epoch &&
+                                                broker_subscription_feeds_queue(subscription)))
+        replication_start_ensure(subscription);
+}
+
+// The log may have been trimmed since its start was found.
 void replication_late_forget(struct broker_subscription *subscription) {
-    if (!replication_is_apart(subscription)) epoch_store(subscription, LATE, 0);
+    if (replication_is_apart(subscription) || !replication_late_epoch(subscription)) return;
+    epoch_store(subscription, LATE, 0);
+    if (has_start_id(subscription))
+        replication_start_forget(subscription);
+    else if (!replication_is_group(subscription))
+        replication_start_ensure(subscription);
 }
 
 void replication_follower_note(struct broker_subscription *subscription) {

@@ -23,6 +23,8 @@
 
 // Its start (starts.c) has to be found, and told before the next switch.
 void replication_start_forget(struct broker_subscription *subscription);
+// The same unless it has one. Whatever lets a namesake take its positions has to call this.
+void replication_start_ensure(struct broker_subscription *subscription);
 // Returns the epoch of the namespace in which it began to travel, or 0 if it is not late.
 uint64_t replication_late_epoch(const struct broker_subscription *subscription);
 // Whether it travels only because of standby mode, and the other cluster's namesake is another one.

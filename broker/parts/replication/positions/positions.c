@@ -51,13 +51,13 @@ static void positions_frees(struct broker_part *part, struct broker_subscription
     rt_free(self);
 }
 
-// Whether the former active cluster may have subscriptions that have not arrived, and messages for
-// them that were trimmed here.
+// Whether the other cluster may have subscriptions that have not arrived or were lost here, and
+// messages for them that were trimmed here.
 static bool may_lack_namesakes(const struct broker_topic *topic) {
     const struct broker_standby *record = broker_topic_standby(topic);
-    const struct broker_subscription *partner = replication_partner_cursor(topic);
-    return partner && record->forced_epoch == record->epoch &&
-           replication_last_copy_of(partner).position.ledger >= 0;
+    return replication_partner_cursor(topic) &&
+           (record->forced_epoch == record->epoch || record->stale_epoch ||
+            topic->settings.standby == BROKER_STANDBY_ASKS);
 }
 
 static void positions_opened(struct broker_subscription *subscription) {
@@ -195,6 +195,9 @@ void replication_group_moved(struct broker_subscription *subscription, bool goes
 }
 
 void replication_group_replicate(struct broker_subscription *subscription, bool is_wanted) {
+    if (is_wanted && !subscription->is_mirror &&
+        !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COMMON))
+        replication_start_ensure(subscription);
     replication_group_flag(subscription, REPLICATION_GROUP_IS_KEPT, !is_wanted);
     if (is_wanted) replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON, true);
     if (is_wanted) replication_since_now(subscription, 0);

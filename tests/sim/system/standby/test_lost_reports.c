@@ -516,3 +516,150 @@ static void namesake_is_made_on_standby(void) {
 Test(sim_system, lost_reports_let_no_position_pass_the_start_of_a_namesake_made_on_standby) {
     script_check_without_retention(namesake_is_made_on_standby, WITHOUT_DEVICES, 0);
 }
+
+// SUBSCRIPTIONS THAT BEGIN TO TRAVEL LATER, OR STOP BEING LATE
+
+static void plain_namesake_prepare(const char *path_in_east) {
+    standby_trim();
+    tasks_call(EAST, "PUT", EARLIEST, path_in_east);
+    tasks_call(WEST, "PUT", EARLIEST, "/subscription/work");
+}
+
+// The consumer comes before the first tick of the promoted cluster.
+static void namesake_is_marked_after_a_promotion(void) {
+    plain_namesake_prepare("/subscription/work?replicated=true");
+    CHECK(roles_request(WEST, "promote") == 200);
+    maker_start(true);
+    time_pass(SECONDS(3));
+    rt_sim_crash(maker.node, RT_SIM_KILL);
+    reunion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_namesake_marked_after_a_promotion) {
+    script_check_without_retention(namesake_is_marked_after_a_promotion, WITHOUT_DEVICES, 0);
+}
+
+static void west_mark(void) {
+    tasks_call(WEST, "POST", "true", "/subscription/work/replicatedSubscriptionStatus");
+}
+
+static void namesake_is_joined(void) {
+    plain_namesake_prepare("/subscription/work");
+    CHECK(roles_request(WEST, "promote") == 200);
+    time_pass(SECONDS(3));
+    west_mark();
+    reunion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_namesake_that_an_operator_joins) {
+    script_check_without_retention(namesake_is_joined, WITHOUT_DEVICES, 0);
+}
+
+static void namesake_is_marked_after_the_mode(void) {
+    standby_trim();
+    maker_start(false);
+    west_crash_at_creation();
+    CHECK(rest(EAST, "POST", NULL, STANDBY_PATH "/disable?force=true") == 200);
+    regions_meet();
+    regions_separate(true);
+    tasks_call(EAST, "PUT", EARLIEST, "/subscription/work?replicated=true");
+    west_mark();
+    reunion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_namesake_marked_after_a_crash_and_the_mode) {
+    script_check_without_retention(namesake_is_marked_after_the_mode, WITHOUT_DEVICES, 0);
+}
+
+// West has trimmed "a" and "b", and keeps "c" for another subscription.
+static void later_entry_prepare(void) {
+    tasks_prepare("old");
+    tasks_call(WEST, "PUT", NULL, "/unload");
+    tasks_call(EAST, "PUT", NULL, "/subscription/keeper");
+    task_publish(EAST, 'c');
+    regions_separate(true);
+    tasks_call(EAST, "PUT", EARLIEST, "/subscription/work?replicated=true");
+    tasks_call(WEST, "DELETE", NULL, "/subscription/old");
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(WEST, "POST", NULL, "/trim");
+    time_pass(SECONDS(3));
+    clients_stop(WEST, 0);
+}
+
+static void late_namesake_make(void) {
+    tasks_call(WEST, "PUT", NULL, "/subscription/work?replicated=true");
+    time_pass(SECONDS(3));
+    backlog_expect(WEST, "");
+}
+
+static void west_rewind(const char *letters) {
+    tasks_call(WEST, "POST", EARLIEST, "/subscription/work/resetcursor");
+    backlog_expect(WEST, letters);
+}
+
+static void rewound_check(const char *letters) {
+    regions_meet();
+    worker_start(WEST);
+    task_publish(WEST, 'd');
+    time_pass(SECONDS(10));
+    backlog_expect(EAST, letters);
+}
+
+static void late_namesake_is_reset_on_standby(void) {
+    later_entry_prepare();
+    late_namesake_make();
+    west_rewind("c");
+    CHECK(roles_request(WEST, "promote") == 200);
+    rewound_check("ab");
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_late_namesake_that_is_reset_on_standby) {
+    script_check_without_retention(late_namesake_is_reset_on_standby, WITHOUT_DEVICES, 0);
+}
+
+// Its first start is "c", which is trimmed before the reset.
+static void late_namesake_is_reset_after_a_promotion(void) {
+    later_entry_prepare();
+    CHECK(roles_request(WEST, "promote") == 200);
+    late_namesake_make();
+    tasks_call(WEST, "PUT", NULL, "/unload");
+    tasks_call(WEST, "DELETE", NULL, "/subscription/keeper");
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(WEST, "POST", NULL, "/trim");
+    time_pass(SECONDS(3));
+    west_rewind("");
+    rewound_check("abc");
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_late_namesake_reset_after_a_promotion) {
+    script_check_without_retention(late_namesake_is_reset_after_a_promotion, WITHOUT_DEVICES, 0);
+}
+
+// West is restored from before "work", and has no message of east.
+static void namesake_is_made_after_a_restore(void) {
+    switch_to(WEST);
+    tasks_call(WEST, "PUT", NULL, "");
+    tasks_call(WEST, "PUT", EARLIEST, "/subscription/old");
+    task_publish(WEST, 'a');
+    task_publish(WEST, 'b');
+    tasks_call(WEST, "PUT", NULL, "/unload");
+    time_pass(SECONDS(RECOVERY_S));
+    CHECK(backup_take(WEST));
+    tasks_call(WEST, "PUT", EARLIEST, "/subscription/work?replicated=true");
+    time_pass(SECONDS(3));
+    regions_separate(true);
+    backup_start(WEST);
+    adopt(WEST);
+    tasks_call(WEST, "DELETE", NULL, "/subscription/old");
+    time_pass(SECONDS(RECOVERY_S));
+    tasks_call(WEST, "POST", NULL, "/trim");
+    time_pass(SECONDS(3));
+    tasks_call(WEST, "PUT", EARLIEST, "/subscription/work?replicated=true");
+    backlog_expect(WEST, "");
+    backlog_expect(EAST, "ab");
+    promotion_check();
+}
+
+Test(sim_system, lost_reports_let_no_position_pass_a_namesake_made_after_a_restore) {
+    script_check_without_retention(namesake_is_made_after_a_restore, WITHOUT_DEVICES, 0);
+}
