@@ -169,6 +169,26 @@ Test(sim_system, offsets_that_a_member_commits_outlast_an_earlier_promotion) {
     script_check(commit_after_promotion, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
+static bool group_shows(unsigned region, const char *reason) {
+    return rest(region, "GET", NULL, SUBSCRIPTION_PATH "/why-blocked", "orders",
+                "readers-orders-east-0") == 200 &&
+           strstr(rest_text(), reason);
+}
+
+static void group_stops(void) {
+    records_publish(EAST);
+    kafka_consumer_grant(east_member, 1);
+    time_pass(SECONDS(3));
+    records_publish(EAST);
+    time_pass(SECONDS(3));
+    CHECK(group_shows(EAST, "\"kafkaGroup\""));
+    CHECK(group_shows(WEST, "\"noConsumers\""));
+}
+
+Test(sim_system, offsets_of_a_group_wait_for_no_commit_on_the_standby) {
+    script_check(group_stops, WITHOUT_DEVICES, WITH(KAFKA));
+}
+
 // East's only snapshot in front of the group is older than the refill, so west does not take it.
 static void group_before_refill(void) {
     const struct audience_place roamer = roamer_place(0);
