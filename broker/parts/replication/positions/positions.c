@@ -56,8 +56,7 @@ static void positions_frees(struct broker_part *part, struct broker_subscription
 static bool may_lack_namesakes(const struct broker_topic *topic) {
     const struct broker_standby *record = broker_topic_standby(topic);
     return replication_partner_cursor(topic) &&
-           (record->forced_epoch == record->epoch || record->stale_epoch ||
-            topic->settings.standby == BROKER_STANDBY_ASKS);
+           (record->forced_epoch == record->epoch || record->stale_epoch || record->is_restored);
 }
 
 static void positions_opened(struct broker_subscription *subscription) {
