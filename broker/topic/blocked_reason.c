@@ -218,11 +218,8 @@ static void storage_look(const struct broker_subscription *subscription, struct 
     add(list, (struct broker_blocked_reason){.block = block});
 }
 
-// A group's members are in the active cluster, which alone can tell whether they hang.
 enum broker_block broker_mirror_block(const struct broker_subscription *mirror) {
-    if (broker_mirror_state(mirror).is_idle ||
-        mirror->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
-        return BROKER_BLOCK_NO_CONSUMERS;
+    if (broker_mirror_state(mirror).is_idle) return BROKER_BLOCK_NO_CONSUMERS;
     return broker_mirror_is_of(mirror, BROKER_OTHER_MIRRORS) ? BROKER_BLOCK_OTHER_MIRROR
                                                              : BROKER_BLOCK_MIRROR;
 }

@@ -1,6 +1,7 @@
 // Fixed plans and scripts for Kafka's offsets and groups in both regions.
 #include <criterion/criterion.h>
 
+#include "broker/parts/trends/stalls.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/kafka/consumers.h"
 #include "tests/sim/system/kafka/offsets.h"
@@ -169,10 +170,10 @@ Test(sim_system, offsets_that_a_member_commits_outlast_an_earlier_promotion) {
     script_check(commit_after_promotion, WITHOUT_DEVICES, WITH(KAFKA));
 }
 
-static bool group_shows(unsigned region, const char *reason) {
-    return rest(region, "GET", NULL, SUBSCRIPTION_PATH "/why-blocked", "orders",
-                "readers-orders-east-0") == 200 &&
-           strstr(rest_text(), reason);
+static bool group_is_stuck(unsigned region) {
+    CHECK(rest(region, "GET", NULL, TOPIC_PATH "/stats", "orders") == 200);
+    CHECK(strstr(rest_text(), "readers-orders-east-0"));
+    return strstr(rest_text(), "\"blockedReason\":\"kafkaGroup\"");
 }
 
 static void group_stops(void) {
@@ -180,9 +181,9 @@ static void group_stops(void) {
     kafka_consumer_grant(east_member, 1);
     time_pass(SECONDS(3));
     records_publish(EAST);
-    time_pass(SECONDS(3));
-    CHECK(group_shows(EAST, "\"kafkaGroup\""));
-    CHECK(group_shows(WEST, "\"noConsumers\""));
+    time_pass(SECONDS(BROKER_COMMIT_STALL_S + RECOVERY_S));
+    CHECK(group_is_stuck(EAST));
+    CHECK(!group_is_stuck(WEST));
 }
 
 Test(sim_system, offsets_of_a_group_wait_for_no_commit_on_the_standby) {
