@@ -20,7 +20,7 @@ set(CPACK_DEBIAN_SERVER_PACKAGE_SECTION net)
 # Loaded with the first request to an object store, so the program's own list does not name it.
 set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS "libcurl4")
 set(CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA "${PROJECT_SOURCE_DIR}/packaging/debian/conffiles"
-    "${PROJECT_SOURCE_DIR}/packaging/debian/postinst")
+    "${PROJECT_SOURCE_DIR}/packaging/debian/postinst" "${PROJECT_SOURCE_DIR}/packaging/debian/prerm")
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_NAME libgeminga0)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "Client library for Pulsar's brokers, for C and C++")
