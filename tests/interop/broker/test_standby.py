@@ -289,7 +289,9 @@ class StandbyTest(unittest.TestCase):
         for value, region in zip(values, itertools.cycle(self.regions)):
             self.run_in(region, "switch", "--to", region.name)
             self.publish(region, value)
-        self.run_in(self.east, "switch", "--to", "east")
+        self.run_in(self.east, "switch", "--to", "east")  # waits for nothing if east is active already
+        wait_until("west has the values", lambda: not self.east.ask(
+            "GET", f"persistent/{self.topic}/stats")["replication"]["west"]["replicationBacklog"])
 
     def keep_for_kafka(self):
         self.east.ask("PUT", f"persistent/{self.topic}", {"kafka.retention.ms": "-1"})
