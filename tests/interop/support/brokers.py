@@ -9,6 +9,7 @@ import contextlib
 import json
 import signal
 import subprocess
+import sys
 import tempfile
 import urllib.request
 from pathlib import Path
@@ -119,10 +120,13 @@ class Broker:
         process, self.process = self.process, None
         process.send_signal(number)
         try:
-            return process.wait(START_TIMEOUT_S)
+            process.wait(START_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             process.kill()
-            return process.wait()
+            process.wait()
+        if process.returncode < 0 and process.returncode != -number:
+            print(f"the broker ended with signal {-process.returncode}:\n{self.whole_log()[-20000:]}", file=sys.stderr)
+        return process.returncode
 
     def close(self):
         self.end(signal.SIGKILL)
