@@ -345,6 +345,7 @@ struct rt_http_request *admin_take_request(struct admin_call *call) {
     assert(!call->steps.is_running && call->shard == 0);
     rt_list_remove(&call->link);
     json_decref(call->body);
+    json_decref(call->result);
     json_decref(call->put);
     admin_call_ended(call->admin);
     return request;

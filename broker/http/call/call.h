@@ -63,6 +63,7 @@ struct admin_call {
     struct broker_identity identity;  // what the credentials of the request have proven
     struct rt_arena *arena;
     json_t *body;               // after admin_body
+    json_t *result;             // collected over several steps; released when the call ends
     struct broker_steps steps;  // the path for the next step on the metadata, and its results
     char **spaces;              // result of admin_list_spaces
     size_t space_count;

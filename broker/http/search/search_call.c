@@ -78,7 +78,7 @@ static void on_step(struct search_step *step, const char *failure) {
         json_object_set_new(answer, "unjudged", unjudged);
     }
     search_release(self);
-    self->topic.result = answer;
+    self->topic.call.result = answer;
     topic_next(&self->topic);
 }
 
@@ -87,8 +87,8 @@ static void on_decoded(struct broker_operator_call *decoding, enum broker_manage
                        const char *why, json_t *messages) {
     struct search_call *self = rt_container_of(decoding, struct search_call, decoding);
     self->topic.call.cancel = NULL;
-    if (error) field_text(self->topic.result, "decodeFault", rt_bytes_of(why));
-    if (messages) json_object_set_new(self->topic.result, "messages", messages);
+    if (error) field_text(self->topic.call.result, "decodeFault", rt_bytes_of(why));
+    if (messages) json_object_set_new(self->topic.call.result, "messages", messages);
     topic_reply_result(&self->topic);
 }
 
@@ -110,7 +110,7 @@ static void messages_decode(struct topic_call *call) {
     self->decoding = (struct broker_operator_call){
         .operation = "decode",
         .space = rt_arena_text(call->call.arena, broker_name_namespace(&call->name)),
-        .body = json_object_get(call->result, "messages"),
+        .body = json_object_get(call->call.result, "messages"),
         .done = on_decoded};
     call->call.cancel = decoding_cancel;
     if (!broker_operator_call_start(&self->decoding, call->call.site->service, "registry"))

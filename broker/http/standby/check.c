@@ -76,17 +76,17 @@ static json_t *findings_new(void) {
 }
 
 static void objection_note(struct check_call *self, const char *subject, const char *why) {
-    if (!why || json_object_get(self->topic.result, "objection")) return;
+    if (!why || json_object_get(self->topic.call.result, "objection")) return;
     const char *text = rt_arena_print(self->topic.call.arena, "%s: %s", subject, why);
-    json_object_set_new(self->topic.result, "objection", broker_json_text(rt_bytes_of(text)));
+    json_object_set_new(self->topic.call.result, "objection", broker_json_text(rt_bytes_of(text)));
 }
 
 // ONE BUNDLE
 
 static void end_note(struct check_call *self, const struct broker_topic *topic) {
-    json_t *ends = json_object_get(self->topic.result, "ends");
+    json_t *ends = json_object_get(self->topic.call.result, "ends");
     struct rt_bytes end = broker_standby_end(topic);
-    json_t *torn = json_object_get(self->topic.result, "torn");
+    json_t *torn = json_object_get(self->topic.call.result, "torn");
     const uint8_t *space = end.size ? memchr(end.data, ' ', end.size) : NULL;
     if (space && json_object_size(torn) < ENDS_MAX)
         json_object_set_new(torn, topic->full,
@@ -103,12 +103,12 @@ static void sender_note(struct check_call *self, const struct broker_topic *topi
     const struct broker_subscription *durable = topic->subscriptions;
     while (durable && !durable->cursor) durable = durable->hh.next;
     if (sends && !(durable && replication_has_partners(topic))) return;
-    json_object_set_new(json_object_get(self->topic.result, "sends"), topic->full,
+    json_object_set_new(json_object_get(self->topic.call.result, "sends"), topic->full,
                         json_boolean(sends));
 }
 
 static void transaction_note(struct check_call *self, const struct broker_topic *topic) {
-    json_t *open = json_object_get(self->topic.result, "transactions");
+    json_t *open = json_object_get(self->topic.call.result, "transactions");
     struct broker_txn_figures figures;
     if (topic->settings.standby != BROKER_STANDBY_DRAINS) return;
     broker_txn_topic_figures(topic, &figures);
@@ -178,7 +178,7 @@ static void on_listed(struct admin_call *call, rt_err err) {
         self->listed += !broker_name_is_of_transactions(name);
     }
     rt_buf_fini(&full);
-    self->topic.result = findings_new();
+    self->topic.call.result = findings_new();
     topic_run_names(&self->topic, names, self->listed, each_check, bundle_end);
 }
 
@@ -216,7 +216,7 @@ static void bundle_next(struct check_call *self);
 
 static void on_bundle(struct admin_forward *forward) {
     struct check_call *self = check_of(forward->call);
-    json_t *findings = self->topic.result, *answer = NULL;
+    json_t *findings = self->topic.call.result, *answer = NULL;
     const char *why = "its answer cannot be read";
     if (!admin_forward_is_ok(forward))
         (void)broker_peer_refusal(&forward->peer, &why);
@@ -288,7 +288,7 @@ static void on_bundles(struct admin_call *call, rt_err err) {
     struct check_call *self = check_of(call);
     if (err) return admin_finish_space(call, err);
     if (rt_http_param(call->http, "bundle")) return bundle_begin(self);
-    self->topic.result = findings_new();
+    self->topic.call.result = findings_new();
     self->space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
                                  admin_param(call, "namespace"));
     definitions_check(self);

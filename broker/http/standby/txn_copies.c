@@ -37,7 +37,7 @@ static void copy_take(struct copies_call *self, struct broker_dedup_last copy,
         return;
     const int order = broker_position_compare(copy.position, self->last);
     if (order <= 0 && original.has_txn)
-        json_array_append_new(json_object_get(self->topic.result, "transactions"),
+        json_array_append_new(json_object_get(self->topic.call.result, "transactions"),
                               json_pack("[I, I, I]", (json_int_t)original.txn_most,
                                         (json_int_t)original.txn_least,
                                         (json_int_t)copy.ledger_ms));
@@ -71,7 +71,7 @@ static void search_go_on(struct copies_call *self) {
     if (self->is_done || self->reads++ == READS_MAX) {
         if (!self->is_done)
             json_object_set_new(
-                self->topic.result, "next",
+                self->topic.call.result, "next",
                 json_pack("[I, I]", (json_int_t)self->next.ledger, (json_int_t)self->next.entry));
         return topic_next(&self->topic);
     }
@@ -101,7 +101,7 @@ static void each_search(struct topic_call *call) {
     const char *replicator =
         rt_arena_print(call->call.arena, REPLICATION_CURSOR_PREFIX "%s-->%s",
                        (const char *)self->cluster.data, call->topic->topics->spaces.cluster);
-    call->result = json_pack("{s:[]}", "transactions");
+    call->call.result = json_pack("{s:[]}", "transactions");
     self->newest = broker_dedup_last_of(call->topic, rt_bytes_of(replicator));
     self->is_done = is_earlier(self, self->newest);
     self->walk = (struct search_walk){.topic = call->topic, .done = on_read};

@@ -155,7 +155,7 @@ static void stats_gather(struct topic_call *self,
 }
 
 static void stats_take(struct topic_call *self, json_t *stats) {
-    self->result = stats;
+    self->call.result = stats;
     topic_next(self);
 }
 
@@ -168,7 +168,7 @@ static void get_stats(struct admin_call *call) {
 }
 
 static void internals_take(struct topic_call *self, json_t *internals) {
-    self->result = internals;
+    self->call.result = internals;
     topic_next(self);
 }
 
@@ -184,7 +184,7 @@ static void get_internals(struct admin_call *call) {
 }
 
 static void each_info(struct topic_call *self) {
-    self->result = topic_info_json(self->topic);
+    self->call.result = topic_info_json(self->topic);
     topic_next(self);
 }
 
@@ -195,14 +195,14 @@ static void get_info(struct admin_call *call) {
 // PARTITIONED TOPICS: the record, the sum over all partitions, and each partition
 
 static void each_part(struct topic_call *self, json_t *part) {
-    json_t *parts = json_object_get(self->result, "partitions");
+    json_t *parts = json_object_get(self->call.result, "partitions");
     json_object_set_new(parts, self->topic->full, part);
     topic_next(self);
 }
 
 static void part_merge(struct topic_call *self, json_t *answer) {
     const char *name = rt_arena_text(self->call.arena, self->next.full);
-    json_object_set(json_object_get(self->result, "partitions"), name, answer);
+    json_object_set(json_object_get(self->call.result, "partitions"), name, answer);
 }
 
 static void each_part_stats(struct topic_call *self) {
@@ -214,11 +214,11 @@ static void each_part_internals(struct topic_call *self) {
 }
 
 static void parts_reply(struct topic_call *self) {
-    json_t *parts = json_object_get(self->result, "partitions"), *part;
+    json_t *parts = json_object_get(self->call.result, "partitions"), *part;
     const char *name;
     json_t *all = json_object();
     json_object_foreach(parts, name, part) topic_stats_merge(all, part);
-    json_object_update_missing(self->result, all);
+    json_object_update_missing(self->call.result, all);
     json_decref(all);
     if (!admin_query_is_true(&self->call, "perPartition", true)) json_object_clear(parts);
     topic_reply_result(self);
@@ -237,7 +237,7 @@ static void parts_begin(struct admin_call *call, rt_err err, topic_step *each, t
                             (int)self->name.full.size, (const char *)self->name.full.data);
     }
     if (!json_object_get(record, "deleted")) field_bool(record, "deleted", false);
-    self->result = json_pack("{s:o, s:{}}", "metadata", record, "partitions");
+    self->call.result = json_pack("{s:o, s:{}}", "metadata", record, "partitions");
     self->scope = TOPIC_NON_PERSISTENT;
     self->merge = part_merge;
     topic_run_partitions(self, each, last);

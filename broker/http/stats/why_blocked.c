@@ -193,7 +193,7 @@ static void workers_add(json_t *reasons, json_t *consumers) {
 }
 
 static void queue_explain(struct why_blocked_call *self, const json_t *queue) {
-    json_t *reasons = self->topic.result;
+    json_t *reasons = self->topic.call.result;
     uint64_t ready = count_of(queue, "messages_ready");
     uint64_t unacked = count_of(queue, "messages_unacknowledged");
     struct rt_buf text = {0};
@@ -251,7 +251,7 @@ static void group_explain(struct why_blocked_call *self, const json_t *group) {
     size_t i = 0, j = 0;
     json_array_foreach(json_object_get(group, "partitions"), i, row) {
         if (!rt_bytes_equal(rt_bytes_of(text_of(row, "topic")), known_as)) continue;
-        json_array_foreach(self->topic.result, j, reason) {
+        json_array_foreach(self->topic.call.result, j, reason) {
             uint64_t partition = self->topic.partitions ? count_of(reason, "partition") : named;
             if (partition == count_of(row, "partition") && reason_is(reason, BROKER_BLOCK_MIRROR))
                 member_add(reason, group, row);
@@ -315,16 +315,16 @@ static void reasons_merge(struct topic_call *topic, json_t *reasons) {
     struct why_blocked_call *self = self_of(topic);
     json_t *reason;
     size_t i = 0;
-    if (!topic->result) topic->result = json_array();
+    if (!topic->call.result) topic->call.result = json_array();
     json_array_foreach(reasons, i, reason) {
-        size_t count = json_array_size(topic->result);
+        size_t count = json_array_size(topic->call.result);
         if (topic->partitions && count && reason_is(reason, BROKER_BLOCK_CAUGHT_UP)) continue;
         if (topic->partitions &&
-            reason_is(json_array_get(topic->result, 0), BROKER_BLOCK_CAUGHT_UP))
-            json_array_remove(topic->result, 0);
+            reason_is(json_array_get(topic->call.result, 0), BROKER_BLOCK_CAUGHT_UP))
+            json_array_remove(topic->call.result, 0);
         if (topic->partitions && !reason_is(reason, BROKER_BLOCK_CAUGHT_UP))
             field_int(reason, "partition", topic->at);
-        if (count < REASONS_MAX) json_array_append(topic->result, reason);
+        if (count < REASONS_MAX) json_array_append(topic->call.result, reason);
         if (self->listener || !reason_is(reason, BROKER_BLOCK_MIRROR)) continue;
         self->name = rt_arena_text(topic->call.arena, rt_bytes_of(text_of(reason, "group")));
         self->listener = &kafka;
@@ -376,7 +376,7 @@ static void each_why(struct topic_call *topic) {
 
 static void reasons_reply(struct topic_call *topic) {
     const struct rt_bytes name = admin_subscription(&topic->call);
-    if (!topic->result)
+    if (!topic->call.result)
         return topic_refuse(topic, 404, "Subscription %.*s not found for topic %.*s",
                             (int)name.size, (const char *)name.data, (int)topic->name.full.size,
                             (const char *)topic->name.full.data);

@@ -40,7 +40,7 @@ static void finish(struct backlog_call *own, bool is_aborted) {
         field_position(out, "firstMessageId", own->first);
         field_position(out, "lastMessageId", own->last);
     }
-    own->topic.result = out;
+    own->topic.call.result = out;
     topic_next(&own->topic);
 }
 

@@ -23,9 +23,9 @@ static void each_status(struct topic_call *self) {
                                         [BROKER_COMPACTION_SUCCESS] = "SUCCESS",
                                         [BROKER_COMPACTION_ERROR] = "ERROR"};
     const struct broker_compaction_figures figures = broker_compaction_figures(self->topic);
-    self->result = json_object();
-    field_text(self->result, "status", rt_bytes_of(names[figures.status]));
-    field_text(self->result, "lastError", rt_bytes_of(figures.error));
+    self->call.result = json_object();
+    field_text(self->call.result, "status", rt_bytes_of(names[figures.status]));
+    field_text(self->call.result, "lastError", rt_bytes_of(figures.error));
     topic_next(self);
 }
 

@@ -36,9 +36,9 @@ static struct letters_call *own_of(struct topic_call *self) {
 // The answer of a partition that has the subscription counts first, since it has its settings.
 static void location_merge(struct topic_call *self, json_t *answer) {
     if (!json_is_object(answer)) return;
-    if (self->result && !json_object_get(self->result, "subscriptionMissing")) return;
-    json_decref(self->result);
-    self->result = json_incref(answer);
+    if (self->call.result && !json_object_get(self->call.result, "subscriptionMissing")) return;
+    json_decref(self->call.result);
+    self->call.result = json_incref(answer);
 }
 
 // Letters outlive their subscription.
@@ -61,7 +61,7 @@ static void each_locate(struct topic_call *self) {
 }
 
 static void location_reply(struct topic_call *self) {
-    if (self->result) return topic_reply_result(self);
+    if (self->call.result) return topic_reply_result(self);
     admin_refuse(&self->call, 404, "Subscription not found");
 }
 
@@ -124,9 +124,9 @@ static bool query_read(struct letters_call *own) {
 // RUNNING ON EACH PARTITION
 
 static void result_add(struct topic_call *self, uint64_t sent, bool is_complete) {
-    field_int(self->result, "sent",
-              (uint64_t)json_integer_value(json_object_get(self->result, "sent")) + sent);
-    if (!is_complete) field_bool(self->result, "complete", false);
+    field_int(self->call.result, "sent",
+              (uint64_t)json_integer_value(json_object_get(self->call.result, "sent")) + sent);
+    if (!is_complete) field_bool(self->call.result, "complete", false);
 }
 
 static void on_done(struct broker_letters_call *letters, rt_err err) {
@@ -137,7 +137,7 @@ static void on_done(struct broker_letters_call *letters, rt_err err) {
         return topic_refuse(self, status, "%s. Dead letters that were not sent back stay",
                             letters->why.text);
     }
-    if (!letters->is_complete) field_bool(self->result, "complete", false);
+    if (!letters->is_complete) field_bool(self->call.result, "complete", false);
     if (letters->found) return topic_next(self);
     result_add(self, letters->count, true);
     const struct broker_subscription *holder = topic_subscription(self);
@@ -145,10 +145,10 @@ static void on_done(struct broker_letters_call *letters, rt_err err) {
 }
 
 static void result_begin(struct topic_call *self) {
-    if (self->result) return;
-    self->result = own_of(self)->letters.found
-                       ? json_pack("{s:[], s:b}", "letters", "complete", true)
-                       : json_pack("{s:i, s:b}", "sent", 0, "complete", true);
+    if (self->call.result) return;
+    self->call.result = own_of(self)->letters.found
+                            ? json_pack("{s:[], s:b}", "letters", "complete", true)
+                            : json_pack("{s:i, s:b}", "sent", 0, "complete", true);
 }
 
 static void each_walk(struct topic_call *self) {
@@ -195,7 +195,7 @@ static void content_describe(json_t *out, const struct broker_letter *letter) {
 
 // Returns false if the list is full.
 static bool letter_list(struct letters_call *own, json_t *letter) {
-    json_t *all = json_object_get(own->topic.result, "letters");
+    json_t *all = json_object_get(own->topic.call.result, "letters");
     if (json_array_size(all) == own->count_max) return false;
     json_array_append(all, letter);
     return true;
@@ -223,7 +223,7 @@ static void list_merge(struct topic_call *self, json_t *answer) {
     result_begin(self);
     for (size_t i = 0; i < json_array_size(letters); i++)
         is_complete &= letter_list(own_of(self), json_array_get(letters, i));
-    if (!is_complete) field_bool(self->result, "complete", false);
+    if (!is_complete) field_bool(self->call.result, "complete", false);
 }
 
 static void list_reply(struct topic_call *self) {
@@ -253,7 +253,7 @@ static void sent_merge(struct topic_call *self, json_t *answer) {
 // A client that repeats the call passes `before`, or it would meet letters that have failed again.
 static void sent_reply(struct topic_call *self) {
     result_begin(self);
-    field_int(self->result, "before", own_of(self)->began_ms);
+    field_int(self->call.result, "before", own_of(self)->began_ms);
     topic_reply_result(self);
 }
 

@@ -52,14 +52,15 @@ static json_t *view_json(struct topic_call *self, struct rt_bytes id,
 static void on_found(struct broker_halves_listing *listing, struct rt_bytes id,
                      const struct broker_half_view *view) {
     struct topic_call *self = &rt_container_of(listing, struct halves_call, listing)->topic;
-    json_array_append_new(json_object_get(self->result, "messages"), view_json(self, id, view));
+    json_array_append_new(json_object_get(self->call.result, "messages"),
+                          view_json(self, id, view));
 }
 
 static void on_listed(struct broker_halves_listing *listing, rt_err err) {
     struct topic_call *self = &rt_container_of(listing, struct halves_call, listing)->topic;
     if (err == RT_EAGAIN) return refuse_closing(self);
     if (err) return topic_refuse(self, 503, "Failed to read the messages: %s", rt_err_text(err));
-    if (!listing->is_complete) field_position(self->result, "next", listing->after);
+    if (!listing->is_complete) field_position(self->call.result, "next", listing->after);
     topic_next(self);
 }
 
@@ -67,15 +68,15 @@ static void each_list(struct topic_call *self) {
     struct broker_halves *halves = broker_halves_of(self->topic);
     if (!halves) return refuse_closing(self);
     const struct broker_halves_summary summary = broker_halves_summary(halves);
-    self->result = json_object();
-    field_int(self->result, "open", summary.open);
-    field_int(self->result, "parked", summary.parked);
-    field_int(self->result, "committed", summary.moving);
-    field_int(self->result, "rememberedOutcomes", summary.outcomes);
-    field_int(self->result, "waitingDeadLetters", summary.letters);
-    field_int(self->result, "checkers", summary.checkers);
-    if (summary.trouble[0]) field_text(self->result, "trouble", rt_bytes_of(summary.trouble));
-    json_object_set_new(self->result, "messages", json_array());
+    self->call.result = json_object();
+    field_int(self->call.result, "open", summary.open);
+    field_int(self->call.result, "parked", summary.parked);
+    field_int(self->call.result, "committed", summary.moving);
+    field_int(self->call.result, "rememberedOutcomes", summary.outcomes);
+    field_int(self->call.result, "waitingDeadLetters", summary.letters);
+    field_int(self->call.result, "checkers", summary.checkers);
+    if (summary.trouble[0]) field_text(self->call.result, "trouble", rt_bytes_of(summary.trouble));
+    json_object_set_new(self->call.result, "messages", json_array());
     broker_halves_list(halves, &halves_call_of(self)->listing);
 }
 
@@ -117,7 +118,7 @@ static void each_state(struct topic_call *self) {
     struct rt_bytes id = halves_call_of(self)->verdict.id;
     const struct broker_half_view view = broker_halves_view(halves, id);
     if (view.state == HALF_UNKNOWN) return refuse_unknown(self);
-    self->result = view_json(self, id, &view);
+    self->call.result = view_json(self, id, &view);
     topic_next(self);
 }
 
@@ -132,9 +133,10 @@ static void on_decided(struct broker_half_verdict *verdict, rt_err err) {
     if (err)
         return topic_refuse(self, 503, "The verdict may not be stored, send it again: %s",
                             rt_err_text(err));
-    self->result = json_object();
-    field_text(self->result, "id", verdict->id);
-    field_text(self->result, "state", rt_bytes_of(verdict->commits ? "committed" : "rolledBack"));
+    self->call.result = json_object();
+    field_text(self->call.result, "id", verdict->id);
+    field_text(self->call.result, "state",
+               rt_bytes_of(verdict->commits ? "committed" : "rolledBack"));
     topic_next(self);
 }
 

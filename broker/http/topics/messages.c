@@ -385,7 +385,7 @@ static void on_time(struct broker_search *search) {
     struct proto_ml_position position = broker_position_of(spans, search->ordinal);
     // The position of the next message to be published.
     if (search->ordinal > broker_ledger_list_last(spans)) position.entry++;
-    self->result = topic_id_json(self, position);
+    self->call.result = topic_id_json(self, position);
     topic_next(self);
 }
 
@@ -423,8 +423,8 @@ static void on_last(struct managed_backward_read *read, const struct managed_ent
     if (!err && facts.messages &&
         broker_offsets_count_deleted(self->topic, NULL, entry, &facts) == facts.messages)
         return last_read(self, 0);
-    self->result = topic_id_json(self, entry->position);
-    if (!err && facts.is_batch) field_int(self->result, "batchIndex", facts.messages - 1);
+    self->call.result = topic_id_json(self, entry->position);
+    if (!err && facts.is_batch) field_int(self->call.result, "batchIndex", facts.messages - 1);
     managed_backward_read_fini(read);
     topic_next(self);
 }
@@ -434,7 +434,7 @@ static void last_read(struct topic_call *self, uint64_t last) {
     if (last > broker_ledger_list_first(managed_ledger_spans(self->topic->log)))
         return managed_backward_read(self->topic->log, read, last, on_last);
     managed_backward_read_fini(read);
-    self->result = topic_id_json(self, (struct proto_ml_position){-1, -1});
+    self->call.result = topic_id_json(self, (struct proto_ml_position){-1, -1});
     topic_next(self);
 }
 
@@ -454,7 +454,7 @@ static void each_size(struct topic_call *self) {
                             "The body must be a message id: {\"ledgerId\": 1, \"entryId\": 2}");
     uint64_t ordinal = broker_ordinal_upto(managed_ledger_spans(log), position);
     uint64_t bytes = managed_ledger_bytes_behind(log, ordinal);
-    self->result = json_integer((json_int_t)bytes);
+    self->call.result = json_integer((json_int_t)bytes);
     topic_next(self);
 }
 

@@ -48,10 +48,10 @@ static void each_status(struct topic_call *self) {
     const struct broker_offload *offload = broker_offload_of(self->topic);
     const struct proto_ml_position none = {-1, -1};
     const char *error = offload && offload->error ? offload->error : "";
-    self->result = json_pack("{s:s, s:s, s:o}", "status",
-                             names[offload ? offload->asked : BROKER_OFFLOAD_NOT_RUN], "lastError",
-                             error, "firstUnoffloadedMessage",
-                             topic_id_json(self, offload ? offload->first_not : none));
+    self->call.result = json_pack("{s:s, s:s, s:o}", "status",
+                                  names[offload ? offload->asked : BROKER_OFFLOAD_NOT_RUN],
+                                  "lastError", error, "firstUnoffloadedMessage",
+                                  topic_id_json(self, offload ? offload->first_not : none));
     topic_next(self);
 }
 

@@ -42,29 +42,29 @@ static void change_reply(struct topic_call *self) {
 
 static void each_list(struct topic_call *self) {
     const struct broker_subscription *item = self->topic->subscriptions;
-    if (!self->result) self->result = json_object();
+    if (!self->call.result) self->call.result = json_object();
     for (; item; item = item->hh.next) {
         // As in Pulsar, the compaction subscription is hidden only in the list of a partitioned
         // topic.
         if (!self->partitions || !item->is_system)
-            json_object_set_new(self->result, item->name, json_null());
+            json_object_set_new(self->call.result, item->name, json_null());
     }
     topic_next(self);
 }
 
 static void names_merge(struct topic_call *self, json_t *answer) {
-    if (!self->result) self->result = json_object();
+    if (!self->call.result) self->call.result = json_object();
     for (size_t i = 0; i < json_array_size(answer); i++) {
         const char *name = json_string_value(json_array_get(answer, i));
-        if (name) json_object_set_new(self->result, name, json_null());
+        if (name) json_object_set_new(self->call.result, name, json_null());
     }
 }
 
 static void names_reply(struct topic_call *self) {
     json_t *names = json_array(), *value;
     const char *name;
-    json_object_foreach(self->result, name, value) json_array_append_new(names, json_string(name));
-    json_decref(self->result);
+    json_object_foreach(self->call.result, name, value)
+        json_array_append_new(names, json_string(name));
     admin_reply_json(&self->call, names);
 }
 
@@ -284,20 +284,21 @@ static void each_get_properties(struct topic_call *self) {
     if (!subscription) return;
     const struct proto_ml_property *pairs =
         subscription->cursor ? managed_cursor_properties(subscription->cursor, &count) : NULL;
-    if (!self->result) self->result = json_object();
+    if (!self->call.result) self->call.result = json_object();
     for (size_t i = 0; i < count; i++)
-        json_object_set_new(self->result, rt_arena_text(self->call.arena, pairs[i].key),
+        json_object_set_new(self->call.result, rt_arena_text(self->call.arena, pairs[i].key),
                             json_stringn((const char *)pairs[i].value.data, pairs[i].value.size));
     topic_next(self);
 }
 
 static void properties_merge(struct topic_call *self, json_t *answer) {
-    if (!self->result) self->result = json_object();
-    json_object_update(self->result, answer);
+    if (!self->call.result) self->call.result = json_object();
+    json_object_update(self->call.result, answer);
 }
 
 static void properties_reply(struct topic_call *self) {
-    admin_reply_json(&self->call, self->result ? self->result : json_object());
+    if (!self->call.result) self->call.result = json_object();
+    topic_reply_result(self);
 }
 
 static void get_properties(struct admin_call *call) {
@@ -321,10 +322,10 @@ static bool is_replicated(const struct broker_subscription *subscription) {
 static void each_get_replicated(struct topic_call *self) {
     const struct broker_subscription *subscription = topic_subscription(self);
     if (!subscription) return;
-    if (!self->result) self->result = json_object();
+    if (!self->call.result) self->call.result = json_object();
     const bool is_doubted = admin_query_is_true(&self->call, "confirmed", false) &&
                             replication_kinship_is_unknown(subscription);
-    json_object_set_new(self->result, self->topic->full,
+    json_object_set_new(self->call.result, self->topic->full,
                         json_boolean(is_replicated(subscription) && !is_doubted));
     topic_next(self);
 }

@@ -82,18 +82,16 @@ void topic_refuse(struct topic_call *self, int status, const char *format, ...) 
     vsnprintf(reason, sizeof(reason), format, args);
     va_end(args);
     topic_release(self);
-    json_decref(self->result);
     admin_refuse(&self->call, status, "%s", reason);
 }
 
 void topic_reply(struct topic_call *self, int status, const char *type, struct rt_bytes body) {
     topic_release(self);
-    json_decref(self->result);
     admin_reply(&self->call, status, type, body);
 }
 
 void topic_reply_result(struct topic_call *self) {
-    admin_reply_json(&self->call, self->result);
+    admin_reply_json(&self->call, json_incref(self->call.result));
 }
 
 static void load(struct topic_call *self);
@@ -121,7 +119,6 @@ static void space_asked(struct admin_call *call, rt_err err) {
 }
 
 static void not_created(struct admin_call *call) {
-    json_decref(topic_call_of(call)->result);
     if (admin_space_path(call)) admin_read(call, space_asked);
 }
 
@@ -218,18 +215,14 @@ static void on_log_version(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     self->log_version = err ? -1 : call->steps.record.version;
     if (!err || err == RT_ENOTFOUND) return shard_enter(call);
-    json_decref(self->result);
     admin_refuse_err(call, err, NULL);
 }
 
 static void log_version_read(struct admin_call *call) {
-    json_t *result = topic_call_of(call)->result;
     struct rt_buf name = {0};
     broker_name_managed(&topic_call_of(call)->next, &name);
     if (admin_path(call, "/managed-ledgers/%.*s", (int)name.size, (const char *)name.data))
         admin_read(call, on_log_version);
-    else
-        json_decref(result);
     rt_buf_fini(&name);
 }
 
@@ -262,10 +255,7 @@ static void on_forwarded(struct admin_forward *forward) {
     json_t *answer = NULL;
     bool is_skipped =
         broker_peer_lacks_subject(&forward->peer) || is_needless(self, &forward->peer);
-    if (!admin_forward_is_ok(forward) && !is_skipped) {
-        json_decref(self->result);
-        return admin_forward_refuse(forward);
-    }
+    if (!admin_forward_is_ok(forward) && !is_skipped) return admin_forward_refuse(forward);
     RT_IGNORE(
         broker_json_parse(forward->peer.body, &answer, NULL));  // an invalid answer counts as none
     if (self->merge && !is_skipped) self->merge(self, answer);

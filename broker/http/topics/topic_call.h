@@ -40,7 +40,6 @@ struct topic_call {
     uint32_t partitions;         // 0: it is not partitioned
     bool creates;                // creates a missing topic, if the broker allows it
     bool deletes;                // the call deletes the topics that it loads
-    json_t *result;              // collected result; released if the call is refused
     struct broker_topic *topic;  // the current topic; it stays open while `each` runs
     uint32_t at;                 // number of the current topic
     // Handles the answer of another broker about a partition; NULL: it is ignored.
@@ -84,7 +83,7 @@ void topic_refuse(struct topic_call *self, int status, const char *format, ...) 
 // Continues with `next` when the changes of the subscription's cursor are stored.
 void topic_cursor_store(struct topic_call *self, const struct broker_subscription *subscription,
                         topic_step *next);
-void topic_reply_result(struct topic_call *self);  // a last step: answers with `result` as JSON
+void topic_reply_result(struct topic_call *self);  // a last step: answers with `call.result`
 // Answers from within `each` and releases the topic.
 void topic_reply(struct topic_call *self, int status, const char *type, struct rt_bytes body);
 

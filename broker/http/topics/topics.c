@@ -105,9 +105,9 @@ static void on_terminated(struct managed_op *op, rt_err err) {
     // The last ledger is closed now, and may be due for tiered storage.
     if (topic->state == BROKER_TOPIC_READY) broker_topic_parts_configure(topic);
     if (self->partitions)
-        json_object_set_new(self->result, number, id);
+        json_object_set_new(self->call.result, number, id);
     else
-        self->result = id;
+        self->call.result = id;
     topic_next(self);
 }
 
@@ -123,17 +123,18 @@ static void each_terminate(struct topic_call *self) {
         return topic_refuse(self, 405, "A topic of delayed messages cannot be terminated");
     if (managed_ledger_is_shadow(self->topic->log))
         return topic_refuse(self, 405, "Terminate is not allowed on shadow topic.");
-    if (self->partitions && !self->result) self->result = json_object();
+    if (self->partitions && !self->call.result) self->call.result = json_object();
     managed_ledger_terminate(self->topic->log, &own->op, on_terminated);
 }
 
 static void end_merge(struct topic_call *self, json_t *answer) {
-    if (!self->result) self->result = json_object();
-    json_object_set(self->result, rt_arena_print(self->call.arena, "%u", self->at), answer);
+    if (!self->call.result) self->call.result = json_object();
+    json_object_set(self->call.result, rt_arena_print(self->call.arena, "%u", self->at), answer);
 }
 
 static void result_reply(struct topic_call *self) {
-    admin_reply_json(&self->call, self->result ? self->result : json_object());
+    if (!self->call.result) self->call.result = json_object();
+    topic_reply_result(self);
 }
 
 static void post_terminate(struct admin_call *call) {

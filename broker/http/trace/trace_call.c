@@ -54,11 +54,11 @@ static struct trace_call *own_of(struct topic_call *self) {
 // THE RESULT
 
 static json_t *result_of(struct trace_call *own) {
-    if (own->topic.result) return own->topic.result;
-    own->topic.result = json_pack("{s:b, s:[]}", "complete", false, "messages");
+    if (own->topic.call.result) return own->topic.call.result;
+    own->topic.call.result = json_pack("{s:b, s:[]}", "complete", false, "messages");
     for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
-        field_int(own->topic.result, counters[i], 0);
-    return own->topic.result;
+        field_int(own->topic.call.result, counters[i], 0);
+    return own->topic.call.result;
 }
 
 static json_t *messages_of(struct trace_call *own) {

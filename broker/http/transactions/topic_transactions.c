@@ -43,7 +43,7 @@ static void watermarks_fill(struct topic_call *self, const struct broker_txn_wat
     for (; mark; mark = mark->hh.next)
         json_object_set_new(all, rt_arena_print(self->call.arena, "%" PRIu64, mark->coordinator),
                             json_integer(mark->low));
-    json_object_set_new(self->result, "lowWaterMarks", all);
+    json_object_set_new(self->call.result, "lowWaterMarks", all);
 }
 
 // TOPICS
@@ -51,7 +51,7 @@ static void watermarks_fill(struct topic_call *self, const struct broker_txn_wat
 static void each_buffer(struct topic_call *self) {
     struct broker_txn_figures figures;
     if (!is_enabled(self)) return;
-    json_t *out = self->result = json_object();
+    json_t *out = self->call.result = json_object();
     broker_txn_topic_figures(self->topic, &figures);
     field_text(out, "state", rt_bytes_of(figures.state));
     field_position(out, "maxReadPosition", figures.last_readable);
@@ -78,9 +78,9 @@ static void each_in_buffer(struct topic_call *self) {
     bool is_aborted;
     if (!is_enabled(self)) return;
     if (!broker_txn_on_topic(self->topic, &id, &first, &is_aborted)) return unknown(self);
-    self->result = json_object();
-    if (first.ledger >= 0) field_position(self->result, "startPosition", first);
-    field_bool(self->result, "aborted", is_aborted);
+    self->call.result = json_object();
+    if (first.ledger >= 0) field_position(self->call.result, "startPosition", first);
+    field_bool(self->call.result, "aborted", is_aborted);
     topic_next(self);
 }
 
@@ -92,9 +92,9 @@ static void get_in_buffer(struct admin_call *call) {
 
 static void each_snapshots(struct topic_call *self) {
     if (!is_enabled(self)) return;
-    self->result = json_object();
-    field_text(self->result, "snapshotType", RT_BYTES_LITERAL("Single"));
-    json_object_set_new(self->result, "singleSnapshotSystemTopicInternalStats",
+    self->call.result = json_object();
+    field_text(self->call.result, "snapshotType", RT_BYTES_LITERAL("Single"));
+    json_object_set_new(self->call.result, "singleSnapshotSystemTopicInternalStats",
                         topic_log_json(self->topic->log, self->call.arena));
     topic_next(self);
 }
@@ -137,11 +137,11 @@ static void each_acks(struct topic_call *self) {
     struct broker_ack_figures figures;
     if (!subscription) return;
     broker_txn_ack_figures(subscription, &figures);
-    self->result = json_object();
-    field_text(self->result, "state", rt_bytes_of(figures.state));
+    self->call.result = json_object();
+    field_text(self->call.result, "state", rt_bytes_of(figures.state));
     watermarks_fill(self, figures.watermarks);
-    field_int(self->result, "ongoingTxnSize", figures.open);
-    recovery_fill(self->result, figures.replay_began_ms, figures.replayed_ms);
+    field_int(self->call.result, "ongoingTxnSize", figures.open);
+    recovery_fill(self->call.result, figures.replay_began_ms, figures.replayed_ms);
     topic_next(self);
 }
 
@@ -154,8 +154,9 @@ static void each_ack_log(struct topic_call *self) {
     const struct managed_ledger *log = subscription ? broker_txn_ack_ledger(subscription) : NULL;
     if (!subscription) return;
     if (!log) return topic_refuse(self, 404, "Pending ack of this subscription does not exist");
-    self->result = json_object();
-    json_object_set_new(self->result, "pendingAckLogStats", topic_log_json(log, self->call.arena));
+    self->call.result = json_object();
+    json_object_set_new(self->call.result, "pendingAckLogStats",
+                        topic_log_json(log, self->call.arena));
     topic_next(self);
 }
 
@@ -169,8 +170,8 @@ static void each_in_acks(struct topic_call *self) {
     struct proto_ml_position upto;
     if (!subscription) return;
     if (!broker_txn_on_subscription(subscription, &id, &upto)) return unknown(self);
-    self->result = json_object();
-    if (upto.ledger >= 0) field_position(self->result, "cumulativeAckPosition", upto);
+    self->call.result = json_object();
+    if (upto.ledger >= 0) field_position(self->call.result, "cumulativeAckPosition", upto);
     topic_next(self);
 }
 
@@ -196,9 +197,9 @@ static void each_position(struct topic_call *self) {
                                          (int64_t)number_of(self, "entry")};
     const struct broker_subscription *subscription = subscription_of(self);
     if (!subscription) return;
-    self->result = json_object();
+    self->call.result = json_object();
     field_text(
-        self->result, "state",
+        self->call.result, "state",
         rt_bytes_of(entry_state(subscription, position, index ? strtoll(index, NULL, 10) : -1)));
     topic_next(self);
 }

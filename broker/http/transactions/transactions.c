@@ -21,7 +21,6 @@ struct txn_call {
     // For all coordinators, one after the other.
     admin_handler *elsewhere;
     uint64_t count;
-    json_t *result;
     struct admin_forward forward;
     struct txn_positions positions;
     // Of another role's transaction: the topics for which the client's permission is not known yet.
@@ -149,28 +148,24 @@ static json_t *txn_json(uint64_t most, const struct txn *txn) {
 }
 
 static void on_positions(struct txn_positions *positions) {
-    admin_reply_json(positions->call, positions->transaction);
+    admin_reply_json(positions->call, json_incref(positions->transaction));
 }
 
 static void positions_add(struct admin_call *call) {
     struct txn_call *self = txn_call_of(call);
-    self->positions =
-        (struct txn_positions){.done = on_positions, .call = call, .transaction = self->result};
+    self->positions = (struct txn_positions){
+        .done = on_positions, .call = call, .transaction = self->call.result};
     txn_positions_add(&self->positions, self->id, self->least);
 }
 
 static void metadata_refuse(struct admin_call *call) {
-    json_decref(txn_call_of(call)->result);
     admin_refuse(call, 404, "Transaction does not exist or has ended");
 }
 
 static void topic_permitted(struct admin_call *call, rt_err err) {
     struct txn_call *self = txn_call_of(call);
     if (err == RT_EACCESS || err == RT_ENOTFOUND) return metadata_refuse(call);
-    if (err) {
-        json_decref(self->result);
-        return admin_refuse_err(call, err, NULL);
-    }
+    if (err) return admin_refuse_err(call, err, NULL);
     if (!self->topic_count) return positions_add(call);
     const struct broker_name *topic = &self->topics[--self->topic_count];
     const struct broker_access_request request = {.action = BROKER_LOOKUP, .topic = topic};
@@ -193,10 +188,10 @@ static bool topics_add(struct txn_call *self, json_t *participants) {
 // Another role sees a transaction without its owner, and only if it may look up all its topics.
 static void stranger_check(struct admin_call *call) {
     struct txn_call *self = txn_call_of(call);
-    json_t *produced = json_object_get(self->result, "producedPartitions");
-    json_t *acked = json_object_get(self->result, "ackedPartitions");
+    json_t *produced = json_object_get(self->call.result, "producedPartitions");
+    json_t *acked = json_object_get(self->call.result, "ackedPartitions");
     size_t count = json_object_size(produced) + json_object_size(acked);
-    json_object_del(self->result, "owner");
+    json_object_del(self->call.result, "owner");
     self->topics = rt_arena_zero(call->arena, count + 1, sizeof(*self->topics));
     if (!topics_add(self, produced) || !topics_add(self, acked)) return metadata_refuse(call);
     topic_permitted(call, RT_OK);
@@ -208,7 +203,7 @@ static void reply_metadata(struct admin_call *call) {
     if (!coordinator) return refuse_missing(call);
     const struct txn *txn = txn_table_find(&coordinator->table, self->least);
     if (!txn) return metadata_refuse(call);
-    self->result = txn_json(self->id, txn);
+    self->call.result = txn_json(self->id, txn);
     admin_visit(call, 0, may_see(call, txn->owner) ? positions_add : stranger_check);
 }
 
@@ -311,7 +306,7 @@ static void slow_merge(struct txn_call *self, json_t *answer) {
     json_t *item;
     json_object_foreach(answer, id, item) {
         if (may_see(&self->call, json_string_value(json_object_get(item, "owner"))))
-            json_object_set(self->result, id, item);
+            json_object_set(self->call.result, id, item);
     }
 }
 
@@ -324,7 +319,7 @@ static void on_forwarded(struct admin_forward *forward) {
         char id[24];
         snprintf(id, sizeof(id), "%llu", (unsigned long long)self->id);
         if (json_object_get(answer, "state"))
-            json_object_set(self->result, id, answer);
+            json_object_set(self->call.result, id, answer);
         else
             slow_merge(self, answer);
     }
@@ -344,21 +339,20 @@ static void each_elsewhere(struct admin_call *call) {
 static void each_next(struct admin_call *call) {
     struct txn_call *self = txn_call_of(call);
     if (++self->id < self->count) return coordinator_search(call, self->id, self->elsewhere);
-    call->put = NULL;
-    admin_reply_json(call, self->result);
+    admin_reply_json(call, json_incref(call->result));
 }
 
 static void each_stats(struct admin_call *call) {
     const struct txn_coordinator *coordinator = coordinator_of(call);
     char id[24];
     snprintf(id, sizeof(id), "%llu", (unsigned long long)txn_call_of(call)->id);
-    if (coordinator) json_object_set_new(txn_call_of(call)->result, id, stats_json(coordinator));
+    if (coordinator) json_object_set_new(call->result, id, stats_json(coordinator));
     admin_visit(call, 0, each_next);
 }
 
 static void each_slow(struct admin_call *call) {
     const struct txn_coordinator *coordinator = coordinator_of(call);
-    if (coordinator) slow_add(call, coordinator, txn_call_of(call)->result);
+    if (coordinator) slow_add(call, coordinator, call->result);
     admin_visit(call, 0, each_next);
 }
 
@@ -375,7 +369,7 @@ static void each_run(struct admin_call *call, json_t *result, admin_handler *run
     struct txn_call *self = txn_call_of(call);
     self->run = run;
     self->elsewhere = elsewhere;
-    self->result = call->put = result;  // released with the call if it is refused
+    call->result = result;
     if (admin_path(call, TXN_ASSIGNMENT_PATH)) admin_read(call, counted);
 }
 
@@ -398,7 +392,7 @@ static void owner_add(struct admin_call *call, const char *url) {
     json_t *item = json_object();
     field_int(item, "id", self->id);
     field_text(item, "brokerServiceUrl", rt_bytes_of(url));
-    json_array_append_new(self->result, item);
+    json_array_append_new(self->call.result, item);
 }
 
 static void each_owner(struct admin_call *call) {
