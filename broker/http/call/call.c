@@ -34,6 +34,16 @@ bool admin_query_is_true(struct admin_call *call, const char *name, bool fallbac
     return value ? strcasecmp(value, "true") == 0 : fallback;
 }
 
+bool admin_is_number(struct admin_call *call, const char *name) {
+    const char *text = rt_http_param(call->http, name);
+    if (!text) text = admin_query(call, name);
+    if (!text || !*text) return true;
+    const char *digits = text + (*text == '-');
+    if (*digits && !digits[strspn(digits, "0123456789")]) return true;
+    admin_refuse(call, 400, "Give a whole number as `%s`", name);
+    return false;
+}
+
 bool admin_body(struct admin_call *call) {
     struct rt_why why = {{0}};
     if (!broker_json_parse(rt_http_body(call->http), &call->body, &why)) return true;

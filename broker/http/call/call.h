@@ -122,6 +122,9 @@ struct rt_bytes admin_raw_param(struct admin_call *call, const char *name);
 // decoded twice there, as in Pulsar.
 struct rt_bytes admin_subscription(struct admin_call *call);
 bool admin_query_is_true(struct admin_call *call, const char *name, bool fallback);
+// Whether this parameter of the path or the query is a whole number, empty or absent. Returns false
+// after refusing the call with 400.
+bool admin_is_number(struct admin_call *call, const char *name);
 // Parses the body; call->body is NULL if it is empty or null. Returns false after refusing the call
 // with 400.
 bool admin_body(struct admin_call *call);

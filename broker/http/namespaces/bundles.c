@@ -280,6 +280,7 @@ static void put_unload_bundle(struct admin_call *call) {
     scheme = broker ? strstr(broker, "://") : NULL;
     if (scheme) broker = scheme + 3;
     if (broker && *broker) self->destination = broker;
+    if (!admin_is_number(call, "attempts")) return;
     const char *attempts = admin_query(call, "attempts");
     if (attempts) self->attempts = strtoul(attempts, NULL, 10);
     if (self->destination && !is_destination(self) && !broker_peers_find(peers_of(call), broker))

@@ -362,17 +362,18 @@ static void each_examine(struct topic_call *self) {
     uint64_t first = broker_ledger_list_first(spans) + 1, last = broker_ledger_list_last(spans);
     const char *from = admin_query(&self->call, "initialPosition");
     const char *text = admin_query(&self->call, "messagePosition");
-    uint64_t n = text ? strtoull(text, NULL, 10) : 1;
+    const long long wanted = text ? strtoll(text, NULL, 10) : 1;
+    uint64_t n = wanted < 1 ? 1 : (uint64_t)wanted;
     if (first > last)
         return topic_refuse(self, 412,
                             "Could not examine messages due to the total message is zero");
-    if (n < 1) n = 1;
     if (n > last - first + 1) n = last - first + 1;
     entry_read(self, from && strcmp(from, "earliest") == 0 ? first + n - 1 : last - n + 1);
 }
 
 static void get_examine(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_examine, NULL);
+    if (admin_is_number(call, "messagePosition"))
+        topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_examine, NULL);
 }
 
 // MESSAGE IDS

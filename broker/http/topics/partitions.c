@@ -1,5 +1,6 @@
 // The routes of partitioned topics.
 #include <stdlib.h>
+#include <string.h>
 
 #include "broker/definition.h"
 #include "broker/http/topics/manage_call.h"
@@ -41,11 +42,14 @@ static void get_partitions(struct admin_call *call) {
     if (request) admin_manage_run(request, description_reply);
 }
 
-// Reads a number, also as text, or {"partitions": n, "properties": {...}}.
+// Reads a number, also as text, or {"partitions": n, "properties": {...}}. Anything else
+// counts as 0, which is refused.
 static int64_t count_of(const json_t *body) {
     const json_t *value = json_is_object(body) ? json_object_get(body, "partitions") : body;
-    if (json_is_string(value)) return strtoll(json_string_value(value), NULL, 10);
-    return json_integer_value(value);
+    if (!json_is_string(value)) return json_integer_value(value);
+    char *end;
+    const int64_t count = strtoll(json_string_value(value), &end, 10);
+    return end[strspn(end, " ")] ? 0 : count;
 }
 
 static void put_partitions(struct admin_call *call) {

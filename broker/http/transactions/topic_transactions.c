@@ -20,6 +20,11 @@ static struct broker_txn_id id_of(struct topic_call *self) {
     return (struct broker_txn_id){number_of(self, "most"), number_of(self, "least")};
 }
 
+// Returns false after refusing the call.
+static bool has_id(struct admin_call *call) {
+    return admin_is_number(call, "most") && admin_is_number(call, "least");
+}
+
 static bool is_enabled(struct topic_call *self) {
     if (self->topic->settings.transacts) return true;
     topic_refuse(self, 503,
@@ -85,7 +90,7 @@ static void each_in_buffer(struct topic_call *self) {
 }
 
 static void get_in_buffer(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE, each_in_buffer, topic_reply_result);
+    if (has_id(call)) topic_run(call, TOPIC_ONE, each_in_buffer, topic_reply_result);
 }
 
 // The snapshots of all topics of the namespace are in one topic. Its broker answers.
@@ -176,7 +181,7 @@ static void each_in_acks(struct topic_call *self) {
 }
 
 static void get_in_acks(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE, each_in_acks, topic_reply_result);
+    if (has_id(call)) topic_run(call, TOPIC_ONE, each_in_acks, topic_reply_result);
 }
 
 static const char *entry_state(const struct broker_subscription *subscription,
@@ -205,7 +210,9 @@ static void each_position(struct topic_call *self) {
 }
 
 static void get_position(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE, each_position, topic_reply_result);
+    if (admin_is_number(call, "ledger") && admin_is_number(call, "entry") &&
+        admin_is_number(call, "batchIndex"))
+        topic_run(call, TOPIC_ONE, each_position, topic_reply_result);
 }
 
 // ABORTING on one topic and its subscriptions, without the coordinator
@@ -261,7 +268,7 @@ static void each_abort(struct topic_call *self) {
 }
 
 static void post_abort(struct admin_call *call) {
-    topic_run(call, TOPIC_ONE, each_abort, NULL);
+    if (has_id(call)) topic_run(call, TOPIC_ONE, each_abort, NULL);
 }
 
 static const struct admin_route routes[] = {

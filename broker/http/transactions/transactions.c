@@ -60,9 +60,12 @@ static void coordinator_search(struct admin_call *call, uint64_t id, admin_handl
     admin_search(call, &self->search);
 }
 
-static void coordinator_run(struct admin_call *call, const char *id, admin_handler *run) {
+// `name` is the parameter of the path or the query that has the coordinator's id.
+static void coordinator_run(struct admin_call *call, const char *name, admin_handler *run) {
+    const char *id = rt_http_param(call->http, name);
     txn_call_of(call)->run = run;
-    if (is_enabled(call)) coordinator_search(call, number_of(id), NULL);
+    if (admin_is_number(call, name) && is_enabled(call))
+        coordinator_search(call, number_of(id ? id : admin_query(call, name)), NULL);
 }
 
 // Returns NULL if the coordinator is not loaded.
@@ -207,9 +210,14 @@ static void reply_metadata(struct admin_call *call) {
     admin_visit(call, 0, may_see(call, txn->owner) ? positions_add : stranger_check);
 }
 
-static void get_metadata(struct admin_call *call) {
+static void transaction_run(struct admin_call *call, admin_handler *run) {
+    if (!admin_is_number(call, "least")) return;
     txn_call_of(call)->least = number_of(admin_param(call, "least"));
-    coordinator_run(call, admin_param(call, "most"), reply_metadata);
+    coordinator_run(call, "most", run);
+}
+
+static void get_metadata(struct admin_call *call) {
+    transaction_run(call, reply_metadata);
 }
 
 static void slow_add(struct admin_call *call, const struct txn_coordinator *coordinator,
@@ -279,8 +287,7 @@ static void abort_here(struct admin_call *call) {
 }
 
 static void post_abort(struct admin_call *call) {
-    txn_call_of(call)->least = number_of(admin_param(call, "least"));
-    coordinator_run(call, admin_param(call, "most"), abort_here);
+    transaction_run(call, abort_here);
 }
 
 static void reply_internals(struct admin_call *call) {
@@ -293,7 +300,7 @@ static void reply_internals(struct admin_call *call) {
 }
 
 static void get_internals(struct admin_call *call) {
-    coordinator_run(call, admin_param(call, "id"), reply_internals);
+    coordinator_run(call, "id", reply_internals);
 }
 
 // ALL COORDINATORS, also those of other brokers
@@ -374,14 +381,15 @@ static void each_run(struct admin_call *call, json_t *result, admin_handler *run
 }
 
 static void get_stats(struct admin_call *call) {
-    const char *id = admin_query(call, "coordinatorId");
-    if (id) return coordinator_run(call, id, reply_stats);
+    if (admin_query(call, "coordinatorId"))
+        return coordinator_run(call, "coordinatorId", reply_stats);
     if (is_enabled(call)) each_run(call, json_object(), each_stats, each_elsewhere);
 }
 
 static void get_slow(struct admin_call *call) {
-    const char *id = admin_query(call, "coordinatorId");
-    if (id) return coordinator_run(call, id, reply_slow);
+    if (!admin_is_number(call, "milliseconds")) return;
+    if (admin_query(call, "coordinatorId"))
+        return coordinator_run(call, "coordinatorId", reply_slow);
     if (is_enabled(call)) each_run(call, json_object(), each_slow, each_elsewhere);
 }
 

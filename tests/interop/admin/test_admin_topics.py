@@ -55,6 +55,11 @@ class TopicCase(AdminCase):
 
 
 class Topics(TopicCase):
+    def test_text_that_only_begins_with_a_number_is_refused(self):
+        self.check(406, "PUT", f"{self.path}/partitions", "1O")
+        self.check(204, "PUT", f"{self.path}/partitions", "10")
+        self.check(400, "PUT", "namespaces/public/default/0x00000000_0x40000000/unload?attempts=1x")
+
     def test_a_topic_is_created_unloaded_and_deleted(self):
         self.check(404, "GET", f"{self.path}/stats")
         self.check(204, "PUT", self.path)
@@ -331,6 +336,8 @@ class Messages(TopicCase):
         self.assertEqual(self.message(f"ledger/{ids[2].ledger_id()}/entry/9")[0], 404)
         self.assertEqual(self.message("examinemessage?initialPosition=earliest")[1], b"0")
         self.assertEqual(self.message("examinemessage?messagePosition=2")[1], b"1")
+        self.assertEqual(self.message("examinemessage?messagePosition=-1")[1], b"2")
+        self.assertEqual(self.message("examinemessage?messagePosition=second")[0], 400)
         last = self.check(200, "GET", f"{self.path}/lastMessageId")
         self.assertEqual((last["ledgerId"], last["entryId"]), (ids[2].ledger_id(), 2))
         found = self.check(200, "GET", f"{self.path}/messageid/0")

@@ -212,6 +212,14 @@ class Transactions(TransactionCase):
         self.assertEqual(set(self.admin("GET", "coordinatorStats")), {"3", "4"})
         self.assertEqual(set(self.admin("GET", "slowTransactions/0")), {f"(3,{other})", f"(4,{hanging})"})
         self.assertEqual(self.admin("GET", f"slowTransactions/{HOUR_MS}"), {})
+        for path in (f"abortTransaction/4/{hanging}x", f"abortTransaction/4x/{hanging}",
+                     f"abortTransactionOnTopic/public/default/t/4/{hanging}x"):
+            self.assertEqual(self.admin("POST", path), 400, path)
+        for path in ("coordinatorStats?coordinatorId=4x", "coordinatorInternalStats/4x", "slowTransactions/1h",
+                     "transactionInBufferStats/public/default/t/x/1",
+                     "transactionInPendingAckStats/public/default/t/s/4/-",
+                     "positionStatsInPendingAck/public/default/t/s/1/2?batchIndex=x"):
+            self.assertEqual(self.admin("GET", path), 400, path)
         found = self.admin("GET", f"transactionMetadata/4/{hanging}")
         self.assertEqual((found["status"], set(found["producedPartitions"])), ("OPEN", {topic}))
         self.assertEqual(found["ackedPartitions"], {topic: {"s": {}}})
