@@ -5,6 +5,7 @@
 
 #include "broker/cluster/placement/isolation.h"
 #include "broker/http/call/forward.h"
+#include "proto/decimal.h"
 
 struct isolation_call {
     struct admin_call call;
@@ -107,16 +108,24 @@ static bool list_is_valid(struct admin_call *call, const char *name, bool may_be
     return false;
 }
 
+static bool is_number(const json_t *value) {
+    int64_t number;
+    if (!json_is_string(value)) return json_is_integer(value);
+    return proto_decimal_read(rt_bytes_of(json_string_value(value)), &number);
+}
+
 static bool failover_is_valid(struct admin_call *call) {
     const json_t *failover = json_object_get(call->body, "auto_failover_policy");
     const json_t *parameters = json_object_get(failover, "parameters");
     const char *type = json_string_value(json_object_get(failover, "policy_type"));
-    if (type && strcmp(type, "min_available") == 0 && json_object_get(parameters, "min_limit") &&
-        json_object_get(parameters, "usage_threshold"))
+    if (type && strcmp(type, "min_available") == 0 &&
+        is_number(json_object_get(parameters, "min_limit")) &&
+        is_number(json_object_get(parameters, "usage_threshold")))
         return true;
     admin_refuse(call, 400,
                  "Invalid format of input policy data. policy: %s; auto_failover_policy must have "
-                 "the policy_type min_available, and the parameters min_limit and usage_threshold",
+                 "the policy_type min_available, and whole numbers as the parameters min_limit and "
+                 "usage_threshold",
                  admin_param(call, "policy"));
     return false;
 }

@@ -267,7 +267,12 @@ static bool positions_read(struct admin_call *call) {
     size_t count = json_array_size(call->body);
     own->boundaries = rt_arena_zero(call->arena, count + 1, sizeof(own->boundaries[0]));
     for (size_t i = 0; i < count; i++) {
-        json_int_t at = json_integer_value(json_array_get(call->body, i));
+        const json_t *position = json_array_get(call->body, i);
+        if (!json_is_integer(position)) {
+            admin_refuse(call, 400, "splitBoundaries must be whole numbers");
+            return false;
+        }
+        json_int_t at = json_integer_value(position);
         if (at > 0 && at < UINT32_MAX) own->boundaries[own->boundary_count++] = (uint32_t)at;
     }
     qsort(own->boundaries, own->boundary_count, sizeof(own->boundaries[0]), hash_compare);

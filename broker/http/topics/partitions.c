@@ -43,7 +43,7 @@ static void get_partitions(struct admin_call *call) {
 }
 
 // Reads a number, also as text, or {"partitions": n, "properties": {...}}. Anything else
-// counts as 0, which is refused.
+// counts as 0.
 static int64_t count_of(const json_t *body) {
     const json_t *value = json_is_object(body) ? json_object_get(body, "partitions") : body;
     if (!json_is_string(value)) return json_integer_value(value);

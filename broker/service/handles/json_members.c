@@ -104,7 +104,8 @@ static rt_err clusters_read(const json_t *object, struct rt_arena *arena,
 static rt_err delay_check(const json_t *object, const char *name, struct rt_why *why) {
     const json_t *value = member_of(object, name);
     const char *text = json_string_value(value);
-    if (!value || json_is_number(value) || (text && !text[strspn(text, "-0123456789")]))
+    if (text && *text == '-') text++;
+    if (!value || json_is_number(value) || (text && !text[strspn(text, "0123456789")]))
         return RT_OK;
     return rt_why_set(why, RT_EPROTO, "%s is not a number", name);
 }

@@ -93,9 +93,13 @@ static void done_reply(struct rt_http_request *request, rt_err err, const char *
         rt_http_reply(request, 200, "application/json", RT_BYTES_LITERAL("{\"ok\" : true}\n"));
 }
 
-static uint64_t number_query(const struct rt_http_request *request, const char *name) {
+// An absent id is 0. Returns false after refusing the request.
+static bool id_read(struct rt_http_request *request, const char *name, uint64_t *id) {
     const char *text = rt_http_query(request, name);
-    return text ? strtoull(text, NULL, 10) : 0;
+    *id = text ? strtoull(text, NULL, 10) : 0;
+    if (!text || !text[strspn(text, "0123456789")]) return true;
+    done_reply(request, RT_EINVAL, "the id of a member is a number");
+    return false;
 }
 
 static void post_add(struct rt_http_request *request) {
@@ -109,11 +113,11 @@ static void post_add(struct rt_http_request *request) {
         done_reply(request, RT_EINVAL, "give id and address (host:peerPort:electionPort[:role])");
         return;
     }
+    uint64_t id;
+    if (!id_read(request, "id", &id)) return;
     struct raft_config to = *now;
     rt_err err = meta_server_line_parse(rt_bytes_of(address), &line, &why);
-    if (!err)
-        err = raft_config_put(&to, number_query(request, "id"),
-                              line.is_observer ? RAFT_LEARNER : RAFT_VOTER, address);
+    if (!err) err = raft_config_put(&to, id, line.is_observer ? RAFT_LEARNER : RAFT_VOTER, address);
     if (!err) err = meta_replica_change_members(node->replica, &to, &why);
     done_reply(request, err, why.text);
 }
@@ -121,10 +125,11 @@ static void post_add(struct rt_http_request *request) {
 static void post_remove(struct rt_http_request *request) {
     struct meta_node *node = node_of(request);
     const struct raft_config *now = meta_replica_config(node->replica);
-    uint64_t id = number_query(request, "id");
+    uint64_t id;
     struct rt_why why = {{0}};
     struct raft_config to = {0};
-    if (!meta_admin_allows(node, request, META_ADMIN_MEMBERS)) return;
+    if (!meta_admin_allows(node, request, META_ADMIN_MEMBERS) || !id_read(request, "id", &id))
+        return;
     if (!now || !raft_config_find(now, id)) {
         done_reply(request, RT_EINVAL, "there is no such member");
         return;
@@ -137,8 +142,9 @@ static void post_remove(struct rt_http_request *request) {
 
 static void post_transfer(struct rt_http_request *request) {
     if (!meta_admin_allows(node_of(request), request, META_ADMIN_CHANGE)) return;
-    rt_err err = meta_replica_transfer(node_of(request)->replica, number_query(request, "to"));
-    done_reply(request, err, NULL);
+    uint64_t to;
+    if (!id_read(request, "to", &to)) return;
+    done_reply(request, meta_replica_transfer(node_of(request)->replica, to), NULL);
 }
 
 static void post_snapshot(struct rt_http_request *request) {

@@ -118,7 +118,9 @@ class Clusters(AdminCase):
         policy = {"namespaces": ["public/.*"], "primary": [".*"], "secondary": [],
                   "auto_failover_policy": failover}
         for name, value in (("namespaces", []), ("primary", ["("]), ("secondary", None),
-                            ("auto_failover_policy", {"policy_type": "other"})):
+                            ("auto_failover_policy", {"policy_type": "other"}),
+                            ("auto_failover_policy",
+                             failover | {"parameters": {"min_limit": "two", "usage_threshold": "80"}})):
             self.check(400, "POST", "clusters/west/namespaceIsolationPolicies/p", policy | {name: value})
         self.check(412, "POST", "clusters/nowhere/namespaceIsolationPolicies/p", policy)
         self.check(204, "POST", "clusters/west/namespaceIsolationPolicies/p", policy)

@@ -97,6 +97,7 @@ class Commands(unittest.TestCase):
         split = f"{whole}/split?splitAlgorithmName="
         self.assertEqual(self.status("PUT", f"{split}neither"), 412)
         self.assertEqual(self.status("PUT", f"{split}specified_positions_divide", []), 412)
+        self.assertEqual(self.status("PUT", f"{split}specified_positions_divide", ["0x20000000"]), 400)
         self.ask("PUT", f"{split}topic_count_equally_divide")  # there is no topic
         self.assertEqual(len(self.ask("GET", "namespaces/public/one/bundles")["boundaries"]), 2)
         for i in range(6):

@@ -280,6 +280,7 @@ class WebSocketTest(unittest.TestCase):
         producer = self.connect("producer")
         for message, result in (("{", "send-error:3"), ('{"payload": "%"}', "send-error:7"),
                                 ('{"payload": "", "deliverAt": "soon"}', "send-error:3"),
+                                ('{"payload": "", "deliverAt": "2099-06-01"}', "send-error:3"),
                                 ("[]", "send-error:3"), ('{"context": "c"}', "send-error:7")):
             producer.send(message)
             answer = json.loads(producer.recv())

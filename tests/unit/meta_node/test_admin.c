@@ -317,6 +317,8 @@ Test(meta_node_admin, health_readiness_and_metrics_are_available) {
 Test(meta_node_admin, invalid_requests_get_an_explanation) {
     open_node();
     check_has(ask("POST", "/meta/remove?id=7"), "there is no such member");
+    check_has(ask("POST", "/meta/remove?id=1O"), "is a number");
+    check_has(ask("POST", "/meta/transfer?to=second"), "is a number");
     check_has(ask("POST", "/meta/add"), "give id and address");
     check_has(ask("POST", "/meta/add?id=2&address=b"), "the peer port is not a port");
     check_has(ask("POST", "/meta/add?id=0&address=b:1:2"), "400 ");
