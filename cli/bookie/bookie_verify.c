@@ -10,6 +10,7 @@
 #include "cli/bookie/bookie_commands.h"
 #include "cli/zk/zk_print.h"
 #include "proto/decimal.h"
+#include "runtime/mem.h"
 
 struct verification {
     struct bookie_tool *tool;
@@ -37,32 +38,18 @@ static const struct bookie_store_watermark *watermark_of(const struct verificati
     return v->watermarks.has_store ? &v->watermarks.store : NULL;
 }
 
-// LEDGER FILES
+// LEDGER FILES. A walk misses extents behind a damaged header, and also meets those that were
+// repaired. So it only finds suspect files, and the index says what is damaged in them.
 
-static void extent_damaged(struct verification *v, const char *path,
-                           const struct bookie_extent_scan *walk, rt_err err) {
-    const struct bookie_extent_head *head = &walk->head;
-    char what[160];
-    if (head->count > 0)
-        snprintf(what, sizeof(what), "entries %" PRId64 " to %" PRId64 " of ledger %" PRId64 ": %s",
-                 head->first, head->last, head->ledger, rt_err_text(err));
-    else
-        snprintf(what, sizeof(what), "no extent begins there: %s", rt_err_text(err));
-    damage_show(v, path, walk->offset, what);
-}
+struct suspicion {
+    rt_err err;  // of the first place that the walk could not read; RT_OK: the file is whole
+    uint64_t offset;
+    bool is_explained;  // a damaged extent of this file was shown
+};
 
-// The file must contain at least as many valid live extents as the index lists.
-static void live_compare(struct verification *v, const struct bookie_view_file *file,
-                         uint64_t live) {
-    char what[96];
-    if (live >= file->extents) return;
-    snprintf(what, sizeof(what), "%" PRIu64 " of %" PRIu64 " extents that the index names are lost",
-             file->extents - live, file->extents);
-    damage_show(v, file->path, 0, what);
-}
-
-static void file_verify(struct verification *v, const struct bookie_view_file *file) {
-    struct bookie_extent_scan walk;
+static void file_walk(struct verification *v, const struct bookie_view_file *file,
+                      struct suspicion *suspicion) {
+    struct bookie_extent_scan walk = {0};
     struct rt_why why = {{0}};
     uint64_t live = 0;
     if (bookie_view_walk_now(&v->view, file, &walk, &why)) {
@@ -72,7 +59,8 @@ static void file_verify(struct verification *v, const struct bookie_view_file *f
     }
     rt_err err;
     while ((err = bookie_extent_scan_next_now(&walk)) != RT_ENOTFOUND) {
-        if (err) extent_damaged(v, file->path, &walk, err);
+        if (err && !suspicion->err)
+            *suspicion = (struct suspicion){.err = err, .offset = walk.offset};
         if (err == RT_EIO) break;
         if (err) continue;
         v->extents++;
@@ -80,9 +68,56 @@ static void file_verify(struct verification *v, const struct bookie_view_file *f
     }
     v->bytes += walk.seen_bytes;
     bookie_extent_scan_close_now(&walk);
-    live_compare(v, file, live);
+    if (live < file->extents && !suspicion->err) suspicion->err = RT_ECORRUPT;
     if (bookie_view_tail_check_now(&v->view, file, watermark_of(v), &why))
         damage_show(v, file->path, file->record.size, why.text);
+}
+
+static void extent_verify(struct verification *v, const struct bookie_location *location,
+                          struct suspicion *suspicions) {
+    const struct bookie_view_file *file = bookie_view_file(&v->view, location->file);
+    struct suspicion *suspicion = file ? &suspicions[file - v->view.files] : NULL;
+    if (!suspicion || !suspicion->err) return;
+    const rt_err err = bookie_view_extent_check_now(&v->view, location);
+    if (!err) return;
+    char what[160];
+    snprintf(what, sizeof(what), "entries %" PRId64 " to %" PRId64 " of ledger %" PRId64 ": %s",
+             location->first, location->last, location->ledger, rt_err_text(err));
+    damage_show(v, file->path, location->offset, what);
+    suspicion->is_explained = true;
+}
+
+// Returns false if a part of the index cannot be read.
+static bool extents_verify(struct verification *v, struct suspicion *suspicions) {
+    struct rt_kv_iter *iter = rt_kv_iter_new(v->view.kv, NULL, BOOKIE_COLUMN_EXTENTS);
+    rt_err err = RT_OK;
+    for (rt_kv_iter_first(iter); !err && rt_kv_iter_valid(iter); rt_kv_iter_next(iter)) {
+        struct bookie_location location;
+        err = bookie_location_read(rt_kv_iter_key(iter), rt_kv_iter_value(iter), &location);
+        if (!err) extent_verify(v, &location, suspicions);
+    }
+    if (!err) err = rt_kv_iter_err(iter);
+    rt_kv_iter_free(iter);
+    return !err;
+}
+
+static void files_verify(struct verification *v) {
+    struct suspicion *suspicions = rt_alloc_zero(v->view.file_count + 1, sizeof(*suspicions));
+    bool has_suspect = false;
+    for (size_t i = 0; i < v->view.file_count; i++) {
+        file_walk(v, &v->view.files[i], &suspicions[i]);
+        has_suspect = has_suspect || suspicions[i].err;
+    }
+    const bool has_read_all = has_suspect && extents_verify(v, suspicions);
+    for (size_t i = 0; i < v->view.file_count; i++) {
+        const struct suspicion *suspicion = &suspicions[i];
+        if (!suspicion->err || suspicion->is_explained) continue;
+        damage_show(v, v->view.files[i].path, suspicion->offset,
+                    has_read_all && suspicion->err == RT_ECORRUPT
+                        ? "unused bytes, as after a repair; no entry is affected"
+                        : rt_err_text(suspicion->err));
+    }
+    rt_free(suspicions);
 }
 
 // JOURNALS
@@ -110,7 +145,7 @@ static bool shard_verify(struct verification *v) {
     if (bookie_view_index_check_now(&v->view, watermark_of(v), &why) ||
         bookie_view_tally_now(&v->view, &why))
         damage_show(v, tool->shard_index ? tool->shard.index_dir : "index", 0, why.text);
-    for (size_t i = 0; i < v->view.file_count; i++) file_verify(v, &v->view.files[i]);
+    files_verify(v);
     for (unsigned i = 0; i < tool->shard.journal_count; i++) journal_verify(v, i);
     v->files += v->view.file_count;
     bookie_view_close_now(&v->view);

@@ -405,16 +405,19 @@ class Disks(Commands):
         self.assertIn("no extent begins at byte 5", self.local("dump-extent", name, "5", status=1))
         self.assertIn("is no ledger file", self.local("dump-extent", "LOCK", status=1))
 
-    def test_verify_finds_a_damaged_extent(self):
+    def test_verify_names_the_entries_of_a_damaged_extent_and_no_others(self):
         self.assertIn(" 0 damages", self.local("verify"))
-        folder, directories = self.copy()
-        with open(f"{folder}/ledgers/current/{self.ledger_file(folder)}", "r+b") as file:
-            file.seek(4096 + 100)
-            file.write(b"rot")
-        result = subprocess.run([GEMINGA, "bookie", "verify", *directories], capture_output=True,
-                                text=True, timeout=DEADLINE_S, check=False, env=CLEAN_ENVIRONMENT)
-        self.assertEqual(result.returncode, 1)
-        self.assertRegex(result.stdout, r"damaged: .*gel at byte 4096: entries 0 to \d+ of ledger 1")
+        for part, offset in (("payload", 100), ("header", 0)):
+            with self.subTest(part):
+                folder, directories = self.copy()
+                with open(f"{folder}/ledgers/current/{self.ledger_file(folder)}", "r+b") as file:
+                    file.seek(4096 + offset)
+                    file.write(b"rot")
+                result = subprocess.run([GEMINGA, "bookie", "verify", *directories], capture_output=True,
+                                        text=True, timeout=DEADLINE_S, check=False, env=CLEAN_ENVIRONMENT)
+                self.assertEqual(result.returncode, 1)
+                self.assertRegex(result.stdout, r"damaged: .*gel at byte 4096: entries 0 to \d+ of ledger 1")
+                self.assertIn(" 1 damages", result.stdout)
 
     def test_rebuild_index_restores_all_entries_and_fences_ledgers(self):
         """Only the index knows which ledgers are fenced, so afterwards every ledger of the bookie is fenced."""

@@ -37,7 +37,8 @@ FILES = {
 }
 ENDS = {"kill": signal.SIGKILL, "stop": signal.SIGTERM}
 USUAL = ("cluster journal cut kill", "cluster wal flip stop", "cluster ledgers missing kill",
-         "standalone wal flip kill", "standalone journal zero-block kill", "standalone ledgers flip stop")
+         "cluster ledgers flip stop", "standalone wal flip kill", "standalone journal zero-block kill",
+         "standalone ledgers flip stop")
 BOOKIE_KEYS = ("logSizeLimit=1M", "flushInterval=1h", "geminga.bookieShards=1", "geminga.reserve=0")
 TOPICS = ("small", "large")  # through the journal, and written directly
 SIZES = {"small": 1000, "large": 100_000}
@@ -102,6 +103,10 @@ class Case:
         shutil.copyfile(old, path)
         return f"{path.name}: older"
 
+    def verify(self):
+        return subprocess.run([program(), "bookie", "verify", f"--journalDirectories={self.folder}/journal",
+                               f"--ledgerDirectories={self.folder}/ledgers"], capture_output=True, text=True)
+
     def missing(self, excused=()):
         """Reads each topic up to its last message that is not excused."""
         rest = {place: payload for place, payload in self.sent.items() if place not in excused}
@@ -162,6 +167,9 @@ class DamageTest(unittest.TestCase):
         wait_until(f"the bookie is repaired ({what})", lambda: is_whole(bookie, file))
         other.end()
         self.assertEqual(case.missing(), [], f"without the other bookie; {what}\n{bookie.log()}")
+        if file == "ledgers" and how in ("flip", "zero-block"):
+            bookie.end(signal.SIGTERM)
+            self.assertNotRegex(case.verify().stdout, r"of ledger \d|lost", f"after the repair of {what}")
 
     def test_a_standalone_loses_only_what_it_names(self):
         for name, *case in cases("standalone"):
@@ -180,8 +188,7 @@ class DamageTest(unittest.TestCase):
         case.fill(restart)
         server.end(number)
         what = case.harm(file, how)
-        is_damaged = subprocess.run([program(), "bookie", "verify", f"--journalDirectories={case.folder}/journal",
-                                     f"--ledgerDirectories={case.folder}/ledgers"], capture_output=True).returncode != 0
+        is_damaged = case.verify().returncode != 0
         try:
             server.start()
             needs_salvage = file == "ledgers" and is_damaged
