@@ -44,7 +44,7 @@ static const struct bookie_store_watermark *watermark_of(const struct verificati
 struct suspicion {
     rt_err err;  // of the first place that the walk could not read; RT_OK: the file is whole
     uint64_t offset;
-    bool is_explained;  // a damaged extent of this file was shown
+    struct rt_buf locations;  // struct bookie_location: what the index has in the file
 };
 
 static void file_walk(struct verification *v, const struct bookie_view_file *file,
@@ -73,32 +73,48 @@ static void file_walk(struct verification *v, const struct bookie_view_file *fil
         damage_show(v, file->path, file->record.size, why.text);
 }
 
-static void extent_verify(struct verification *v, const struct bookie_location *location,
-                          struct suspicion *suspicions) {
-    const struct bookie_view_file *file = bookie_view_file(&v->view, location->file);
-    struct suspicion *suspicion = file ? &suspicions[file - v->view.files] : NULL;
-    if (!suspicion || !suspicion->err) return;
-    const rt_err err = bookie_view_extent_check_now(&v->view, location);
-    if (!err) return;
-    char what[160];
-    snprintf(what, sizeof(what), "entries %" PRId64 " to %" PRId64 " of ledger %" PRId64 ": %s",
-             location->first, location->last, location->ledger, rt_err_text(err));
-    damage_show(v, file->path, location->offset, what);
-    suspicion->is_explained = true;
-}
-
-// Returns false if a part of the index cannot be read.
-static bool extents_verify(struct verification *v, struct suspicion *suspicions) {
-    struct rt_kv_iter *iter = rt_kv_iter_new(v->view.kv, NULL, BOOKIE_COLUMN_EXTENTS);
+// Notes each extent of the index with the suspicion of its file. Returns false if a part of the
+// index cannot be read.
+static bool locations_collect(const struct bookie_view *view, struct suspicion *suspicions) {
+    struct rt_kv_iter *iter = rt_kv_iter_new(view->kv, NULL, BOOKIE_COLUMN_EXTENTS);
     rt_err err = RT_OK;
     for (rt_kv_iter_first(iter); !err && rt_kv_iter_valid(iter); rt_kv_iter_next(iter)) {
         struct bookie_location location;
         err = bookie_location_read(rt_kv_iter_key(iter), rt_kv_iter_value(iter), &location);
-        if (!err) extent_verify(v, &location, suspicions);
+        const struct bookie_view_file *file = err ? NULL : bookie_view_file(view, location.file);
+        struct suspicion *suspicion = file ? &suspicions[file - view->files] : NULL;
+        if (suspicion && suspicion->err)
+            rt_buf_append(&suspicion->locations, RT_BYTES(&location, sizeof(location)));
     }
     if (!err) err = rt_kv_iter_err(iter);
     rt_kv_iter_free(iter);
     return !err;
+}
+
+static void suspect_verify(struct verification *v, const struct bookie_view_file *file,
+                           const struct suspicion *suspicion, bool has_all) {
+    const struct bookie_location *locations = (const void *)suspicion->locations.data;
+    const uint64_t damages_before = v->damages;
+    struct bookie_extent_scan scan = {0};
+    struct rt_why why = {{0}};
+    const bool is_open = !bookie_view_walk_now(&v->view, file, &scan, &why);
+    if (!is_open) damage_show(v, file->path, 0, why.text);
+    for (size_t i = 0; is_open && i < suspicion->locations.size / sizeof(*locations); i++) {
+        const struct bookie_location *at = &locations[i];
+        const rt_err err = bookie_extent_scan_read_now(&scan, at);
+        if (!err) continue;
+        char what[160];
+        snprintf(what, sizeof(what), "entries %" PRId64 " to %" PRId64 " of ledger %" PRId64 ": %s",
+                 at->first, at->last, at->ledger, rt_err_text(err));
+        damage_show(v, file->path, at->offset, what);
+    }
+    bookie_extent_scan_close_now(&scan);
+    if (v->damages > damages_before) return;
+    damage_show(
+        v, file->path, suspicion->offset,
+        has_all && suspicion->err == RT_ECORRUPT
+            ? "unused bytes: the index has no entry there, as after a repair, salvage or rebuild"
+            : rt_err_text(suspicion->err));
 }
 
 static void files_verify(struct verification *v) {
@@ -108,14 +124,10 @@ static void files_verify(struct verification *v) {
         file_walk(v, &v->view.files[i], &suspicions[i]);
         has_suspect = has_suspect || suspicions[i].err;
     }
-    const bool has_read_all = has_suspect && extents_verify(v, suspicions);
+    const bool has_all = has_suspect && locations_collect(&v->view, suspicions);
     for (size_t i = 0; i < v->view.file_count; i++) {
-        const struct suspicion *suspicion = &suspicions[i];
-        if (!suspicion->err || suspicion->is_explained) continue;
-        damage_show(v, v->view.files[i].path, suspicion->offset,
-                    has_read_all && suspicion->err == RT_ECORRUPT
-                        ? "unused bytes, as after a repair; no entry is affected"
-                        : rt_err_text(suspicion->err));
+        if (suspicions[i].err) suspect_verify(v, &v->view.files[i], &suspicions[i], has_all);
+        rt_buf_fini(&suspicions[i].locations);
     }
     rt_free(suspicions);
 }

@@ -265,17 +265,6 @@ rt_err bookie_view_tail_check_now(const struct bookie_view *view,
     return bookie_direct_tail_read_now(&tail, file->path, &file->record, durable_end, why);
 }
 
-rt_err bookie_view_extent_check_now(const struct bookie_view *view,
-                                    const struct bookie_location *location) {
-    const struct bookie_view_file *file = bookie_view_file(view, location->file);
-    struct bookie_extent_scan scan = {0};
-    struct rt_why why = {{0}};
-    rt_err err = file ? bookie_view_walk_now(view, file, &scan, &why) : RT_ECORRUPT;
-    if (!err) err = bookie_extent_scan_read_now(&scan, location);
-    bookie_extent_scan_close_now(&scan);
-    return err;
-}
-
 rt_err bookie_view_walk_now(const struct bookie_view *view, const struct bookie_view_file *file,
                             struct bookie_extent_scan *walk, struct rt_why *why) {
     if (!file->path)

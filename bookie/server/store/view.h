@@ -50,10 +50,6 @@ rt_err bookie_view_tail_check_now(const struct bookie_view *view,
 // file.
 RT_CHECK
 rt_err bookie_view_tally_now(struct bookie_view *view, struct rt_why *why);
-// Reads the extent that the index has at `location`. RT_ECORRUPT, RT_EIO.
-RT_CHECK
-rt_err bookie_view_extent_check_now(const struct bookie_view *view,
-                                    const struct bookie_location *location);
 // Starts a walk through one file.
 RT_CHECK
 rt_err bookie_view_walk_now(const struct bookie_view *view, const struct bookie_view_file *file,

@@ -169,7 +169,9 @@ class DamageTest(unittest.TestCase):
         self.assertEqual(case.missing(), [], f"without the other bookie; {what}\n{bookie.log()}")
         if file == "ledgers" and how in ("flip", "zero-block"):
             bookie.end(signal.SIGTERM)
-            self.assertNotRegex(case.verify().stdout, r"of ledger \d|lost", f"after the repair of {what}")
+            *damages, summary = case.verify().stdout.splitlines()
+            self.assertIn(f" {len(damages)} damages", summary)
+            self.assertEqual([line for line in damages if "unused bytes" not in line], [], f"after {what}")
 
     def test_a_standalone_loses_only_what_it_names(self):
         for name, *case in cases("standalone"):
