@@ -2,8 +2,8 @@
 // SYNC, NAME, LOCK, EXTENTS, INDEX. An error before INDEX leads to UNDO, which restores the
 // previous state.
 //
-// Live extents are found by reading the file from the start. After the first damage their locations
-// are taken from the index.
+// Live extents are found by reading the file from the start. After the first damage, or if that
+// walk has found too few, the locations of the others are taken from the index.
 #include "bookie/server/store/compaction.h"
 
 #include <assert.h>
@@ -29,7 +29,9 @@ struct bookie_compaction {
     enum compaction_step step;
     struct bookie_file *source;
     struct bookie_extent_scan scan;
-    struct bookie_live_extents live;  // extents after the first damage
+    struct bookie_live_extents live;  // once the walk has failed
+    uint64_t live_expected;           // bytes, at the start
+    size_t walked, walked_passed;  // of `moved`: those that the walk took; that `live` has passed
     bool has_walk, has_ended, out_is_new;
     unsigned dir;
     struct bookie_appender appender;
@@ -177,15 +179,26 @@ static void damaged_take(struct bookie_compaction *c) {
     c->op->damaged_extents++;
 }
 
+// Both the walk and `live` go by ascending offset.
+static bool was_walked(struct bookie_compaction *c, const struct bookie_location *location) {
+    const struct moved *moved = (const void *)c->moved.data;
+    while (c->walked_passed < c->walked && moved[c->walked_passed].from.offset < location->offset)
+        c->walked_passed++;
+    return c->walked_passed < c->walked && moved[c->walked_passed].from.offset == location->offset;
+}
+
 // RT_ECORRUPT: a damaged live extent. RT_EAGAIN: the search of the index has not ended.
 static rt_err extent_next_now(struct bookie_compaction *c) {
     const struct bookie_location *location;
     if (!c->live.has_begun) {
         rt_err err = bookie_extent_scan_next_now(&c->scan);
-        if (err != RT_ECORRUPT && err != RT_EIO) return err;
-        bookie_live_extents_begin(&c->live, c->store->kv, c->scan.file_id, c->scan.offset);
+        const bool has_missed = err == RT_ENOTFOUND && c->scan.live_bytes < c->live_expected;
+        if (err != RT_ECORRUPT && err != RT_EIO && !has_missed) return err;
+        c->walked = c->moved.size / sizeof(struct moved);
+        bookie_live_extents_begin(&c->live, c->store->kv, c->scan.file_id);
     }
     rt_err err = bookie_live_extents_next_now(&c->live, &location);
+    while (!err && was_walked(c, location)) err = bookie_live_extents_next_now(&c->live, &location);
     if (err) return err == RT_ECORRUPT ? RT_EIO : err;  // an error of the index, not of the file
     return bookie_extent_scan_read_now(&c->scan, location);
 }
@@ -556,6 +569,7 @@ void bookie_store_compact(struct bookie_store *store, struct bookie_compact_op *
     c->store = store;
     c->op = op;
     c->source = file;
+    c->live_expected = file->record.live_bytes;
     bookie_appender_init(&c->appender, BOOKIE_CHUNK);
     rt_timer_init(&c->pause, store->loop, on_pause, "store.compact");
     store->compacting.running = c;

@@ -103,6 +103,7 @@ static rt_err extent_read(struct bookie_extent_scan *scan) {
     err = bytes_read(scan, (size_t)stored_size);
     if (!err) err = extent_check(scan);
     scan->at += BOOKIE_EXTENT_HEADER + stored_size;
+    if (scan->is_live) scan->live_bytes += BOOKIE_EXTENT_HEADER + stored_size;
     return err;
 }
 

@@ -21,6 +21,9 @@ struct bookie_extent_scan {
     // An extent that a search finds before this offset may be a part of an entry.
     uint64_t unproven_end;
     uint64_t seen_bytes;
+    // Of the live extents that bookie_extent_scan_next_now() has met. An extent that begins with
+    // zeroes is taken for padding without an error, so compare this with the record of the file.
+    uint64_t live_bytes;
 };
 
 // `size` is the valid size of the file according to the index.

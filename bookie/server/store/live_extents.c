@@ -4,12 +4,9 @@
 
 enum { STEP_RECORDS = 10000 };
 
-void bookie_live_extents_begin(struct bookie_live_extents *live, struct rt_kv *kv, uint64_t file,
-                               uint64_t from) {
-    *live = (struct bookie_live_extents){.iter = rt_kv_iter_new(kv, NULL, BOOKIE_COLUMN_EXTENTS),
-                                         .file = file,
-                                         .from = from,
-                                         .has_begun = true};
+void bookie_live_extents_begin(struct bookie_live_extents *live, struct rt_kv *kv, uint64_t file) {
+    *live = (struct bookie_live_extents){
+        .iter = rt_kv_iter_new(kv, NULL, BOOKIE_COLUMN_EXTENTS), .file = file, .has_begun = true};
     rt_kv_iter_first(live->iter);
 }
 
@@ -42,7 +39,7 @@ static rt_err search_step(struct bookie_live_extents *live) {
         rt_err err = bookie_location_read(rt_kv_iter_key(live->iter), rt_kv_iter_value(live->iter),
                                           &location);
         if (err) return err;
-        if (location.file == live->file && location.offset >= live->from)
+        if (location.file == live->file)
             rt_buf_append(&live->locations, RT_BYTES(&location, sizeof(location)));
         rt_kv_iter_next(live->iter);
     }

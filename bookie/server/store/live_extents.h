@@ -8,14 +8,13 @@
 
 struct bookie_live_extents {
     struct rt_kv_iter *iter;  // NULL once the search has ended
-    uint64_t file, from;
+    uint64_t file;
     struct rt_buf locations;  // of struct bookie_location; sorted by offset after the search
     size_t next;
     bool has_begun;
 };
 
-void bookie_live_extents_begin(struct bookie_live_extents *live, struct rt_kv *kv, uint64_t file,
-                               uint64_t from);
+void bookie_live_extents_begin(struct bookie_live_extents *live, struct rt_kv *kv, uint64_t file);
 // Returns the next extent, borrowed. RT_EAGAIN: the search has not ended, call again. RT_ENOTFOUND:
 // no more. RT_EIO, RT_ECORRUPT: errors of the index.
 RT_CHECK

@@ -1,6 +1,7 @@
 // Verification of one ledger file for the scrubber, a megabyte at a time. It first reads the file
-// from start to end. After any damage it also checks every extent that the index has in the file,
-// because behind a damaged header extents can be missed or not identified.
+// from start to end. After any damage, or if it has met too few live extents, it also checks every
+// extent that the index has in the file, because behind a damaged header extents can be missed or
+// not identified.
 #include <assert.h>
 
 #include "bookie/server/store/compaction.h"
@@ -122,7 +123,8 @@ static void verify_run(struct rt_work *work) {
         if (!v->err) v->err = file_walk(v);
         // A read error ends the first pass too.
         bool has_damage = v->op->damaged.size > 0 || v->err == RT_EIO;
-        if (v->err && has_damage) {
+        bool has_missed = v->err == RT_ENOTFOUND && v->scan.live_bytes < v->record.live_bytes;
+        if (v->err && (has_damage || has_missed)) {
             v->extents = rt_kv_iter_new(v->store->kv, NULL, BOOKIE_COLUMN_EXTENTS);
             rt_kv_iter_first(v->extents);
             v->err = RT_OK;
@@ -162,9 +164,12 @@ static void verify_ran(struct rt_work *work) {
     }
     if (v->extents) bookie_index_read_failed(v->store, err);
     // The file was compacted, and its removal shortens it, which looks like damage.
-    if (!bookie_files_find(&v->store->files, v->record.id)) {
+    const struct bookie_file *file = bookie_files_find(&v->store->files, v->record.id);
+    if (!file) {
         v->op->damaged.size = v->damaged_before;
         err = RT_ENOTFOUND;
+    } else if (file->record.live_bytes < v->record.live_bytes) {
+        v->record.live_bytes = file->record.live_bytes;  // a deletion is no reason for a search
     }
     if (!err && v->store->closed) err = RT_ECLOSED;
     if (err) {

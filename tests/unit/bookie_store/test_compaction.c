@@ -327,6 +327,69 @@ SIM_ONLY(compaction_of_a_damaged_file_keeps_its_readable_entries) {
     }
 }
 
+static void zeroes_piece(struct disk_world *world, void *argument) {
+    struct rt_file *file = disk_file_open(world, argument);
+    uint64_t offset = *(const uint64_t *)run.fixture->user;
+    cr_assert_neq(offset % RT_FILE_ALIGN, 0);
+    disk_file_fill(file, offset, 0, RT_FILE_ALIGN - offset % RT_FILE_ALIGN);
+    rt_file_close_now(file);
+}
+
+// Each of three pages has one entry of ledger 2 and one of ledger 3. Entry 1 of that becomes
+// zeroes.
+static void extent_turns_into_padding(struct fixture *fixture) {
+    fixture->options.file_bytes_max = 200 << 10;
+    fixture->options.compress = false;
+    fixture->body_size = 500;
+    fixture_open(fixture);
+    for (int64_t entry = 0; entry < 3; entry++) {
+        fixture_put_range(fixture, 2, entry, entry);
+        fixture_put_range(fixture, 3, entry, entry);
+        cr_assert_eq(fixture_flush(fixture), RT_OK);
+    }
+    for (int64_t round = 0; round < 4; round++) {
+        fixture_put_range(fixture, 4, round * 200, round * 200 + 199);
+        cr_assert_eq(fixture_flush(fixture), RT_OK);
+    }
+    run.fixture = fixture;
+    fixture_run(fixture, live_find);
+    snprintf(path, sizeof(path), "%s/current/%016x.gel", fixture->dirs[0], 1);
+    disk_world_run(&fixture->world, zeroes_piece, path);
+    fixture_reopen(fixture);
+    cr_assert_eq(lost_count(fixture, 2), 1);
+}
+
+SIM_ONLY(verification_reports_an_extent_that_looks_like_padding) {
+    extent_turns_into_padding(fixture);
+    cr_assert_eq(verify(fixture, 1), RT_OK);
+    cr_assert_eq(run.damaged_count, 1);
+    cr_assert(run.damaged[0].ledger == 3 && run.damaged[0].first == 1);
+}
+
+static void compaction_keeps_the_damage(struct fixture *fixture, uint64_t damaged) {
+    const uint64_t before = fixture_stats(fixture).live_bytes;
+    cr_assert_eq(compact(fixture, 1), RT_OK);
+    cr_assert_eq(run.op.damaged_extents, damaged);
+    cr_assert_eq(fixture_stats(fixture).live_bytes, before);
+    fixture_reopen(fixture);
+    cr_assert_eq(lost_count(fixture, 2), 1);
+    fixture_expect(fixture, 2, 0, 2, 0);
+}
+
+SIM_ONLY(compaction_moves_an_extent_that_looks_like_padding) {
+    extent_turns_into_padding(fixture);
+    cr_assert_eq(fixture_delete(fixture, 4), RT_OK);
+    compaction_keeps_the_damage(fixture, 1);
+}
+
+SIM_ONLY(compaction_moves_such_an_extent_in_front_of_other_damage) {
+    static uint64_t fourth_page = UINT64_C(4) * RT_FILE_ALIGN;
+    extent_turns_into_padding(fixture);
+    fixture->user = &fourth_page;
+    disk_world_run(&fixture->world, header_piece, path);
+    compaction_keeps_the_damage(fixture, 2);
+}
+
 SIM_ONLY(damage_in_dead_extents_is_ignored) {
     fill(fixture);
     delete_most(fixture);
