@@ -569,7 +569,8 @@ void bookie_store_compact(struct bookie_store *store, struct bookie_compact_op *
     c->store = store;
     c->op = op;
     c->source = file;
-    c->live_expected = file->record.live_bytes;
+    // A deletion lowers the record before the index follows.
+    c->live_expected = store->deleting.running ? UINT64_MAX : file->record.live_bytes;
     bookie_appender_init(&c->appender, BOOKIE_CHUNK);
     rt_timer_init(&c->pause, store->loop, on_pause, "store.compact");
     store->compacting.running = c;

@@ -5,6 +5,8 @@
 #include "bookie/server/store/direct.h"
 #include "runtime/mem.h"
 
+enum { PADDING_PROBE = 4 };  // no header begins with so many zeroes
+
 rt_err bookie_extent_scan_open_now(struct bookie_extent_scan *scan, struct rt_machine *machine,
                                    struct rt_kv *kv, const char *path, uint64_t owner, uint64_t id,
                                    uint64_t size) {
@@ -48,14 +50,15 @@ static rt_err bytes_read(struct bookie_extent_scan *scan, size_t size) {
     return got == size ? RT_OK : RT_ECORRUPT;
 }
 
-// Skips the zeroes with which a flush fills its last page.
+// Skips the zeroes with which a flush fills its last page. A search has no index that would miss an
+// extent with a zeroed header, so it looks at all of them.
 static rt_err padding_skip(struct bookie_extent_scan *scan) {
     uint64_t next = page_up(scan->at);
     uint64_t left = next - scan->at;
-    uint8_t bytes[4];
+    uint8_t bytes[RT_FILE_ALIGN];
     size_t got = 0;
     if (left == 0 || scan->at >= scan->end) return RT_OK;
-    size_t size = left < sizeof(bytes) ? (size_t)left : sizeof(bytes);
+    size_t size = scan->is_searching || left < PADDING_PROBE ? (size_t)left : PADDING_PROBE;
     rt_err err = file_read(scan, scan->at, bytes, size, &got);
     if (err) return err;
     for (size_t i = 0; i < got; i++) {

@@ -164,12 +164,9 @@ static void verify_ran(struct rt_work *work) {
     }
     if (v->extents) bookie_index_read_failed(v->store, err);
     // The file was compacted, and its removal shortens it, which looks like damage.
-    const struct bookie_file *file = bookie_files_find(&v->store->files, v->record.id);
-    if (!file) {
+    if (!bookie_files_find(&v->store->files, v->record.id)) {
         v->op->damaged.size = v->damaged_before;
         err = RT_ENOTFOUND;
-    } else if (file->record.live_bytes < v->record.live_bytes) {
-        v->record.live_bytes = file->record.live_bytes;  // a deletion is no reason for a search
     }
     if (!err && v->store->closed) err = RT_ECLOSED;
     if (err) {

@@ -305,3 +305,33 @@ SIM_CASE(bookie_store_rebuild, a_rebuild_from_damaged_files_makes_no_entry_absen
     expect_ledger(fixture, 4, 179, true);
     fixture_expect(fixture, 4, 60, 179, 0);
 }
+
+static void second_header_zero(struct disk_world *world, void *argument) {
+    struct rt_file *file = disk_file_open(world, argument);
+    uint8_t first[BOOKIE_EXTENT_HEADER];
+    struct bookie_extent_head head;
+    size_t got = 0;
+    cr_assert_eq(rt_file_read_now(file, BOOKIE_FILE_HEADER, first, sizeof(first), &got), RT_OK);
+    cr_assert_eq(bookie_extent_head_decode(RT_BYTES(first, got), &head), RT_OK);
+    disk_file_fill(file, BOOKIE_FILE_HEADER + sizeof(first) + head.stored_size, 0, sizeof(first));
+    rt_file_close_now(file);
+}
+
+SIM_CASE(bookie_store_rebuild, a_header_of_zeroes_is_not_taken_for_padding) {
+    static char path[160];
+    fixture->body_size = 500;
+    fixture_open(fixture);
+    for (int64_t entry = 0; entry < 2; entry++) {
+        for (int64_t ledger = 1; ledger <= 3; ledger++)
+            fixture_put_range(fixture, ledger, entry, entry);
+        cr_assert_eq(fixture_flush(fixture), RT_OK);
+    }
+    fixture_close(fixture);
+    snprintf(path, sizeof(path), "%s/current/%016x.gel", fixture->dirs[0], 1);
+    disk_world_run(&fixture->world, second_header_zero, path);
+    cr_assert_eq(rebuild(fixture, -1), RT_OK, "%s", fixture->why.text);
+    cr_assert_eq(run.result.damages, 1);
+    fixture_open(fixture);
+    expect_ledger(fixture, 2, 1, true);
+    fixture_expect(fixture, 3, 0, 1, 0);
+}
