@@ -162,6 +162,15 @@ static bool begins_batch(const struct bookie_extent_scan *scan) {
                                      scan->offset);
 }
 
+// Whether the damage that was read last begins like padding, and a header follows its page. Then it
+// is wrong padding, or a zeroed extent that ends in this page.
+static bool ends_with_page(struct bookie_extent_scan *scan) {
+    static const uint8_t zeroes[PADDING_PROBE];
+    const uint64_t next = page_up(scan->offset);
+    return next > scan->offset && scan->stored.size >= sizeof(zeroes) &&
+           !memcmp(scan->stored.data, zeroes, sizeof(zeroes)) && header_find(scan, next) == next;
+}
+
 // An entry may contain what looks like an extent. So without the end of the damaged extent, nothing
 // is certain within the reach of the largest extent.
 rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_skipped) {
@@ -174,8 +183,10 @@ rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_
         scan->has_unread |= err == RT_EIO;
         bool is_found = end_find(scan);
         if (!is_found) scan->at = header_find(scan, scan->offset + 1);
-        if (!is_found || scan->offset < scan->unproven_end)
+        if (scan->offset < scan->unproven_end || (!is_found && !ends_with_page(scan)))
             scan->unproven_end = scan->at + BOOKIE_EXTENT_PLAIN_MAX;
+        else if (!is_found)
+            scan->unproven_end = page_up(scan->offset);
     }
 }
 

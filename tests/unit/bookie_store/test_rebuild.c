@@ -317,7 +317,9 @@ static void second_header_zero(struct disk_world *world, void *argument) {
     rt_file_close_now(file);
 }
 
-SIM_CASE(bookie_store_rebuild, a_header_of_zeroes_is_not_taken_for_padding) {
+// Each of two pages has one entry of each of three ledgers.
+static void small_extents_damage(struct fixture *fixture,
+                                 void (*damage)(struct disk_world *, void *)) {
     static char path[160];
     fixture->body_size = 500;
     fixture_open(fixture);
@@ -328,10 +330,28 @@ SIM_CASE(bookie_store_rebuild, a_header_of_zeroes_is_not_taken_for_padding) {
     }
     fixture_close(fixture);
     snprintf(path, sizeof(path), "%s/current/%016x.gel", fixture->dirs[0], 1);
-    disk_world_run(&fixture->world, second_header_zero, path);
+    disk_world_run(&fixture->world, damage, path);
+}
+
+SIM_CASE(bookie_store_rebuild, a_header_of_zeroes_is_not_taken_for_padding) {
+    small_extents_damage(fixture, second_header_zero);
     cr_assert_eq(rebuild(fixture, -1), RT_OK, "%s", fixture->why.text);
     cr_assert_eq(run.result.damages, 1);
     fixture_open(fixture);
     expect_ledger(fixture, 2, 1, true);
     fixture_expect(fixture, 3, 0, 1, 0);
+}
+
+static void padding_spoil(struct disk_world *world, void *argument) {
+    struct rt_file *file = disk_file_open(world, argument);
+    disk_file_fill(file, BOOKIE_FILE_HEADER + RT_FILE_ALIGN - 1, 0x5a, 1);
+    rt_file_close_now(file);
+}
+
+SIM_CASE(bookie_store_rebuild, wrong_padding_costs_no_extent) {
+    small_extents_damage(fixture, padding_spoil);
+    imitation.size = 0;  // only the salvage
+    fixture_run(fixture, imitation_salvage);
+    fixture_open(fixture);
+    for (int64_t ledger = 1; ledger <= 3; ledger++) fixture_expect(fixture, ledger, 0, 1, 0);
 }
