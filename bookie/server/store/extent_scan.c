@@ -181,12 +181,16 @@ rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_
         // An error of the index says nothing about the file.
         if (err != RT_ECORRUPT && !(err == RT_EIO && scan->has_read_failed)) return err;
         scan->has_unread |= err == RT_EIO;
+        if (err == RT_ECORRUPT && ends_with_page(scan)) {
+            const uint64_t next = page_up(scan->offset);
+            if (scan->unproven_end < next) scan->unproven_end = next;
+            scan->at = header_find(scan, scan->offset + 1);
+            continue;
+        }
         bool is_found = end_find(scan);
         if (!is_found) scan->at = header_find(scan, scan->offset + 1);
-        if (scan->offset < scan->unproven_end || (!is_found && !ends_with_page(scan)))
+        if (!is_found || scan->offset < scan->unproven_end)
             scan->unproven_end = scan->at + BOOKIE_EXTENT_PLAIN_MAX;
-        else if (!is_found)
-            scan->unproven_end = page_up(scan->offset);
     }
 }
 

@@ -306,14 +306,22 @@ SIM_CASE(bookie_store_rebuild, a_rebuild_from_damaged_files_makes_no_entry_absen
     fixture_expect(fixture, 4, 60, 179, 0);
 }
 
-static void second_header_zero(struct disk_world *world, void *argument) {
-    struct rt_file *file = disk_file_open(world, argument);
-    uint8_t first[BOOKIE_EXTENT_HEADER];
+// Returns the offset behind the first `count` extents, which must not have padding between them.
+static uint64_t offset_behind(struct rt_file *file, unsigned count) {
+    uint64_t at = BOOKIE_FILE_HEADER;
+    uint8_t bytes[BOOKIE_EXTENT_HEADER];
     struct bookie_extent_head head;
     size_t got = 0;
-    cr_assert_eq(rt_file_read_now(file, BOOKIE_FILE_HEADER, first, sizeof(first), &got), RT_OK);
-    cr_assert_eq(bookie_extent_head_decode(RT_BYTES(first, got), &head), RT_OK);
-    disk_file_fill(file, BOOKIE_FILE_HEADER + sizeof(first) + head.stored_size, 0, sizeof(first));
+    for (unsigned i = 0; i < count; i++, at += sizeof(bytes) + head.stored_size) {
+        cr_assert_eq(rt_file_read_now(file, at, bytes, sizeof(bytes), &got), RT_OK);
+        cr_assert_eq(bookie_extent_head_decode(RT_BYTES(bytes, got), &head), RT_OK);
+    }
+    return at;
+}
+
+static void second_header_zero(struct disk_world *world, void *argument) {
+    struct rt_file *file = disk_file_open(world, argument);
+    disk_file_fill(file, offset_behind(file, 1), 0, BOOKIE_EXTENT_HEADER);
     rt_file_close_now(file);
 }
 
@@ -352,6 +360,20 @@ SIM_CASE(bookie_store_rebuild, wrong_padding_costs_no_extent) {
     small_extents_damage(fixture, padding_spoil);
     imitation.size = 0;  // only the salvage
     fixture_run(fixture, imitation_salvage);
+    fixture_open(fixture);
+    for (int64_t ledger = 1; ledger <= 3; ledger++) fixture_expect(fixture, ledger, 0, 1, 0);
+}
+
+// Read as a header, the padding then has a size that leads into the padding of the next page.
+static void padding_spoil_at_size(struct disk_world *world, void *argument) {
+    struct rt_file *file = disk_file_open(world, argument);
+    disk_file_fill(file, offset_behind(file, 3) + BOOKIE_EXTENT_HEADER - 2, RT_FILE_ALIGN >> 8, 1);
+    rt_file_close_now(file);
+}
+
+SIM_CASE(bookie_store_rebuild, wrong_padding_is_not_taken_for_a_size) {
+    small_extents_damage(fixture, padding_spoil_at_size);
+    cr_assert_eq(rebuild(fixture, -1), RT_OK, "%s", fixture->why.text);
     fixture_open(fixture);
     for (int64_t ledger = 1; ledger <= 3; ledger++) fixture_expect(fixture, ledger, 0, 1, 0);
 }
