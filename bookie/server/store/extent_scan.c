@@ -168,7 +168,8 @@ static bool ends_with_page(struct bookie_extent_scan *scan) {
     static const uint8_t zeroes[PADDING_PROBE];
     const uint64_t next = page_up(scan->offset);
     return next > scan->offset && scan->stored.size >= sizeof(zeroes) &&
-           !memcmp(scan->stored.data, zeroes, sizeof(zeroes)) && header_find(scan, next) == next;
+           memcmp(scan->stored.data, zeroes, sizeof(zeroes)) == 0 &&
+           header_find(scan, next) == next;
 }
 
 // An entry may contain what looks like an extent. So without the end of the damaged extent, nothing
