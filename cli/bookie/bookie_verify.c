@@ -38,8 +38,8 @@ static const struct bookie_store_watermark *watermark_of(const struct verificati
     return v->watermarks.has_store ? &v->watermarks.store : NULL;
 }
 
-// LEDGER FILES. A walk misses extents behind a damaged header, and also meets those that were
-// repaired. So it only finds suspect files, and the index says what is damaged in them.
+// LEDGER FILES. A walk misses extents behind a damaged header, and also meets extents that were
+// repaired. So a walk only finds suspect files, and the index says what is damaged in them.
 
 struct suspicion {
     rt_err err;  // of the first place that the walk could not read; RT_OK: the file is whole

@@ -31,7 +31,7 @@ struct bookie_compaction {
     struct bookie_extent_scan scan;
     struct bookie_live_extents live;  // once the walk has failed
     uint64_t live_expected;           // bytes, at the start
-    size_t walked, walked_passed;  // of `moved`: those that the walk took; that `live` has passed
+    size_t walked, walked_passed;     // extents in `moved`: from the walk; passed by `live`
     bool has_walk, has_ended, out_is_new;
     unsigned dir;
     struct bookie_appender appender;
