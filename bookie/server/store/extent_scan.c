@@ -142,17 +142,25 @@ static uint64_t header_find(struct bookie_extent_scan *scan, uint64_t at) {
     return scan->end;
 }
 
+// Returns the offset of the header that follows if the extent that was read last has this size, or
+// 0.
+static uint64_t header_behind(struct bookie_extent_scan *scan, uint32_t size) {
+    scan->at = scan->offset + BOOKIE_EXTENT_HEADER + size;
+    if (size == 0 || scan->at > scan->end || padding_skip(scan)) return 0;
+    return header_find(scan, scan->at) == scan->at ? scan->at : 0;
+}
+
 // Moves behind the damaged extent that was read last, if a size in its header leads to the next
-// header. A compressed extent has only one such size.
+// header. Of a compressed extent only the smaller size counts. If the header does not tell whether
+// it is one, and both sizes lead to a header, the extents between these are unproven.
 static bool end_find(struct bookie_extent_scan *scan) {
     uint32_t sizes[2];
     bookie_extent_head_sizes(rt_buf_bytes(&scan->stored), sizes);
-    for (unsigned i = scan->head.is_compressed; i < 2; i++) {
-        scan->at = scan->offset + BOOKIE_EXTENT_HEADER + sizes[i];
-        if (sizes[i] == 0 || scan->at > scan->end || padding_skip(scan)) continue;
-        if (header_find(scan, scan->at) == scan->at) return true;
-    }
-    return false;
+    const uint64_t far = scan->head.is_compressed ? 0 : header_behind(scan, sizes[0]);
+    const uint64_t near = header_behind(scan, sizes[1]);
+    scan->at = near ? near : far;
+    if (scan->at < far && scan->unproven_end < far) scan->unproven_end = far;
+    return scan->at != 0;
 }
 
 // The tag of a direct write depends on its place and on the random id of the store.
@@ -188,10 +196,10 @@ rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_
             scan->at = header_find(scan, scan->offset + 1);
             continue;
         }
+        bool is_unproven = scan->offset < scan->unproven_end;
         bool is_found = end_find(scan);
         if (!is_found) scan->at = header_find(scan, scan->offset + 1);
-        if (!is_found || scan->offset < scan->unproven_end)
-            scan->unproven_end = scan->at + BOOKIE_EXTENT_PLAIN_MAX;
+        if (!is_found || is_unproven) scan->unproven_end = scan->at + BOOKIE_EXTENT_PLAIN_MAX;
     }
 }
 

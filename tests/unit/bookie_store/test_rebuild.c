@@ -350,6 +350,30 @@ SIM_CASE(bookie_store_rebuild, a_header_of_zeroes_is_not_taken_for_padding) {
     fixture_expect(fixture, 3, 0, 1, 0);
 }
 
+static void first_magic_spoil(struct disk_world *world, void *argument) {
+    struct rt_file *file = disk_file_open(world, argument);
+    disk_file_fill(file, BOOKIE_FILE_HEADER, 0x5a, 1);
+    rt_file_close_now(file);
+}
+
+// The uncompressed size of the first extent leads into the padding behind the second one.
+SIM_CASE(bookie_store_rebuild, a_compressed_extent_with_a_damaged_header_costs_no_other_one) {
+    static char path[160];
+    fixture_open(fixture);
+    fixture->body_size = 3000;
+    fixture_put_range(fixture, 1, 0, 0);
+    fixture->body_size = 30;
+    fixture_put_range(fixture, 2, 0, 0);
+    cr_assert_eq(fixture_flush(fixture), RT_OK);
+    fixture_put_range(fixture, 2, 1, 1);
+    fixture_close(fixture);
+    snprintf(path, sizeof(path), "%s/current/%016x.gel", fixture->dirs[0], 1);
+    disk_world_run(&fixture->world, first_magic_spoil, path);
+    cr_assert_eq(rebuild(fixture, -1), RT_OK, "%s", fixture->why.text);
+    fixture_open(fixture);
+    fixture_expect(fixture, 2, 0, 1, 0);
+}
+
 static void padding_spoil(struct disk_world *world, void *argument) {
     struct rt_file *file = disk_file_open(world, argument);
     disk_file_fill(file, BOOKIE_FILE_HEADER + RT_FILE_ALIGN - 1, 0x5a, 1);
