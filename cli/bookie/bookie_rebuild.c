@@ -61,6 +61,7 @@ static int identify(struct rebuilding *r) {
 
 static int journals_look(struct rebuilding *r) {
     const struct bookie_config *config = &r->tool->shard;
+    if (!config->values.journal_write) r->rebuild.flags |= BOOKIE_STORE_AT_RISK;
     for (unsigned i = 0; i < config->journal_count; i++) {
         char path[PATH_SIZE];
         snprintf(path, sizeof(path), "%.1000s/current", config->journal_dirs[i]);
@@ -68,6 +69,7 @@ static int journals_look(struct rebuilding *r) {
         if (err) return bookie_tool_fail(r->tool, "%s", r->why.text);
         if (r->marks[i].segment) continue;
         r->rebuild.in_limbo = true;
+        r->rebuild.flags |= BOOKIE_STORE_AT_RISK;
         printf("%s has no journal: entries that were not flushed are lost\n", path);
     }
     return CLI_OK;
@@ -104,6 +106,7 @@ static int index_make(struct rebuilding *r, const char *path) {
     if (!status && bookie_rebuild_ledgers_now(&r->rebuild, &r->why))
         status = bookie_tool_fail(r->tool, "%s", r->why.text);
     if (!status) status = bookie_ledgers_scan(r->tool, &r->scan);
+    bookie_rebuild_check_demand(&r->rebuild);
     if (!status && bookie_rebuild_finish_now(&r->rebuild, r->marks, config->journal_count, &r->why))
         status = bookie_tool_fail(r->tool, "%s", r->why.text);
     r->extents += r->rebuild.extents;

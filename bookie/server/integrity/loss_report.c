@@ -108,6 +108,8 @@ static void gaps_report(struct bookie_loss_report *report, int64_t lac) {
     gap_report(report, next, end);
     if (is_open && !(bookie_store_flags(store) & BOOKIE_STORE_ENDS_KNOWN))
         range_report(report, end + 1, RT_DAMAGE_UNKNOWN);
+    else if (is_open)
+        bookie_loss_report_open_end(report->ledger, metadata);
     int64_t last = proto_bk_entry_groups_last(groups);
     if (last < report->ledger->last_entry) bookie_ledger_shorten(store, report->ledger, last);
 }

@@ -3,7 +3,7 @@
 //
 // An open ledger is shortened to its last remaining entry, so that it can be recovered. Unless the
 // store has BOOKIE_STORE_ENDS_KNOWN, it is not known whether it had further entries, and the report
-// says that.
+// says that. With this flag its end is only logged, since damage can leave no trace.
 //
 // Loop: the store's.
 #ifndef GEMINGA_BOOKIE_SERVER_INTEGRITY_LOSS_REPORT_H
@@ -25,7 +25,7 @@ struct bookie_loss_report {
 };
 
 void bookie_loss_report_start(struct bookie_loss_report *report);
-// For the mild check: logs where an open ledger ends. That is no report of a loss.
+// Logs where an open ledger ends. That is no report of a loss.
 void bookie_loss_report_open_end(const struct bookie_ledger *ledger,
                                  const struct proto_ledger_metadata *metadata);
 

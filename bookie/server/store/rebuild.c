@@ -368,6 +368,15 @@ rt_err bookie_rebuild_ledger_now(struct bookie_rebuild *rebuild, int64_t id, str
 
 // COMPLETION
 
+void bookie_rebuild_check_demand(struct bookie_rebuild *rebuild) {
+    unsigned flags = rebuild->flags | (rebuild->torn_ends ? BOOKIE_STORE_UNSURE : 0);
+    bool were_known =
+        !(flags & (unsigned)BOOKIE_STORE_AT_RISK) || (flags & (unsigned)BOOKIE_STORE_ENDS_KNOWN);
+    flags |= BOOKIE_STORE_AT_RISK | BOOKIE_STORE_UNCHECKED | BOOKIE_STORE_ENDS_KNOWN;
+    if (!were_known || rebuild->damages) flags &= ~(unsigned)BOOKIE_STORE_ENDS_KNOWN;
+    rebuild->flags = flags;
+}
+
 // Extents that a killed process has written may not be durable yet, so each file is synced.
 static rt_err file_put(struct bookie_rebuild *rebuild, struct bookie_rebuild_file *file,
                        struct rt_kv_batch *batch) {

@@ -67,6 +67,10 @@ rt_err bookie_rebuild_ledgers_now(struct bookie_rebuild *rebuild, struct rt_why 
 // Adds a ledger that the metadata service knows. Call it after bookie_rebuild_ledgers_now().
 RT_CHECK
 rt_err bookie_rebuild_ledger_now(struct bookie_rebuild *rebuild, int64_t id, struct rt_why *why);
+// Sets the flags with which the bookie runs its loss check at the next start. That is needed even
+// if no damage was seen: zeroes from the start of an extent to the end of its page look like
+// padding.
+void bookie_rebuild_check_demand(struct bookie_rebuild *rebuild);
 // `marks`: where the replay of each journal begins. Fills up the last page of a file that was cut.
 // The index is durable when this returns.
 RT_CHECK

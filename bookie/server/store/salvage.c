@@ -55,14 +55,6 @@ static rt_err rebuild_open(struct rt_machine *machine, const struct bookie_store
     return err;
 }
 
-static unsigned flags_after(const struct bookie_rebuild *rebuild) {
-    unsigned flags = rebuild->flags | (rebuild->torn_ends ? BOOKIE_STORE_UNSURE : 0);
-    bool were_known =
-        !(flags & (unsigned)BOOKIE_STORE_AT_RISK) || (flags & (unsigned)BOOKIE_STORE_ENDS_KNOWN);
-    flags |= BOOKIE_STORE_AT_RISK | BOOKIE_STORE_UNCHECKED | BOOKIE_STORE_ENDS_KNOWN;
-    return were_known && !rebuild->damages ? flags : flags & ~(unsigned)BOOKIE_STORE_ENDS_KNOWN;
-}
-
 static rt_err index_make(struct rt_machine *machine, const struct bookie_store_options *options,
                          struct bookie_salvage *salvage, struct rt_why *why) {
     struct bookie_rebuild rebuild = {0};
@@ -77,7 +69,7 @@ static rt_err index_make(struct rt_machine *machine, const struct bookie_store_o
     salvage->dropped = rebuild.dropped;
     salvage->damages = rebuild.damages;
     if (!err && salvage->refuses_loss && (rebuild.dropped || rebuild.damages)) err = RT_EREFUSED;
-    rebuild.flags = flags_after(&rebuild);
+    bookie_rebuild_check_demand(&rebuild);
     if (!err)
         err = bookie_rebuild_finish_now(&rebuild, rebuild.state.marks, options->journal_count, why);
     bookie_rebuild_close_now(&rebuild);

@@ -47,10 +47,13 @@ class Bookie:
                 env=CLEAN_ENVIRONMENT)
         line = self.process.stdout.readline()
         if not line.startswith(READY):
-            with open(os.path.join(self.folder, "log"), encoding="utf-8") as log:
-                raise AssertionError(f"the bookie did not start:\n{log.read()}")
+            raise AssertionError(f"the bookie did not start:\n{self.log()}")
         facts = dict(word.split("=", 1) for word in line.removeprefix(READY).split())
         self.port, self.url = int(facts["port"]), f"http://127.0.0.1:{facts['http']}"
+
+    def log(self):
+        with open(os.path.join(self.folder, "log"), encoding="utf-8") as log:
+            return log.read()
 
     def stop(self, number=signal.SIGTERM):
         if self.process is None:
@@ -428,19 +431,7 @@ class Disks(Commands):
         text = self.ask("rebuild-index", *directories)
         self.assertRegex(text, r"in 1 ledger files, 3 ledgers, 1 of them in the metadata")
         self.assertIn(" 0 damages", self.command("verify", *directories))
-        # The cookie has the names of the original directories, so the copy takes their place.
-        shutil.move(self.bookie.folder, f"{self.bookie.folder}.away")
-        shutil.move(folder, self.bookie.folder)
-        try:
-            self.check_rebuilt(Bookie("stopped", self.bookie.folder, self.uri))
-        finally:
-            shutil.move(self.bookie.folder, folder)
-            shutil.move(f"{self.bookie.folder}.away", self.bookie.folder)
-
-    def check_rebuilt(self, bookie):
-        self.addCleanup(bookie.stop)
-        bookie.start()
-        with Wire(bookie.port) as wire:
+        with Wire(self.start_on(folder).port) as wire:
             for entry in range(100):
                 self.assertEqual(wire.read(1, entry)[36:], b"entry %d of the first" % entry)
                 self.assertEqual(wire.read(2, entry)[36:], b"x" * 1000)
@@ -452,7 +443,30 @@ class Disks(Commands):
             with self.assertRaises(Refused) as refused:
                 wire.read(4, 0)
             self.assertEqual(refused.exception.code, NO_ENTRY)
-        bookie.stop()
+
+    def test_a_rebuilt_index_is_no_proof_that_an_entry_never_existed(self):
+        """Zeroes from the start of an extent to the end of its page look like padding."""
+        self.make_ledger(1, "stopped", closed=100)
+        self.make_ledger(2, "stopped", "other")
+        self.make_ledger(3, "stopped")
+        folder, directories = self.copy()
+        self.assertNotIn("damaged", self.ask("rebuild-index", *directories))
+        bookie = self.start_on(folder)
+        with Wire(bookie.port) as wire, self.assertRaises(Refused) as refused:
+            wire.read(2, 100)
+        self.assertNotEqual(refused.exception.code, NO_ENTRY)
+        self.assertIn("entries are lost ledger=1 first=100 last=100", bookie.log())
+        self.assertIn("lacks the later entries, if there were any ledger=3 first=1", bookie.log())
+
+    def start_on(self, folder):
+        """The cookie has the names of the original directories, so the copy takes their place until the test ends."""
+        for source, target in ((self.bookie.folder, f"{self.bookie.folder}.away"), (folder, self.bookie.folder)):
+            shutil.move(source, target)
+            self.addCleanup(shutil.move, target, source)
+        bookie = Bookie("stopped", self.bookie.folder, self.uri)
+        self.addCleanup(bookie.stop)
+        bookie.start()
+        return bookie
 
     def test_disk_commands_refuse_the_directories_of_a_running_bookie(self):
         data = os.path.join(self.folder, "data/bookie")
