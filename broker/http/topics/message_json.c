@@ -99,6 +99,7 @@ rt_err admin_message_encode(const struct admin_message_format *format, const jso
     if (broker_schema_is_stored(format->type))
         header.schema_version = RT_BYTES(version, sizeof(version));
     rt_err err = broker_members_read(given, arena, &message, why);
+    if (!err) err = broker_member_number_check(given, "sequenceId", why);
     if (!err) err = payload_encode(format, given, arena, &message, &payload, why);
     message.payload = rt_slice_static(rt_buf_bytes(&payload));
     if (!err) *entry = broker_entry_encode(rt_loop_slabs(loop), &header, &message, 1);

@@ -34,6 +34,15 @@ int64_t broker_member_number(const json_t *object, const char *name) {
     return json_integer_value(value);
 }
 
+rt_err broker_member_number_check(const json_t *object, const char *name, struct rt_why *why) {
+    const json_t *value = member_of(object, name);
+    const char *text = json_string_value(value);
+    if (text && *text == '-') text++;
+    if (!value || json_is_number(value) || (text && !text[strspn(text, "0123456789")]))
+        return RT_OK;
+    return rt_why_set(why, RT_EPROTO, "%s is not a number", name);
+}
+
 // Compaction compares keys as they are stored, so Base64 is brought into its standard spelling.
 static rt_err key_read(const json_t *object, struct rt_arena *arena, struct broker_message *message,
                        struct rt_why *why) {
@@ -100,24 +109,14 @@ static rt_err clusters_read(const json_t *object, struct rt_arena *arena,
     return RT_OK;
 }
 
-// A message whose delay was dropped would be delivered too early.
-static rt_err delay_check(const json_t *object, const char *name, struct rt_why *why) {
-    const json_t *value = member_of(object, name);
-    const char *text = json_string_value(value);
-    if (text && *text == '-') text++;
-    if (!value || json_is_number(value) || (text && !text[strspn(text, "0123456789")]))
-        return RT_OK;
-    return rt_why_set(why, RT_EPROTO, "%s is not a number", name);
-}
-
 rt_err broker_members_read(const json_t *object, struct rt_arena *arena,
                            struct broker_message *message, struct rt_why *why) {
     message->is_null = json_is_true(member_of(object, "nullValue"));
     if (message->is_null && broker_member_text(member_of(object, "payload"), arena).size)
         return rt_why_set(why, RT_EINVAL, "A message with nullValue cannot have a payload");
     rt_err err = properties_read(object, arena, message, why);
-    if (!err) err = delay_check(object, "deliverAt", why);
-    if (!err) err = delay_check(object, "deliverAfterMs", why);
+    if (!err) err = broker_member_number_check(object, "deliverAt", why);
+    if (!err) err = broker_member_number_check(object, "deliverAfterMs", why);
     if (!err) err = clusters_read(object, arena, message, why);
     if (!err) err = key_read(object, arena, message, why);
     return err ? err : event_time_read(object, message, why);

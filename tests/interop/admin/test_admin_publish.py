@@ -79,6 +79,11 @@ class Publish(AdminCase):
         self.assertEqual([one["errorCode"] for one in answer["messagePublishResults"]], [0, 2])
         self.assertEqual(consumer.receive(60000).data(), b"\xff\xff\xff\xfe")
 
+    def test_a_sequence_id_that_is_no_number_is_refused(self):
+        self.check(204, "PUT", "persistent/public/default/numbered")
+        answer = self.publish("numbered", {"payload": "", "sequenceId": "7"}, {"payload": "", "sequenceId": "7th"})
+        self.assertEqual([one["errorCode"] for one in answer["messagePublishResults"]], [0, 2])
+
     def test_invalid_requests_are_refused(self):
         self.assertEqual(self.publish("missing", {"payload": "x"}, status=404)["reason"],
                          "Topic persistent://public/default/missing not found")
