@@ -93,7 +93,7 @@ struct admin_call {
     bool is_on_other_loop, is_identified;
     admin_step *next, *updated;
     admin_change *change;
-    json_t *put, *tenant;
+    json_t *put;
     const char *bundles_of;  // tenant/namespace
     const char *spaces_of;   // tenant, while its namespaces are listed
     char **clusters;         // tenant's children that are clusters
