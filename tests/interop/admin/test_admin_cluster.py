@@ -15,7 +15,7 @@ from kazoo.client import KazooClient
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import Address, Broker
 from tests.interop.support.certificates import Certificates
-from tests.interop.support.servers import free_ports
+from tests.interop.support.servers import free_ports, freeze
 from tests.interop.listeners.test_pulsar_access import SECRET, token
 
 PARTITIONS = 16
@@ -142,7 +142,7 @@ class TwoBrokers(Pair, unittest.TestCase):
 class AbsentBroker(Pair, unittest.TestCase):
     def test_a_failed_deletion_of_partitions_changes_nothing(self):
         topic = self.spread("left")
-        self.brokers[1].process.send_signal(signal.SIGSTOP)  # it keeps its bundles until its session ends
+        freeze(self.brokers[1].process)  # it keeps its bundles until its session ends
         self.addCleanup(self.brokers[1].process.send_signal, signal.SIGCONT)
         for query in ("", "?force=true"):
             self.check(503, "DELETE", f"{topic}/partitions{query}")

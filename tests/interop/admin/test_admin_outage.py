@@ -2,7 +2,6 @@
 them are refused instead of waiting."""
 
 import json
-import os
 import signal
 import unittest
 import urllib.error
@@ -11,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import Address, Broker
-from tests.interop.support.servers import wait_until
+from tests.interop.support.servers import freeze, wait_until
 
 SINGLE = tuple(f"managedLedgerDefault{what}=1" for what in ("EnsembleSize", "WriteQuorum", "AckQuorum"))
 
@@ -52,8 +51,7 @@ class Outage(unittest.TestCase):
     def test_a_health_check_without_bookies_is_answered(self):
         self.assertEqual(self.get("/admin/v2/brokers/health"), (200, "ok"))
         bookie = self.cluster.bookies[0].process
-        bookie.send_signal(signal.SIGSTOP)
-        os.waitpid(bookie.pid, os.WUNTRACED)
+        freeze(bookie)
         try:
             status, reason = self.get("/admin/v2/brokers/health")
         finally:

@@ -26,7 +26,7 @@ from tests.interop.support import teams
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.protocol_clients import CLIENTS, PATIENCE_S, Message
 from tests.interop.support.pulsar_wire import fields, frame, message_frame, read_frame
-from tests.interop.support.servers import program, wait_until
+from tests.interop.support.servers import freeze, program, wait_until
 
 ROOT = token({"sub": "root"})
 ORDERS = {"oldest": 1, "newest": -1}
@@ -148,7 +148,7 @@ class Search(unittest.TestCase):
                  for _ in range(12)]
 
         def statuses_of_simultaneous_steps():
-            self.server.process.send_signal(signal.SIGSTOP)
+            freeze(self.server.process)
             try:
                 for peer in peers:
                     peer.request("GET", f"/admin/v2/persistent/{self.topic}/search?key=absent",

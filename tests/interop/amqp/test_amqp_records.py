@@ -13,7 +13,7 @@ from kazoo.client import KazooClient
 from tests.interop.support.amqp_servers import AmqpBroker, AmqpBrokers
 from tests.interop.support.amqp_wire import Closed, unique
 from tests.interop.support.listener_servers import ONE_COPY
-from tests.interop.support.servers import wait_until
+from tests.interop.support.servers import freeze, wait_until
 
 
 def record_key(letter, identity):
@@ -22,7 +22,7 @@ def record_key(letter, identity):
 
 @contextlib.contextmanager
 def paused(broker):
-    broker.process.send_signal(signal.SIGSTOP)
+    freeze(broker.process)
     try:
         yield
     finally:

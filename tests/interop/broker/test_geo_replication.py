@@ -1,6 +1,5 @@
 """Two and three clusters on loopback: each message arrives in each cluster once and in order."""
 
-import os
 import signal
 import unittest
 import urllib.error
@@ -9,7 +8,7 @@ import pulsar
 import pulsar.schema
 
 from tests.interop.support.regions import Region, introduce, replicate
-from tests.interop.support.servers import EXACT_LEDGERS, wait_until
+from tests.interop.support.servers import EXACT_LEDGERS, freeze, wait_until
 
 PATIENCE_MS = 60000
 MANY = 100
@@ -68,9 +67,8 @@ class TwoRegions(RegionsCase):
         producer = self.clients[0].create_producer("old", batching_enabled=False)
         producer.send(b"old")
         here.receive(PATIENCE_MS)
-        west.process.send_signal(signal.SIGSTOP)
+        freeze(west.process)
         self.addCleanup(west.process.send_signal, signal.SIGCONT)
-        os.waitpid(west.process.pid, os.WUNTRACED)
         texts = [str(number) for number in range(MANY)]
         for text in texts:
             producer.send_async(text.encode(), None)

@@ -12,6 +12,7 @@ import pulsar
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.region_pair import PATIENCE_MS, QUIET
 from tests.interop.support.regions import introduce, replicate
+from tests.interop.support.servers import freeze
 
 STANDBY = "namespaces/public/default/standby"
 PATIENCE_S = PATIENCE_MS / 1000
@@ -109,7 +110,7 @@ class SnapshotTest(PairCase):
         super().setUp()
         data = f"{self.east.folder.name}/data"
         self.first = self.begin("first", b"early")
-        self.east.process.send_signal(signal.SIGSTOP)
+        freeze(self.east.process)
         shutil.copytree(data, f"{data}.snapshot")
         self.east.process.send_signal(signal.SIGCONT)
         self.first.commit_transaction(PATIENCE_S)

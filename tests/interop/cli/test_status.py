@@ -12,7 +12,7 @@ import unittest
 import urllib.error
 import urllib.request
 
-from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, freeze, program, wait_until
 from tests.interop.support.tiers import Tiers
 
 TOPIC = "persistent://public/default/a b"
@@ -25,7 +25,7 @@ def fetch(url):
 
 @contextlib.contextmanager
 def frozen(server):
-    server.process.send_signal(signal.SIGSTOP)
+    freeze(server.process)
     try:
         yield
     finally:
@@ -36,6 +36,8 @@ class Status(unittest.TestCase):
     def start(self, brokers, bookies=1):
         self.tiers = Tiers(self.enterContext(tempfile.TemporaryDirectory()), brokers=brokers, bookies=bookies)
         self.addCleanup(self.tiers.close)
+        for broker in self.tiers.brokers:  # one that is frozen stays registered
+            broker.keys["metadataStoreSessionTimeoutMillis"] = 120_000
         self.tiers.start()
         self.broker, self.bookie, self.meta = self.tiers.brokers[0], self.tiers.bookies[0], self.tiers.metas[0]
         self.assertEqual(self.broker.run("produce", TOPIC, "-m", "x", "--url", self.broker.url).returncode, 0)
@@ -58,7 +60,9 @@ class Status(unittest.TestCase):
         wait_until("nothing is wrong", lambda: len(json.loads(self.status("--json").stdout)["brokers"]) == 2
                    and not self.problems())
         with frozen(other):
-            self.assertIn(other.http.removeprefix("http://"), self.problems()["brokerSilent"])
+            problems = self.problems()
+        self.assertIn(other.http.removeprefix("http://"), problems.get("brokerSilent", ""),
+                      f"{problems}\n{self.broker.log()}\n{other.log()}")
 
     def status_with(self, ending, answers):
         """The report if the first requests for a path get these statuses and bodies."""

@@ -1,7 +1,6 @@
 """Requests that read entries while their topic is being closed are refused with errors after which clients
 try again."""
 
-import os
 import signal
 import socket
 import threading
@@ -12,6 +11,7 @@ import urllib.request
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import Address, Broker
 from tests.interop.support.pulsar_wire import CONNECT, frame, message_frame, read_command
+from tests.interop.support.servers import freeze
 from tests.interop.listeners.test_pulsar_outage import SINGLE
 
 CONNECTED, SUBSCRIBE, PRODUCER, SEND_RECEIPT, SUCCESS, ERROR = 3, 4, 5, 7, 13, 14
@@ -64,8 +64,7 @@ class Closing(unittest.TestCase):
         self.produce(2)
         self.ask(SUBSCRIBE, SUCCESS, f1=TOPIC, f2=b"s", f3=0, f4=1, f5=3, f13=1)
         bookie, statuses = self.cluster.bookies[0].process, []
-        bookie.send_signal(signal.SIGSTOP)
-        os.waitpid(bookie.pid, os.WUNTRACED)
+        freeze(bookie)
         resetting = threading.Thread(target=self.reset, args=(statuses,))
         unloading = threading.Thread(target=self.unload)
         try:
@@ -88,8 +87,7 @@ class Closing(unittest.TestCase):
         self.produce(2)
         self.ask(SUBSCRIBE, SUCCESS, f1=TOPIC, f2=b"s", f3=0, f4=1, f5=3, f13=1)
         bookie = self.cluster.bookies[0].process
-        bookie.send_signal(signal.SIGSTOP)
-        os.waitpid(bookie.pid, os.WUNTRACED)  # until all its threads have stopped
+        freeze(bookie)
         unloading = threading.Thread(target=self.unload)
         try:
             self.peer.sendall(frame(GET_LAST_MESSAGE_ID, f1=1, f2=4))

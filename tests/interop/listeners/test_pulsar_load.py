@@ -6,7 +6,7 @@ import urllib.request
 
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import CLUSTER, Address, Broker
-from tests.interop.support.servers import START_TIMEOUT_S, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, freeze, wait_until
 from tests.interop.listeners.test_pulsar_two import SINGLE, Following
 
 SESSION_S = 40  # the longest that the metadata service allows
@@ -80,7 +80,7 @@ class Load(unittest.TestCase):
         address = self.brokers[0].address
         address.ask("POST", "brokers/configuration/namespaceBundleUnloadingTimeoutMs/300")
         bookie = self.cluster.bookies[0].process
-        bookie.send_signal(signal.SIGSTOP)
+        freeze(bookie)
         try:
             for producer in self.work.producers:
                 producer.send_async(str(self.work.sent).encode(), None)

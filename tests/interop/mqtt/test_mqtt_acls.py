@@ -16,7 +16,7 @@ from tests.interop.support.mqtt_admin import GUARDED, Operator, login
 from tests.interop.support.mqtt_fronts import MqttFront
 from tests.interop.support.mqtt_servers import MqttStandalone, connect_patiently
 from tests.interop.support.mqtt_wire import PUBLISH, Refused, Will
-from tests.interop.support.servers import free_ports, program, wait_until
+from tests.interop.support.servers import free_ports, freeze, program, wait_until
 
 UNSPECIFIED, NOT_AUTHORIZED = 0x80, 0x87
 LASTING = {"clean": False, "session_expiry": 3600}
@@ -204,7 +204,7 @@ class Acls(unittest.TestCase):
             for name in ("granted", "entitled", "filed")]
         for device in (*devices, self.admin):
             device.subscribe("#", 1)
-        front.process.send_signal(signal.SIGSTOP)
+        freeze(front.process)
         try:
             self.root.pulsar("POST", "users", [{"name": name, "action": "remove"} for name in ("granted", "entitled")])
             self.admin.publish("news", qos=1)

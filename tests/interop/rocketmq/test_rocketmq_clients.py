@@ -3,8 +3,6 @@
 import base64
 import contextlib
 import json
-import os
-import signal
 import tempfile
 import unittest
 import urllib.request
@@ -13,7 +11,7 @@ from pathlib import Path
 from tests.interop.listeners.test_pulsar_access import SECRET, token
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
 from tests.interop.support.rocketmq_wire import Wire
-from tests.interop.support.servers import START_TIMEOUT_S, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, freeze, wait_until
 
 LEAVE, MEMBERS, CHANGED, CONSUMERS, PRODUCERS, STATUS, REPLY, PUSH_REPLY = 35, 38, 40, 203, 204, 307, 325, 326
 PULL, ROUTE = 11, 105
@@ -28,11 +26,6 @@ def members(wire, group):
     """The ids, or the code of the refusal."""
     answer = wire.ask(MEMBERS, {"consumerGroup": group})
     return answer.code or answer.json()["consumerIdList"]
-
-
-def pause(process):
-    process.send_signal(signal.SIGSTOP)
-    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
 
 
 def start_reply(wire, client, body):
@@ -81,7 +74,7 @@ class ClusterTest(unittest.TestCase):
         asker.heartbeat("a", {"paused": {}}).ok()
         other.heartbeat("b", {"paused": {}}).ok()
         wait_until("both are members", lambda: members(asker, "paused") == ["a", "b"])
-        pause(self.cluster.brokers[2].process)
+        freeze(self.cluster.brokers[2].process)
         try:
             self.assertEqual(members(asker, "paused"), UNAVAILABLE)
         finally:

@@ -11,11 +11,11 @@ import unittest
 import urllib.request
 
 from tests.interop.listeners.test_pulsar_access import token
-from tests.interop.rocketmq.test_rocketmq_clients import ADMIN, SECURED, STATUS, pause, permit
+from tests.interop.rocketmq.test_rocketmq_clients import ADMIN, SECURED, STATUS, permit
 from tests.interop.support.pulsar_wire import CONNECT, fields, frame, message_frame, read_command, varint
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
 from tests.interop.support.rocketmq_wire import BROKER, Wire
-from tests.interop.support.servers import START_TIMEOUT_S, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, freeze, wait_until
 
 PULL, GET_OFFSET, SET_OFFSET, LOCK, UNLOCK = 11, 14, 15, 41, 42
 UPDATE, LIST, DELETE, PROGRESS, RESET, READERS, GET, MODE = 200, 201, 207, 208, 222, 300, 352, 401
@@ -243,7 +243,7 @@ class FailuresTest(unittest.TestCase):
                 self.assertEqual(lock(wire, "first", [0], group=group), [0])
         paused, wire = (self.enterContext(Wire(each.rocketmq_port)) for each in cluster.brokers)
         self.assertEqual([stored(paused, group, "locked") for group in groups], [7] * 16)
-        pause(first.process)
+        freeze(first.process)
         try:
             for group in groups:
                 self.assertEqual(stored(wire, group, "locked"), 7)

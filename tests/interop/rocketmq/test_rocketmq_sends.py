@@ -1,6 +1,5 @@
 """Sends of RocketMQ's producers: receipts, batches, compression, properties, refusals, and several brokers."""
 
-import os
 import signal
 import socket
 import struct
@@ -13,7 +12,7 @@ from tests.interop.support.half_wire import PRODUCER, PRODUCER_SUCCESS, SEND_REC
 from tests.interop.support.pulsar_wire import CONNECT, fields, frame, read_command, read_fields
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
 from tests.interop.support.rocketmq_wire import IS_ONE_WAY, Wire, encode_batch, encode_frame
-from tests.interop.support.servers import START_TIMEOUT_S, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, freeze, wait_until
 
 SEND, BATCH = 10, 320
 ERROR, ILLEGAL, NO_TOPIC, BAD_ARGUMENT = 1, 13, 17, 29
@@ -252,8 +251,7 @@ class BrokersTest(unittest.TestCase):
         wire = self.enterContext(Wire(broker.rocketmq_port))
         wire.send("stuck", b"").ok()
         bookie = cluster.cluster.bookies[0].process
-        bookie.send_signal(signal.SIGSTOP)
-        os.waitpid(bookie.pid, os.WUNTRACED)  # all its threads have stopped
+        freeze(bookie)
         try:
             waiting = wire.start_send("stuck", b"")
             wire.ask(105, {"topic": "stuck"}).ok()

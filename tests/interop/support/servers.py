@@ -126,6 +126,12 @@ def wait_until(what, condition, timeout=START_TIMEOUT_S):
     return value
 
 
+def freeze(process):
+    """Returns when all threads have stopped. They run on until one of them has taken the signal."""
+    process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+
 class Server:
     def __init__(self, ensemble, index, folder, port):
         self.ensemble, self.index, self.port = ensemble, index, port

@@ -9,7 +9,7 @@ from confluent_kafka import Producer, admin
 from tests.interop.broker.test_geo_positions import PATIENCE_S, Regions, result
 from tests.interop.support.region_pair import numbers
 from tests.interop.support.regions import replicate
-from tests.interop.support.servers import wait_until
+from tests.interop.support.servers import freeze, wait_until
 
 
 def values(records):
@@ -132,7 +132,7 @@ class Switch(Regions):
         west.kill()
         with contextlib.closing(east.subscribe(topic)) as consumer:
             self.assertEqual(numbers(consumer, 4), list(range(4)))
-        east.process.send_signal(signal.SIGSTOP)
+        freeze(east.process)
         try:
             west.start()
             west.ask("POST", f"{standby}/promote")

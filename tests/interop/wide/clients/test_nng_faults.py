@@ -24,7 +24,7 @@ from tests.interop.listeners.test_pulsar_two import SINGLE
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import Address, Broker
 from tests.interop.support.nng_clients import PATIENCE_MS, NngStandalone, Reply, Requester
-from tests.interop.support.servers import free_ports, wait_until
+from tests.interop.support.servers import free_ports, freeze, wait_until
 from tests.interop.support.teams import TOKENS, request
 
 GREETING_OF_REQ, GREETING_OF_PUSH, GREETING_OF_SUB = (b"\0SP\0\0%c\0\0" % number for number in (0x30, 0x50, 0x21))
@@ -231,9 +231,8 @@ class HangUpsTest(NngCase):
                     with contextlib.suppress(ConnectionError), Peer(self.server, scheme, kind, is_plain=True) as peer:
                         peer.hang_up(sent, how)
 
-        self.server.process.send_signal(signal.SIGSTOP)  # so that the peers are gone before they are greeted
+        freeze(self.server.process)  # so that the peers are gone before they are greeted
         try:
-            wait_until("the pause", lambda: Path(f"/proc/{self.server.process.pid}/stat").read_text().split()[2] == "T")
             hang_up_all()
         finally:
             self.server.process.send_signal(signal.SIGCONT)
@@ -319,7 +318,7 @@ class LimitsTest(NngCase):
         requester.consume("t")
         bookie = cluster.bookies[0].process
         with pynng.Push0(dial=f"{url}.push", send_timeout=1000) as push:
-            bookie.send_signal(signal.SIGSTOP)
+            freeze(bookie)
             try:
                 with self.assertRaises(pynng.Timeout):
                     for pushed in range(1000):
@@ -388,9 +387,8 @@ class DoubtTest(unittest.TestCase):
         admin("PUT", "persistent/public/default/t/subscription/s")
         wait_until("the grant", lambda: app.ask("publish t", b"confirmed").id)
         with contextlib.ExitStack() as pause:
-            cluster.bookies[0].process.send_signal(signal.SIGSTOP)
+            freeze(cluster.bookies[0].process)
             pause.callback(cluster.bookies[0].process.send_signal, signal.SIGCONT)
-            os.waitid(os.P_PID, cluster.bookies[0].process.pid, os.WSTOPPED)
             reply = self.enterContext(ThreadPoolExecutor()).submit(app.ask, "publish t", b"in doubt")
             wait_until("the append waits",
                        lambda: admin("GET", "persistent/public/default/t/internalStats")["pendingAddEntriesCount"])
