@@ -167,6 +167,10 @@ static int run_rebuild(struct bookie_tool *tool) {
                " places are damaged: the bookie reports no entry as missing until other "
                "replicas were asked (limbo)\n",
                r.damages);
+    printf(
+        "after the start, open ledgers wait until their other replicas were asked; for those "
+        "without one, a loss of the latest entries cannot be ruled out, and the log says where "
+        "they end\n");
     return CLI_OK;
 }
 
@@ -183,7 +187,9 @@ const struct bookie_command bookie_command_rebuild_index = {
              "Only the index contains which ledgers are fenced, so every ledger that\n"
              "the bookie has, or that the metadata assigns to it, becomes fenced. Writers\n"
              "replace the bookie in these ledgers. The old index of each shard is kept as\n"
-             "index.old, and has to be removed before the next rebuild.",
+             "index.old, and has to be removed before the next rebuild.\n"
+             "Give the bookie's --config, and rebuild one bookie at a time: its open ledgers\n"
+             "wait for their other replicas, or for accept-loss.",
          .options = &table,
          .run = bookie_tool_main},
     .uses = BOOKIE_USES_METADATA | BOOKIE_USES_DISKS,

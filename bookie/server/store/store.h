@@ -118,7 +118,8 @@ enum bookie_store_flag {
     // Entries or fences may be lost, and the affected ledgers are not marked yet. Comes with
     // BOOKIE_STORE_AT_RISK, which is the flag that earlier releases know.
     BOOKIE_STORE_UNCHECKED = 1 << 2,
-    // With BOOKIE_STORE_UNCHECKED: no ledger had an entry above the last one in its record.
+    // With BOOKIE_STORE_UNCHECKED: nothing shows that a ledger had an entry above the last one in
+    // its record.
     BOOKIE_STORE_ENDS_KNOWN = 1 << 3,
     // Ledger files were missing once, and an operator may return them.
     BOOKIE_STORE_LOST_FILES = 1 << 4,

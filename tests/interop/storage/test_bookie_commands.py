@@ -450,7 +450,9 @@ class Disks(Commands):
         self.make_ledger(2, "stopped", "other")
         self.make_ledger(3, "stopped")
         folder, directories = self.copy()
-        self.assertNotIn("damaged", self.ask("rebuild-index", *directories))
+        text = self.ask("rebuild-index", *directories)
+        self.assertNotIn("damaged", text)
+        self.assertIn("a loss of the latest entries cannot be ruled out", text)
         bookie = self.start_on(folder)
         with Wire(bookie.port) as wire, self.assertRaises(Refused) as refused:
             wire.read(2, 100)

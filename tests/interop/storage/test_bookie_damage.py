@@ -208,6 +208,20 @@ class DamageTest(unittest.TestCase):
         if how in ("flip", "zero-block"):
             self.assertLessEqual(len(lost), 12, f"{what}: intact messages were given up")
 
+    def test_a_standalone_that_rebuilds_its_index_reports_what_it_cannot_know(self):
+        server = Standalone(BOOKIE_KEYS)
+        self.addCleanup(end, server)
+        case = Case(server, Path(server.folder.name) / "data/bookie", random.Random(1))
+        server.start()
+        case.produce()
+        server.end(signal.SIGKILL)
+        shutil.rmtree(case.folder / "ledgers/index")
+        server.start()
+        self.assertEqual(case.missing(), [])
+        server.end(signal.SIGTERM)
+        reports = "".join(path.read_text() for path in case.folder.glob("*/DAMAGE"))
+        self.assertIn("a loss of the latest entries cannot be ruled out", reports)
+
     def test_salvage_gives_no_ledger_id_twice_after_the_metadata_went_back(self):
         server = Standalone(BOOKIE_KEYS)
         self.addCleanup(end, server)
