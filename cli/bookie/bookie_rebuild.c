@@ -167,10 +167,7 @@ static int run_rebuild(struct bookie_tool *tool) {
                " places are damaged: the bookie reports no entry as missing until other "
                "replicas were asked (limbo)\n",
                r.damages);
-    printf(
-        "after the start, open ledgers wait until their other replicas were asked; for those "
-        "without one, a loss of the latest entries cannot be ruled out, and the log says where "
-        "they end\n");
+    printf("after the start, open ledgers with other replicas wait until these were asked\n");
     return CLI_OK;
 }
 
@@ -189,7 +186,7 @@ const struct bookie_command bookie_command_rebuild_index = {
              "replace the bookie in these ledgers. The old index of each shard is kept as\n"
              "index.old, and has to be removed before the next rebuild.\n"
              "Give the bookie's --config, and rebuild one bookie at a time: its open ledgers\n"
-             "wait for their other replicas, or for accept-loss.",
+             "that have other replicas wait for them, or for accept-loss.",
          .options = &table,
          .run = bookie_tool_main},
     .uses = BOOKIE_USES_METADATA | BOOKIE_USES_DISKS,

@@ -43,7 +43,7 @@ struct bookie_loss_check {
     bool is_broken;          // an error occurred: start again when no operation is in progress
     bool is_walked;          // all nodes were listed
     bool is_closing, is_client_closed, has_waited;
-    uint64_t ledgers, doubted;
+    uint64_t ledgers, doubted, logged_ends;
     rt_err err;
     struct rt_why why;
 };
@@ -61,6 +61,13 @@ static void maybe_ended(struct bookie_loss_check *loss_check) {
         rt_log_info("bookie",
                     "loss check ended ledgers_of_this_bookie=%" PRIu64 " in_limbo=%" PRIu64,
                     loss_check->ledgers, loss_check->doubted);
+    // Damage can look like padding (store/rebuild.h).
+    if (!err && loss_check->logged_ends)
+        rt_damage_report(loss_check->options.damage, RT_DAMAGE_FOUND,
+                         "the index of shard %u was rebuilt or repaired, so a loss of the latest "
+                         "entries cannot be ruled out for %" PRIu64
+                         " open ledgers without another replica; the log says where they end",
+                         loss_check->options.shard, loss_check->logged_ends);
     events->ledgers = loss_check->ledgers;
     bookie_ledger_walk_fini(&loss_check->walk);
     rt_free(loss_check);
@@ -99,6 +106,7 @@ static void reported(struct bookie_loss_report *report, rt_err err) {
     struct loss_check_item *item = rt_container_of(report, struct loss_check_item, report);
     struct bookie_loss_check *loss_check = item->loss_check;
     bookie_ledger_release(loss_check->options.store, report->ledger);
+    loss_check->logged_ends += report->is_end_logged;
     rt_list_remove(&report->link);
     if (!rt_list_is_empty(&loss_check->reports))
         bookie_loss_report_start(
@@ -255,7 +263,7 @@ static void begin(struct rt_timer *timer) {
     if (loss_check->is_running) return;
     loss_check->is_running = loss_check->is_asking = true;
     loss_check->is_broken = loss_check->is_walked = false;
-    loss_check->ledgers = loss_check->doubted = 0;
+    loss_check->ledgers = loss_check->doubted = loss_check->logged_ends = 0;
     loss_check->path[0] = '\0';
     bookie_ledger_walk_fini(&loss_check->walk);
     meta_client_sync(loss_check->client, &loss_check->op, rt_bytes_of(loss_check->options.root),

@@ -106,10 +106,11 @@ static void gaps_report(struct bookie_loss_report *report, int64_t lac) {
         next = id + 1;
     }
     gap_report(report, next, end);
-    if (is_open && !(bookie_store_flags(store) & BOOKIE_STORE_ENDS_KNOWN))
-        range_report(report, end + 1, RT_DAMAGE_UNKNOWN);
-    else if (is_open)
+    report->is_end_logged = is_open && (bookie_store_flags(store) & BOOKIE_STORE_ENDS_KNOWN);
+    if (report->is_end_logged)
         bookie_loss_report_open_end(report->ledger, metadata);
+    else if (is_open)
+        range_report(report, end + 1, RT_DAMAGE_UNKNOWN);
     int64_t last = proto_bk_entry_groups_last(groups);
     if (last < report->ledger->last_entry) bookie_ledger_shorten(store, report->ledger, last);
 }

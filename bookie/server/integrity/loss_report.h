@@ -3,7 +3,7 @@
 //
 // An open ledger is shortened to its last remaining entry, so that it can be recovered. Unless the
 // store has BOOKIE_STORE_ENDS_KNOWN, it is not known whether it had further entries, and the report
-// says that. With this flag its end is only logged, since damage can leave no trace.
+// says that. With this flag its end is logged, and the caller makes one report for all ledgers.
 //
 // Loop: the store's.
 #ifndef GEMINGA_BOOKIE_SERVER_INTEGRITY_LOSS_REPORT_H
@@ -19,6 +19,7 @@ struct bookie_loss_report {
     struct bookie_ledger *ledger;
     const struct proto_ledger_metadata *metadata;
     void (*done)(struct bookie_loss_report *report, rt_err err);
+    bool is_end_logged;  // result: the ledger is open, and its end was only logged
 
     struct bookie_entries_op entries;  // private, as is the next
     struct bookie_read_op read;

@@ -52,11 +52,8 @@ static rt_err store_salvage(struct bookie_shard *shard, const struct bookie_stor
                 salvage.is_rebuilt ? "rebuilt" : "compared with the ledger files",
                 shard->options.index, salvage.extents, salvage.dropped, salvage.damages);
     if (salvage.is_rebuilt)
-        rt_damage_report(
-            shard->options.damage, RT_DAMAGE_REPAIRED,
-            "an index was rebuilt, so a loss of the latest entries cannot be ruled out for open "
-            "ledgers without another replica; the log says where they end: %s",
-            config->index_dir);
+        rt_damage_report(shard->options.damage, RT_DAMAGE_REPAIRED, "the index in %s was rebuilt",
+                         config->index_dir);
     return RT_OK;
 }
 

@@ -450,15 +450,16 @@ class Disks(Commands):
         self.make_ledger(2, "stopped", "other")
         self.make_ledger(3, "stopped")
         folder, directories = self.copy()
-        text = self.ask("rebuild-index", *directories)
-        self.assertNotIn("damaged", text)
-        self.assertIn("a loss of the latest entries cannot be ruled out", text)
+        self.assertNotIn("damaged", self.ask("rebuild-index", *directories))
         bookie = self.start_on(folder)
         with Wire(bookie.port) as wire, self.assertRaises(Refused) as refused:
             wire.read(2, 100)
         self.assertNotEqual(refused.exception.code, NO_ENTRY)
         self.assertIn("entries are lost ledger=1 first=100 last=100", bookie.log())
         self.assertIn("lacks the later entries, if there were any ledger=3 first=1", bookie.log())
+        bookie.stop()
+        with open(f"{bookie.folder}/journal/DAMAGE", encoding="utf-8") as reports:
+            self.assertIn("cannot be ruled out for 1 open ledgers", reports.read())
 
     def start_on(self, folder):
         """The cookie has the names of the original directories, so the copy takes their place until the test ends."""
