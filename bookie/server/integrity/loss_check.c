@@ -64,9 +64,9 @@ static void maybe_ended(struct bookie_loss_check *loss_check) {
     // Damage can look like padding (store/rebuild.h).
     if (!err && loss_check->logged_ends)
         rt_damage_report(loss_check->options.damage, RT_DAMAGE_FOUND,
-                         "the index of shard %u was rebuilt or repaired, so a loss of the latest "
-                         "entries cannot be ruled out for %" PRIu64
-                         " open ledgers without another replica; the log says where they end",
+                         "the index of shard %u was rebuilt or salvaged, so a loss of the latest "
+                         "entries cannot be ruled out for open ledgers without another replica "
+                         "(%" PRIu64 "); the log says where they end",
                          loss_check->options.shard, loss_check->logged_ends);
     events->ledgers = loss_check->ledgers;
     bookie_ledger_walk_fini(&loss_check->walk);

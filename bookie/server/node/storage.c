@@ -364,6 +364,9 @@ static void loss_checked(struct bookie_loss_check_events *events, rt_err err, co
     shard->loss_check = NULL;
     if (shard->is_stopped) return bookie_shard_part_ended(shard);
     if (err) return bookie_shard_fail(shard, err, why);
+    // The check is not repeated, so its reports must be on the disk before the flags change.
+    rt_loop_may_block(shard->loop);
+    rt_damage_log_save_now(shard->options.damage);
     unsigned doubt = events->ledgers > 0 ? BOOKIE_STORE_IN_DOUBT : 0;
     bookie_store_set_flags(shard->store, bookie_store_flags(shard->store) | doubt);
     replayed_flush(shard);

@@ -12,7 +12,7 @@
 // If anything is damaged, some entries may be missing without a trace. Then all ledgers are put
 // into limbo and the store gets the flag BOOKIE_STORE_IN_DOUBT: "no such entry" is not answered
 // until the missing entries were copied from other bookies. The loss check does the same for open
-// ledgers if no damage was seen (bookie_rebuild_check_demand).
+// ledgers with other replicas if no damage was seen (bookie_rebuild_check_demand).
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_REBUILD_H
 #define GEMINGA_BOOKIE_SERVER_STORE_REBUILD_H
 

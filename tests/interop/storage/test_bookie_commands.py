@@ -459,7 +459,7 @@ class Disks(Commands):
         self.assertIn("lacks the later entries, if there were any ledger=3 first=1", bookie.log())
         bookie.stop()
         with open(f"{bookie.folder}/journal/DAMAGE", encoding="utf-8") as reports:
-            self.assertIn("cannot be ruled out for 1 open ledgers", reports.read())
+            self.assertIn("cannot be ruled out for open ledgers without another replica (1)", reports.read())
 
     def start_on(self, folder):
         """The cookie has the names of the original directories, so the copy takes their place until the test ends."""
