@@ -38,7 +38,8 @@ void bookie_loss_report_open_end(const struct bookie_ledger *ledger,
     struct rt_buf text = {0};
     rt_buf_print(&text, "ledger=%" PRId64 " first=%" PRId64, ledger->id, ledger->last_entry + 1);
     text_end(metadata, &text);
-    rt_log_warn("bookie", "this bookie lacks the later entries, if there were any %s",
+    // Not a warning: the log holds back most of many similar ones.
+    rt_log_info("bookie", "this bookie lacks the later entries, if there were any %s",
                 (const char *)text.data);
     rt_buf_fini(&text);
 }

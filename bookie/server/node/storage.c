@@ -364,7 +364,7 @@ static void loss_checked(struct bookie_loss_check_events *events, rt_err err, co
     shard->loss_check = NULL;
     if (shard->is_stopped) return bookie_shard_part_ended(shard);
     if (err) return bookie_shard_fail(shard, err, why);
-    // The check is not repeated, so its reports must be on the disk before the flags change.
+    // The check is not repeated, so its reports are saved first, if the disk allows it.
     rt_loop_may_block(shard->loop);
     rt_damage_log_save_now(shard->options.damage);
     unsigned doubt = events->ledgers > 0 ? BOOKIE_STORE_IN_DOUBT : 0;

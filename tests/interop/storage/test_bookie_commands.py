@@ -461,6 +461,16 @@ class Disks(Commands):
         with open(f"{bookie.folder}/journal/DAMAGE", encoding="utf-8") as reports:
             self.assertIn("cannot be ruled out for open ledgers without another replica (1)", reports.read())
 
+    def test_the_log_names_the_end_of_every_open_ledger_after_a_rebuild(self):
+        """There are more of them than the log admits of similar warnings."""
+        ledgers = range(10, 130)
+        for ledger in ledgers:
+            self.make_ledger(ledger, "stopped")
+        folder, directories = self.copy()
+        self.ask("rebuild-index", *directories)
+        log = self.start_on(folder).log()
+        self.assertEqual([n for n in ledgers if f"if there were any ledger={n} first=0" not in log], [])
+
     def start_on(self, folder):
         """The cookie has the names of the original directories, so the copy takes their place until the test ends."""
         for source, target in ((self.bookie.folder, f"{self.bookie.folder}.away"), (folder, self.bookie.folder)):
