@@ -27,22 +27,18 @@ enum { WORKER_COUNT_DEFAULT = 4 };
 
 // THE BACKEND
 
-static uint64_t clock_read(clockid_t clock) {
-    struct timespec now;
-    int result = clock_gettime(clock, &now);
-    assert(result == 0);
-    (void)result;
-    return (uint64_t)now.tv_sec * RT_NS_PER_S + (uint64_t)now.tv_nsec;
-}
-
 static uint64_t machine_mono_ns(const struct rt_machine *machine) {
     (void)machine;
-    return clock_read(CLOCK_MONOTONIC);
+    return real_mono_ns();
 }
 
 static uint64_t machine_wall_ns(const struct rt_machine *machine) {
     (void)machine;
-    return clock_read(CLOCK_REALTIME);
+    struct timespec now;
+    int result = clock_gettime(CLOCK_REALTIME, &now);
+    assert(result == 0);
+    (void)result;
+    return (uint64_t)now.tv_sec * RT_NS_PER_S + (uint64_t)now.tv_nsec;
 }
 
 static void machine_entropy(struct rt_machine *machine, void *memory, size_t size) {

@@ -3,10 +3,14 @@
 
 #include "runtime/real/machine.h"
 
+// The kernel's clock is 0 at boot. Ours is a day ahead, so that "one period ago" exists: a
+// token bucket would not be full before the computer has run for its period.
+#define START_NS (UINT64_C(86400) * RT_NS_PER_S)
+
 uint64_t real_mono_ns(void) {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * RT_NS_PER_S + (uint64_t)now.tv_nsec;
+    return START_NS + (uint64_t)now.tv_sec * RT_NS_PER_S + (uint64_t)now.tv_nsec;
 }
 
 void real_count_syscalls(struct rt_machine *machine, uint64_t count) {

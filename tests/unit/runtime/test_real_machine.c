@@ -10,6 +10,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "runtime/backend.h"
 #include "runtime/host.h"
 #include "runtime/log.h"
 #include "runtime/real/loop_thread.h"
@@ -96,6 +97,12 @@ static void opener_wait(struct opener *opener) {
 
 Test(runtime_real_machine, a_machine_that_was_never_started_can_be_closed) {
     rt_real_close(machine_open(3));
+}
+
+Test(runtime_real_machine, the_monotonic_clock_has_a_past_of_a_day_even_after_a_boot) {
+    struct rt_machine *machine = machine_open(1);
+    cr_assert_geq(machine->backend->mono_ns(machine), UINT64_C(86400) * RT_NS_PER_S);
+    rt_real_close(machine);
 }
 
 Test(runtime_real_machine, an_idle_machine_can_be_closed) {
