@@ -418,6 +418,11 @@ bool broker_standby_tail_covers(const struct broker_topic *topic, uint64_t ordin
     return self && self->unsent && unsent_covers(self->unsent, ordinal);
 }
 
+uint64_t broker_standby_tails_found(const struct broker_topic *topic) {
+    const struct standby *self = standby_of(topic);
+    return self && self->unsent ? unsent_tails_found(self->unsent) : 0;
+}
+
 uint64_t broker_standby_first_uncopied(const struct broker_topic *topic, const char **trouble) {
     const struct standby *self = standby_of(topic);
     *trouble = self && self->unsent ? unsent_trouble(self->unsent) : "";

@@ -33,6 +33,8 @@ enum broker_sight broker_standby_sight(const struct broker_topic *topic,
                                        const struct broker_entry_facts *facts);
 // Whether the entry lies in an unsent tail, or behind it in a ledger from before it was found.
 bool broker_standby_tail_covers(const struct broker_topic *topic, uint64_t ordinal);
+// Counts all tails that the topic ever had. When it changes, more entries may be hidden.
+uint64_t broker_standby_tails_found(const struct broker_topic *topic);
 // Returns the first ordinal of an unsent tail that TOPIC-unsent lacks; 0: none. `*trouble`: why
 // copying stands still, valid in this turn; "": it does not.
 uint64_t broker_standby_first_uncopied(const struct broker_topic *topic, const char **trouble);

@@ -105,6 +105,10 @@ bool unsent_covers(const struct unsent *self, uint64_t ordinal) {
     return false;
 }
 
+uint64_t unsent_tails_found(const struct unsent *self) {
+    return self->record.found;
+}
+
 // THE PROPERTY
 
 // After an error the property may be stored or not. The next load of the topic finds out.

@@ -36,6 +36,7 @@ void unsent_run(struct unsent *self);
 enum broker_sight unsent_sees(const struct unsent *self, const struct managed_entry *entry,
                               const struct broker_entry_facts *facts);
 bool unsent_covers(const struct unsent *self, uint64_t ordinal);  // broker_standby_tail_covers
+uint64_t unsent_tails_found(const struct unsent *self);           // broker_standby_tails_found
 // Returns the first ordinal that is still to be copied; 0: there is none.
 uint64_t unsent_first_needed(const struct unsent *self);
 // The same, without entries that TOPIC-unsent has confirmed since the progress was stored.

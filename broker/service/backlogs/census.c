@@ -3,6 +3,7 @@
 // appended itself. An entry that is not counted yet passes for one message without bytes.
 #include "broker/parts/delayed/delaying.h"
 #include "broker/parts/offsets/offsets.h"
+#include "broker/parts/standby/standby.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/managed_tiers.h"
@@ -54,11 +55,21 @@ void backlog_census_forget_bytes(struct broker_backlog *self) {
     if (self->census.needs_bytes) census_discard(self);
 }
 
+// Another region, an operator or dispatch may acknowledge an entry with taken messages. These must
+// not be subtracted from the ready ones twice.
+static void taken_remove_acked(struct broker_backlog *self) {
+    backlog_taken_remove_upto(&self->taken, backlog_acks(self)->done);
+    if (!backlog_acks(self)->behind) return;
+    for (uint64_t at = 0; (at = broker_ordinal_set_next(&self->taken.entries, at + 1));) {
+        if (broker_acks_has(backlog_acks(self), at)) backlog_taken_remove_entry(&self->taken, at);
+    }
+}
+
 void backlog_census_check(struct broker_backlog *self) {
     uint64_t withdrawn = census_withdrawn(self);
     if (withdrawn == self->census.withdrawn) return;
     self->census.withdrawn = withdrawn;
-    backlog_taken_remove_upto(&self->taken, backlog_acks(self)->done);
+    taken_remove_acked(self);
     if (self->census.is_irregular) return census_discard(self);
     backlog_census_forget_bytes(self);
 }
@@ -169,18 +180,37 @@ static void entry_sift(struct broker_backlog *self, const struct managed_entry *
         entry_discard(self, entry->ordinal);
 }
 
-// Returns false if the outcome of the entry's transaction is not known yet.
+// An entry of an unsent tail may be taken or delayed already.
+static void unsent_discard(struct broker_backlog *self, uint64_t ordinal) {
+    entry_discard(self, ordinal);
+    broker_subscription_forget(self->subscription, ordinal);
+    backlog_taken_remove_entry(&self->taken, ordinal);
+    broker_delaying_forget(self->topic, ordinal);
+}
+
+// What dispatch will skip must not count, or a length limit drops a message in its place. Returns
+// false if it is not known yet whether the entry will be delivered.
 static bool entry_count(struct broker_backlog *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
-    if (broker_acks_has(backlog_acks(self), entry->ordinal) ||
-        broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
+    if (broker_acks_has(backlog_acks(self), entry->ordinal)) return true;
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) {
+        self->census.surplus--;  // dispatch reports it
+        self->census.is_irregular = true;
         return true;
+    }
     enum broker_sight sight =
         facts.is_marker ? BROKER_SIGHT_SKIPPED
                         : broker_part_transactions.sees(self->subscription, entry, &facts);
-    if (sight == BROKER_SIGHT_WAITS) return false;
+    if (sight == BROKER_SIGHT_SENT)
+        sight = broker_part_sent_back.sees(self->subscription, entry, &facts);
     if (sight == BROKER_SIGHT_SKIPPED) {
         entry_discard(self, entry->ordinal);
+        return true;
+    }
+    if (sight == BROKER_SIGHT_SENT) sight = broker_standby_sight(self->topic, entry, &facts);
+    if (sight == BROKER_SIGHT_WAITS) return false;
+    if (sight == BROKER_SIGHT_SKIPPED) {
+        unsent_discard(self, entry->ordinal);
         return true;
     }
     uint32_t count = message_count(self, entry->ordinal, &facts);

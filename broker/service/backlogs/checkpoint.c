@@ -33,6 +33,7 @@ enum field {
     REWINDS,
     SIFTED_LEDGER,
     SIFTED_ENTRY,
+    TAILS,
     FIELDS
 };
 static const char *const names[FIELDS] = {BROKER_QUEUE_FLAGS_NUMBER,
@@ -47,7 +48,8 @@ static const char *const names[FIELDS] = {BROKER_QUEUE_FLAGS_NUMBER,
                                           PREFIX "meanSize",
                                           PREFIX "rewinds",
                                           PREFIX "siftedLedger",
-                                          PREFIX "siftedEntry"};
+                                          PREFIX "siftedEntry",
+                                          PREFIX "tails"};
 
 struct backlog_failures {
     struct backlog_key key;  // without the batch size
@@ -172,6 +174,7 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
                     &values[DELIVERED_LEDGER]);
     values[REWINDS] = self->checkpoint.rewinds;
     values[OPEN_ENTRIES] = open_entries(self);
+    values[TAILS] = (int64_t)census->tails;
     values[SURPLUS] = census->surplus;
     values[BYTES] = (int64_t)census->bytes;
     values[MEAN_SIZE] = (int64_t)census->mean_size;
@@ -282,6 +285,7 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     bool was_closed = values[FLAGS] & CLOSED;
     census->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
     census->sifted = checkpoint->sifted = position_decode(self, &values[SIFTED_LEDGER]);
+    census->tails = (uint64_t)values[TAILS];
     census->surplus = values[SURPLUS];
     census->bytes = (uint64_t)values[BYTES];
     census->mean_size = (uint64_t)values[MEAN_SIZE];

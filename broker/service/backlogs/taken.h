@@ -36,6 +36,7 @@ bool backlog_taken_remove(struct backlog_taken *taken, struct backlog_key key);
 struct backlog_taken_batch *backlog_taken_batch(const struct backlog_taken *taken,
                                                 uint64_t ordinal);  // or NULL
 uint64_t backlog_taken_last(const struct backlog_taken *taken);     // the highest ordinal, or 0
+void backlog_taken_remove_entry(struct backlog_taken *taken, uint64_t ordinal);  // if it has any
 void backlog_taken_remove_upto(struct backlog_taken *taken, uint64_t ordinal);
 void backlog_taken_fini(struct backlog_taken *taken);
 
