@@ -71,7 +71,6 @@ static void tails_follow(struct broker_backlog *self) {
     const uint64_t tails = broker_standby_tails_found(self->topic);
     if (tails == self->census.tails) return;
     self->census.tails = tails;
-    backlog_census_check(self);  // the restart would hide what dispatch has skipped
     backlog_intake_release(self);
     backlog_census_restart(self);
     backlog_change(self);

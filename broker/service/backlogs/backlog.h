@@ -146,6 +146,8 @@ struct broker_backlog_counts {
     // Of the payloads of ready messages that had no delay. With `needs_bytes` it is exact, or too
     // low while entries are being counted. Otherwise it may be an estimate.
     uint64_t ready_bytes;
+    // Rises when others have acknowledged taken messages, which are then not taken any more.
+    uint64_t withdrawals;
     bool has_withheld;  // an open transaction holds back messages, which no count includes
 };
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog);
@@ -160,6 +162,7 @@ bool broker_backlog_may_take(struct broker_backlog *backlog, struct broker_backl
 void broker_backlog_take(struct broker_backlog *backlog);  // what the last peek has returned
 // Takes a message without reading it. Returns false if it is not ready.
 bool broker_backlog_claim(struct broker_backlog *backlog, struct broker_backlog_id id);
+bool broker_backlog_is_taken(const struct broker_backlog *backlog, struct broker_backlog_id id);
 // Notes that an unacknowledged message has come back at least so often. Returns the highest count.
 uint32_t broker_backlog_raise_failures(struct broker_backlog *backlog, struct broker_backlog_id id,
                                        uint32_t count);

@@ -24,12 +24,24 @@ static uint64_t census_withdrawn(const struct broker_backlog *self) {
     return acks->done + acks->behind + foreign_count(self);
 }
 
+// Another region, an operator or dispatch may acknowledge an entry with taken messages. These must
+// not be subtracted from the ready ones twice.
+static void taken_remove_acked(struct broker_backlog *self) {
+    uint64_t at = 1;
+    while (at && (at = broker_ordinal_set_next(&self->taken.entries, at))) {
+        const uint64_t acked = broker_acks_next_acked(backlog_acks(self), at);
+        if (acked == at) backlog_taken_withdraw(&self->taken, at);
+        at = acked;
+    }
+}
+
 // STARTING AGAIN
 
 void backlog_census_restart(struct broker_backlog *self) {
     struct backlog_census *census = &self->census;
     if (census->counted > census->indexed) census->indexed = census->counted;
     if (census->counted > census->sifted) census->sifted = census->counted;
+    taken_remove_acked(self);
     census->counted = backlog_acks(self)->done;
     census->withdrawn = census_withdrawn(self);
     census->surplus = 0;
@@ -53,16 +65,6 @@ static void census_discard(struct broker_backlog *self) {
 void backlog_census_forget_bytes(struct broker_backlog *self) {
     self->census.has_exact_bytes = false;
     if (self->census.needs_bytes) census_discard(self);
-}
-
-// Another region, an operator or dispatch may acknowledge an entry with taken messages. These must
-// not be subtracted from the ready ones twice.
-static void taken_remove_acked(struct broker_backlog *self) {
-    backlog_taken_remove_upto(&self->taken, backlog_acks(self)->done);
-    if (!backlog_acks(self)->behind) return;
-    for (uint64_t at = 0; (at = broker_ordinal_set_next(&self->taken.entries, at + 1));) {
-        if (broker_acks_has(backlog_acks(self), at)) backlog_taken_remove_entry(&self->taken, at);
-    }
 }
 
 void backlog_census_check(struct broker_backlog *self) {
@@ -184,7 +186,7 @@ static void entry_sift(struct broker_backlog *self, const struct managed_entry *
 static void unsent_discard(struct broker_backlog *self, uint64_t ordinal) {
     entry_discard(self, ordinal);
     broker_subscription_forget(self->subscription, ordinal);
-    backlog_taken_remove_entry(&self->taken, ordinal);
+    backlog_taken_withdraw(&self->taken, ordinal);
     broker_delaying_forget(self->topic, ordinal);
 }
 
@@ -320,7 +322,8 @@ struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlo
     backlog_census_check(backlog);
     const struct broker_acks *acks = backlog_acks(backlog);
     uint64_t last = broker_topic_last_readable(backlog->topic);
-    struct broker_backlog_counts counts = {.delayed = broker_delaying_count(backlog->topic)};
+    struct broker_backlog_counts counts = {.delayed = broker_delaying_count(backlog->topic),
+                                           .withdrawals = backlog->taken.withdrawals};
     counts.has_withheld = last < broker_ledger_list_last(backlog_spans(backlog));
     uint64_t others =
         acks->done + acks->behind + backlog->taken.count + foreign_count(backlog) + counts.delayed;

@@ -10,6 +10,11 @@ bool broker_backlog_claim(struct broker_backlog *backlog, struct broker_backlog_
     return true;
 }
 
+bool broker_backlog_is_taken(const struct broker_backlog *backlog, struct broker_backlog_id id) {
+    const struct backlog_key key = backlog_key_of(backlog, id);
+    return key.ordinal && backlog_taken_has(&backlog->taken, key);
+}
+
 // `count` is the number of messages that are acknowledged by this.
 static void entry_ack(struct broker_backlog *self, uint64_t ordinal,
                       const struct broker_entry_id *id, uint32_t count) {
@@ -51,9 +56,9 @@ static void earlier_chunks_ack(struct broker_backlog *self, uint64_t last) {
 
 void broker_backlog_ack(struct broker_backlog *backlog, struct broker_backlog_id id) {
     const struct backlog_key key = backlog_key_of(backlog, id);
+    backlog_mark_forget(backlog, id);
     if (!key.ordinal || !backlog_taken_remove(&backlog->taken, key)) return;
     backlog_failures_forget(backlog, key);
-    backlog_mark_forget(backlog, id);
     backlog_wake(backlog);
     if (key.batch_size) return backlog_ack_in_batch(backlog, key, 1);
     if (id.index && broker_pending_of(backlog->subscription, key.ordinal))

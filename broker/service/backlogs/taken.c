@@ -64,8 +64,10 @@ uint64_t backlog_taken_last(const struct backlog_taken *taken) {
     return last;
 }
 
-void backlog_taken_remove_entry(struct backlog_taken *taken, uint64_t ordinal) {
-    if (broker_ordinal_set_has(&taken->entries, ordinal)) entry_remove(taken, ordinal);
+void backlog_taken_withdraw(struct backlog_taken *taken, uint64_t ordinal) {
+    if (!broker_ordinal_set_has(&taken->entries, ordinal)) return;
+    entry_remove(taken, ordinal);
+    taken->withdrawals++;
 }
 
 void backlog_taken_remove_upto(struct backlog_taken *taken, uint64_t ordinal) {

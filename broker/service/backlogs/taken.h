@@ -22,7 +22,8 @@ struct backlog_taken_batch {
 struct backlog_taken {
     struct broker_ordinal_set entries;  // that have a taken message
     struct backlog_taken_batch *batches;
-    uint64_t count;  // of messages
+    uint64_t count;        // of messages
+    uint64_t withdrawals;  // counts the entries that backlog_taken_withdraw has removed
 };
 
 static inline size_t backlog_word_count(uint32_t batch_size) {
@@ -36,7 +37,8 @@ bool backlog_taken_remove(struct backlog_taken *taken, struct backlog_key key);
 struct backlog_taken_batch *backlog_taken_batch(const struct backlog_taken *taken,
                                                 uint64_t ordinal);  // or NULL
 uint64_t backlog_taken_last(const struct backlog_taken *taken);     // the highest ordinal, or 0
-void backlog_taken_remove_entry(struct backlog_taken *taken, uint64_t ordinal);  // if it has any
+// Removes the messages of an entry that the user has not acknowledged, if it has any.
+void backlog_taken_withdraw(struct backlog_taken *taken, uint64_t ordinal);
 void backlog_taken_remove_upto(struct backlog_taken *taken, uint64_t ordinal);
 void backlog_taken_fini(struct backlog_taken *taken);
 

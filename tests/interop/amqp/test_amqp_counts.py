@@ -27,7 +27,8 @@ class HiddenMessages(RegionsCase):
             "length": {"x-max-length": LIMIT},
             "quorum": {"x-max-length": LIMIT, "x-queue-type": "quorum"},
             "bytes": {"x-max-length-bytes": LIMIT * SIZE},
-            "reject": {"x-max-length": LIMIT, "x-overflow": "reject-publish"}}.items()}
+            # It also refuses messages for markers of replication that it has not read yet.
+            "reject": {"x-max-length": LIMIT + UNSENT // 2, "x-overflow": "reject-publish"}}.items()}
 
     def publish_to_all(self, bodies, **properties):
         with self.east.connect(vhost=self.vhost) as connection:
@@ -148,3 +149,17 @@ class HeldMessages(RegionsCase):
         self.await_count(self.east, 7)
         with self.assertRaises(Closed):
             self.channel(self.east).call("queue.delete", queue=self.queue, if_empty=True)
+
+    def test_requeued_messages_that_another_region_has_acknowledged_push_nothing_out(self):
+        east, west = self.channel(self.east), self.channel(self.west)
+        east.declare(self.queue, {"x-max-length": 20})
+        self.publish(east, numbered(20))
+        self.await_count(self.west, 20)
+        tags = [east.get(self.queue).tag for _ in range(20)]
+        east.nack(tags[11], multiple=True)
+        for tag in [west.get(self.queue).tag for _ in range(20)][5:]:
+            west.ack(tag)
+        self.await_count(self.east, 5)
+        east.nack(tags[-1], multiple=True)
+        self.publish(east, numbered(15, 20))
+        self.assertEqual(self.bodies(self.east), numbered(5) + numbered(15, 20))

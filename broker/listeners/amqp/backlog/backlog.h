@@ -35,7 +35,8 @@ struct amqp_backlog_counts {
     uint64_t unsure;       // `ready` may be too high by this; `changed` follows when it is known
     uint64_t ready_bytes;  // of bodies; it has to be exact only if the terms limit it
     uint64_t delayed;
-    bool has_withheld;  // an open transaction holds back messages, which no count includes
+    uint64_t withdrawals;  // rises when others have removed taken messages; see `is_taken`
+    bool has_withheld;     // an open transaction holds back messages, which no count includes
 };
 
 // What a queue leaves to its next owner. It is stored soon after a change, and at an unload.
@@ -99,6 +100,8 @@ struct amqp_backlog_kind {
     void (*ack)(struct amqp_backlog *backlog, struct amqp_message_id id);  // of a taken message
     // Is asked before each `take`. False: `changed` follows.
     bool (*may_take)(struct amqp_backlog *backlog, struct amqp_message_id id);
+    // False: another region or an operator has removed this message since it was taken.
+    bool (*is_taken)(struct amqp_backlog *backlog, struct amqp_message_id id);
     // Keeps for later owners that a message of a quorum queue has come back at least so often.
     // Returns the highest count that is known.
     uint32_t (*raise_failures)(struct amqp_backlog *backlog, struct amqp_message_id id,

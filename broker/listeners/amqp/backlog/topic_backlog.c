@@ -115,6 +115,7 @@ static struct amqp_backlog_counts topic_counts(struct amqp_backlog *backlog) {
                                         .unsure = counts.unsure,
                                         .ready_bytes = counts.ready_bytes,
                                         .delayed = counts.delayed,
+                                        .withdrawals = counts.withdrawals,
                                         .has_withheld = counts.has_withheld};
 }
 
@@ -138,6 +139,10 @@ static void topic_release(struct amqp_backlog *backlog) {
 
 static bool topic_may_take(struct amqp_backlog *backlog, struct amqp_message_id id) {
     return broker_backlog_may_take(inner_of(backlog), id_unpack(id));
+}
+
+static bool topic_is_taken(struct amqp_backlog *backlog, struct amqp_message_id id) {
+    return broker_backlog_is_taken(inner_of(backlog), id_unpack(id));
 }
 
 static void topic_take(struct amqp_backlog *backlog) {
@@ -404,6 +409,7 @@ static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .peek = topic_peek,
                                                     .release = topic_release,
                                                     .may_take = topic_may_take,
+                                                    .is_taken = topic_is_taken,
                                                     .take = topic_take,
                                                     .claim = topic_claim,
                                                     .fetch = topic_fetch,

@@ -104,6 +104,7 @@ static void queue_work(struct amqp_queue *queue) {
         queue->backlog->kind->set_terms(queue->backlog, queue->terms);
     if (queue->has_new_terms) queue->rest_end_ns = 0;
     queue->has_new_terms = false;
+    amqp_taken_forget_withdrawn(queue);
     amqp_taken_restore_dead(queue);
     newcomers_welcome(queue);
     amqp_grace_check(queue);

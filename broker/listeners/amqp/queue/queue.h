@@ -84,6 +84,7 @@ struct amqp_queue {
         uint64_t returned_bytes;  // includes the prefetched messages
         uint64_t prefetched_bytes, held, held_bytes, dead, dead_bytes;
         uint64_t head_total;    // messages ever taken from the head of the backlog
+        uint64_t withdrawals;   // of the backlog, when `by_id` was last compared with it
         struct rt_list unsent;  // dead messages for dead_letters.c to begin with
         uint64_t unsent_total;  // ever added there
         uint64_t ended_total;   // how many of these attempts have ended

@@ -311,6 +311,7 @@ static bool requeues_to_end(const struct amqp_queue *queue) {
 static void taken_requeue(struct amqp_queue *queue, struct amqp_taken *taken,
                           enum amqp_outcome outcome, bool is_to_end) {
     struct amqp_traits *traits = &taken->traits;
+    if (taken->is_missing) return amqp_taken_ack(queue, taken);
     traits->is_redelivered = true;
     if (!queue->terms->is_quorum) return amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
 
@@ -338,7 +339,9 @@ void amqp_taken_settle(struct amqp_queue *queue, struct amqp_taken *taken,
     case AMQP_OUTCOME_REQUEUE:
     case AMQP_OUTCOME_FAIL: return taken_requeue(queue, taken, outcome, requeues_to_end(queue));
     case AMQP_OUTCOME_REJECT: return amqp_taken_kill(queue, taken, AMQP_DEATH_REJECTED);
-    case AMQP_OUTCOME_RELEASE: return amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
+    case AMQP_OUTCOME_RELEASE:
+        if (taken->is_missing) return amqp_taken_ack(queue, taken);
+        return amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
     case AMQP_OUTCOME_COUNT: break;
     }
     rt_panic("a settlement has the unknown outcome %d", (int)outcome);
@@ -357,6 +360,23 @@ void amqp_taken_retry_due(struct amqp_queue *queue) {
         amqp_taken_move(queue, taken, AMQP_PLACE_NONE);
         taken->order = ++queue->last_number;
         amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
+    }
+}
+
+void amqp_taken_forget_withdrawn(struct amqp_queue *queue) {
+    struct amqp_backlog *backlog = queue->backlog;
+    struct amqp_taken *taken, *next;
+    if (!backlog->kind->is_taken) return;
+    const uint64_t withdrawals = backlog->kind->counts(backlog).withdrawals;
+    if (withdrawals <= queue->taken.withdrawals) return;
+    queue->taken.withdrawals = withdrawals;
+    HASH_ITER (hh, queue->taken.by_id, taken, next) {
+        if (taken->place == AMQP_PLACE_DEAD || backlog->kind->is_taken(backlog, taken->traits.id))
+            continue;
+        if (place_heap(queue, taken->place))
+            amqp_taken_ack(queue, taken);
+        else if (taken->place == AMQP_PLACE_HELD)
+            taken->is_missing = true;
     }
 }
 

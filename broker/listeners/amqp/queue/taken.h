@@ -40,7 +40,7 @@ struct amqp_taken {
     bool is_fetching;
     bool awaits_claim;  // While it is held: it is in its holder's `unclaimed`.
     bool has_died;      // It stays dead even if it is claimed and given back.
-    bool is_missing;    // An operator has removed its entry.
+    bool is_missing;    // An operator or another region has removed its entry.
     union {
         struct rt_pqueue_node node;  // resting, returned or prefetched
         struct {                     // held or dead
@@ -101,6 +101,8 @@ void amqp_taken_restore_dead(struct amqp_queue *queue);
 // Stores which messages are dead, so that a crash does not make them ready again.
 void amqp_taken_keep_dead(struct amqp_queue *queue);
 void amqp_taken_retry_due(struct amqp_queue *queue);
+// Forgets requeued messages that others have removed, which must not count for a limit.
+void amqp_taken_forget_withdrawn(struct amqp_queue *queue);
 // Acknowledges all requeued messages, and returns their number.
 uint64_t amqp_taken_purge(struct amqp_queue *queue);
 
