@@ -24,6 +24,11 @@ static uint64_t census_withdrawn(const struct broker_backlog *self) {
     return acks->done + acks->behind + foreign_count(self);
 }
 
+static void withdrawals_note(struct broker_backlog *self) {
+    self->census.withdrawn = census_withdrawn(self);
+    self->census.remote_batch_acks = self->subscription->remote_batch_acks;
+}
+
 // Another region, an operator or dispatch may acknowledge an entry with taken messages. These must
 // not be subtracted from the ready ones twice.
 static void taken_remove_acked(struct broker_backlog *self) {
@@ -32,6 +37,12 @@ static void taken_remove_acked(struct broker_backlog *self) {
         const uint64_t acked = broker_acks_next_acked(backlog_acks(self), at);
         if (acked == at) backlog_taken_withdraw(&self->taken, at);
         at = acked;
+    }
+    struct backlog_taken_batch *batch, *next;
+    HASH_ITER (hh, self->taken.batches, batch, next) {
+        const struct broker_batch_acks *left =
+            broker_acks_batch(backlog_acks(self), batch->ordinal);
+        if (left) backlog_taken_keep_only(&self->taken, batch, left->words, left->word_count);
     }
 }
 
@@ -43,7 +54,7 @@ void backlog_census_restart(struct broker_backlog *self) {
     if (census->counted > census->sifted) census->sifted = census->counted;
     taken_remove_acked(self);
     census->counted = backlog_acks(self)->done;
-    census->withdrawn = census_withdrawn(self);
+    withdrawals_note(self);
     census->surplus = 0;
     census->bytes = 0;
     census->has_exact_bytes = true;
@@ -68,9 +79,10 @@ void backlog_census_forget_bytes(struct broker_backlog *self) {
 }
 
 void backlog_census_check(struct broker_backlog *self) {
-    uint64_t withdrawn = census_withdrawn(self);
-    if (withdrawn == self->census.withdrawn) return;
-    self->census.withdrawn = withdrawn;
+    if (self->census.withdrawn == census_withdrawn(self) &&
+        self->census.remote_batch_acks == self->subscription->remote_batch_acks)
+        return;
+    withdrawals_note(self);
     taken_remove_acked(self);
     if (self->census.is_irregular) return census_discard(self);
     backlog_census_forget_bytes(self);
@@ -79,7 +91,7 @@ void backlog_census_check(struct broker_backlog *self) {
 // The index of delayed entries may not have been stored, so these entries are looked for again.
 void backlog_census_begin(struct broker_backlog *self, bool is_current) {
     struct backlog_census *census = &self->census;
-    census->withdrawn = census_withdrawn(self);
+    withdrawals_note(self);
     census->has_exact_bytes &= is_current;
     if (census->has_delays || (census->is_irregular && !is_current) ||
         (census->needs_bytes && !census->has_exact_bytes))
@@ -315,6 +327,17 @@ static struct broker_backlog_counts stream_counts(struct broker_backlog *self) {
                                               managed_ledger_bytes_behind(self->topic->log, first)};
 }
 
+// An uncounted batch passes for one message, from which all its taken ones are subtracted.
+static bool has_withheld(const struct broker_backlog *self, uint64_t last) {
+    const uint64_t counted = self->census.counted;
+    const char *trouble;
+    if (last < broker_ledger_list_last(backlog_spans(self))) return true;
+    if (counted < last && foreign_count(self)) return true;
+    if (self->taken.batches && broker_ordinal_set_next(&self->taken.entries, counted + 1))
+        return true;
+    return broker_standby_first_uncopied(self->topic, &trouble) != 0;
+}
+
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog) {
     const struct backlog_census *census = &backlog->census;
     if (!backlog->topic) return (struct broker_backlog_counts){0};
@@ -324,7 +347,7 @@ struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlo
     uint64_t last = broker_topic_last_readable(backlog->topic);
     struct broker_backlog_counts counts = {.delayed = broker_delaying_count(backlog->topic),
                                            .withdrawals = backlog->taken.withdrawals};
-    counts.has_withheld = last < broker_ledger_list_last(backlog_spans(backlog));
+    counts.has_withheld = has_withheld(backlog, last);
     uint64_t others =
         acks->done + acks->behind + backlog->taken.count + foreign_count(backlog) + counts.delayed;
     int64_t ready = (int64_t)last - (int64_t)others + census->surplus;

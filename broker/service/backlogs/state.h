@@ -30,6 +30,7 @@ struct backlog_census {
     bool has_delays;
     bool is_reading;
     uint64_t withdrawn;  // what census_withdrawn returns unless others have changed the cursor
+    uint64_t remote_batch_acks;  // of the subscription, at the last check
     uint64_t restarted_ns;
     struct rt_timer pause;
 };

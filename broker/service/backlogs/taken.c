@@ -70,6 +70,20 @@ void backlog_taken_withdraw(struct backlog_taken *taken, uint64_t ordinal) {
     taken->withdrawals++;
 }
 
+void backlog_taken_keep_only(struct backlog_taken *taken, struct backlog_taken_batch *batch,
+                             const uint64_t *words, size_t word_count) {
+    uint32_t removed = 0;
+    for (size_t i = 0; i < backlog_word_count(batch->size); i++) {
+        const uint64_t kept = i < word_count ? words[i] : 0;
+        removed += (uint32_t)__builtin_popcountll(batch->words[i] & ~kept);
+        batch->words[i] &= kept;
+    }
+    batch->count -= removed;
+    taken->count -= removed;
+    taken->withdrawals += removed > 0;
+    if (!batch->count) entry_remove(taken, batch->ordinal);
+}
+
 void backlog_taken_remove_upto(struct backlog_taken *taken, uint64_t ordinal) {
     for (uint64_t at = 1; (at = broker_ordinal_set_next(&taken->entries, at)) && at <= ordinal;)
         entry_remove(taken, at);

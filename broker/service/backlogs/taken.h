@@ -23,7 +23,7 @@ struct backlog_taken {
     struct broker_ordinal_set entries;  // that have a taken message
     struct backlog_taken_batch *batches;
     uint64_t count;        // of messages
-    uint64_t withdrawals;  // counts the entries that backlog_taken_withdraw has removed
+    uint64_t withdrawals;  // rises whenever messages are withdrawn
 };
 
 static inline size_t backlog_word_count(uint32_t batch_size) {
@@ -39,6 +39,9 @@ struct backlog_taken_batch *backlog_taken_batch(const struct backlog_taken *take
 uint64_t backlog_taken_last(const struct backlog_taken *taken);     // the highest ordinal, or 0
 // Removes the messages of an entry that the user has not acknowledged, if it has any.
 void backlog_taken_withdraw(struct backlog_taken *taken, uint64_t ordinal);
+// Withdraws the messages of a batch that have no bit in `words`. It may free the batch.
+void backlog_taken_keep_only(struct backlog_taken *taken, struct backlog_taken_batch *batch,
+                             const uint64_t *words, size_t word_count);
 void backlog_taken_remove_upto(struct backlog_taken *taken, uint64_t ordinal);
 void backlog_taken_fini(struct backlog_taken *taken);
 

@@ -120,6 +120,20 @@ class HiddenMessages(RegionsCase):
             self.east.start()
         self.switch_back_and_fill()
 
+    def test_a_queue_is_not_empty_while_its_unsent_messages_have_no_copy(self):
+        self.queues = {self.queue: {}}
+        self.replicate_some()
+        copies = f"persistent/{self.space}/amqp.{self.queue}-unsent"
+        self.west.end(signal.SIGTERM)
+        self.east.ask("PUT", copies)
+        self.east.ask("POST", f"{copies}/terminate")
+        self.publish_to_all([b"u"] * UNSENT)
+        self.promote_while_frozen()
+        self.assertEqual(self.bodies(self.west), padded(SENT))
+        self.await_count(self.east, 0)
+        with self.assertRaisesRegex(Closed, "not empty"):
+            self.channel(self.east).call("queue.delete", queue=self.queue, if_empty=True)
+
     def test_letters_that_were_sent_back_to_another_subscription_push_nothing_out(self):
         topic = f"persistent://{self.space}/amqp.{self.queue}"
         channel = self.channel(self.east)
@@ -163,3 +177,65 @@ class HeldMessages(RegionsCase):
         east.nack(tags[-1], multiple=True)
         self.publish(east, numbered(15, 20))
         self.assertEqual(self.bodies(self.east), numbered(5) + numbered(15, 20))
+
+
+class Batches(RegionsCase):
+    def fill(self, count, singles=0, arguments=None):
+        """One batch of `count` messages, and then some that have their own entries."""
+        channel = self.channel(self.east)
+        channel.declare(self.queue, arguments or {})
+        for region in self.both:
+            self.await_count(region, 0)
+            region.ask("PUT", f"persistent/public/default/amqp.{self.queue}/properties", {"queue.mode": "false"})
+        with contextlib.closing(pulsar.Client(self.east.url, logger=QUIET)) as client:
+            producer = client.create_producer(f"amqp.{self.queue}", batching_enabled=True, block_if_queue_full=True,
+                                              batching_max_publish_delay_ms=600_000)
+            for body in numbered(count):
+                producer.send_async(body, None)
+            producer.flush()
+        self.publish(channel, numbered(singles, count))
+        for region in self.both:
+            self.await_count(region, count + singles)
+
+    def take(self, region, count):
+        channel = self.channel(region)
+        return channel, [channel.get(self.queue).tag for _ in range(count)]
+
+    def assert_not_empty(self):
+        with self.assertRaisesRegex(Closed, "not empty"):
+            self.channel(self.east).call("queue.delete", queue=self.queue, if_empty=True)
+
+    def test_messages_that_another_region_has_acknowledged_push_nothing_out(self):
+        self.fill(100, arguments={"x-max-length": 100})
+        west, tags = self.take(self.west, 98)
+        west.ack(tags[-1], multiple=True)
+        self.await_count(self.east, 2)
+        self.publish(self.channel(self.east), numbered(98, 100))
+        self.assertEqual(self.bodies(self.east), numbered(100, 98))
+
+    def test_held_messages_that_another_region_has_acknowledged_hide_no_ready_ones(self):
+        self.fill(77)
+        east, held = self.take(self.east, 70)
+        west, tags = self.take(self.west, 72)
+        for tag in tags[5:]:
+            west.ack(tag)
+        self.await_count(self.east, 5)
+        self.assert_not_empty()
+        east.nack(held[-1], multiple=True)
+        east.sync()
+        self.assertEqual(self.bodies(self.east), numbered(5) + numbered(5, 72))
+
+    def test_a_queue_is_not_empty_while_it_counts_a_batch_again(self):
+        self.fill(100, singles=5)
+        self.take(self.east, 20)
+        west, tags = self.take(self.west, 105)
+        path = f"persistent/public/default/amqp.{self.queue}/internalStats"
+
+        def acknowledged():
+            return self.east.ask("GET", path)["cursors"]["amqp"]["individuallyDeletedMessages"]
+        for tag in tags[100:]:
+            before = acknowledged()
+            west.ack(tag)
+            wait_until("the acknowledgement arrives", lambda before=before: acknowledged() != before)
+            self.assert_not_empty()
+        self.assertEqual(self.bodies(self.east), numbered(80, 20))

@@ -51,6 +51,21 @@ Test(amqp_store, messages_of_a_batch_are_taken_one_by_one) {
     backlog_taken_fini(&taken);
 }
 
+Test(amqp_store, only_the_acknowledged_messages_of_a_batch_are_withdrawn) {
+    const struct backlog_key first = {9, 0, 70}, second = {9, 1, 70}, last = {9, 69, 70};
+    const uint64_t left = 2, none = 0;
+    struct backlog_taken taken = {0};
+    cr_assert(backlog_taken_add(&taken, first) && backlog_taken_add(&taken, second));
+    cr_assert(backlog_taken_add(&taken, last));
+    backlog_taken_keep_only(&taken, taken.batches, &left, 1);
+    cr_assert(taken.count == 1 && taken.withdrawals == 1 && backlog_taken_has(&taken, second));
+    backlog_taken_keep_only(&taken, taken.batches, &left, 1);
+    cr_assert_eq(taken.withdrawals, 1);
+    backlog_taken_keep_only(&taken, taken.batches, &none, 1);
+    cr_assert(!taken.count && !taken.batches && !backlog_taken_last(&taken));
+    backlog_taken_fini(&taken);
+}
+
 Test(amqp_store, levels_keep_the_order_of_priorities) {
     for (unsigned max = 1; max <= UINT8_MAX; max++) {
         uint8_t below = 0;

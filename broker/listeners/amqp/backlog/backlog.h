@@ -36,7 +36,7 @@ struct amqp_backlog_counts {
     uint64_t ready_bytes;  // of bodies; it has to be exact only if the terms limit it
     uint64_t delayed;
     uint64_t withdrawals;  // rises when others have removed taken messages; see `is_taken`
-    bool has_withheld;     // an open transaction holds back messages, which no count includes
+    bool has_withheld;     // there may be messages that no count includes
 };
 
 // What a queue leaves to its next owner. It is stored soon after a change, and at an unload.
