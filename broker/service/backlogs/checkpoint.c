@@ -279,13 +279,16 @@ static void numbers_decode(struct broker_backlog *self, int64_t values[FIELDS]) 
 bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     struct backlog_checkpoint *checkpoint = &self->checkpoint;
     struct backlog_census *census = &self->census;
-    int64_t values[FIELDS] = {
-        [COUNTED_LEDGER] = -1, [COUNTED_ENTRY] = -1, [SIFTED_LEDGER] = -1, [SIFTED_ENTRY] = -1};
+    int64_t values[FIELDS] = {[COUNTED_LEDGER] = -1,
+                              [COUNTED_ENTRY] = -1,
+                              [SIFTED_LEDGER] = -1,
+                              [SIFTED_ENTRY] = -1,
+                              [TAILS] = -1};
     numbers_decode(self, values);
     bool was_closed = values[FLAGS] & CLOSED;
     census->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
     census->sifted = checkpoint->sifted = position_decode(self, &values[SIFTED_LEDGER]);
-    census->tails = (uint64_t)values[TAILS];
+    census->tails = values[TAILS] < 0 ? 0 : (uint64_t)values[TAILS];
     census->surplus = values[SURPLUS];
     census->bytes = (uint64_t)values[BYTES];
     census->mean_size = (uint64_t)values[MEAN_SIZE];
@@ -309,7 +312,10 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     self->horizon.furthest = checkpoint->delivered;
     backlog_census_begin(self, was_closed && open_entries(self) == values[OPEN_ENTRIES]);
     bool is_damaged = values[SURPLUS] > SURPLUS_MAX || values[SURPLUS] < -SURPLUS_MAX;
-    if (was_rewound || is_damaged || (values[FLAGS] & URGENT)) backlog_census_restart(self);
+    // 0.3 stores no number of tails, and counts entries that dispatch skips. Only limits suffer.
+    bool may_be_high = values[TAILS] < 0 && (census->needs_count || census->needs_bytes);
+    if (was_rewound || is_damaged || may_be_high || (values[FLAGS] & URGENT))
+        backlog_census_restart(self);
     if (was_rewound || (values[FLAGS] & DELAYS)) census->indexed = 0;
     if (was_rewound) census->sifted = checkpoint->sifted = 0;
     if (has_position) checkpoint_save(self, false);

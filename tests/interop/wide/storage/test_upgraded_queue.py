@@ -1,0 +1,52 @@
+"""A queue with the counts that 0.3 has stored. Its program is built from the history."""
+
+import contextlib
+import os
+import signal
+import subprocess
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import pulsar
+
+from tests.interop.support.amqp_servers import AmqpStandalone
+from tests.interop.support.region_pair import QUIET
+from tests.interop.support.servers import wait_until
+
+ROOT = Path(__file__).resolve().parents[4]
+COMMIT = "292d6dc4"
+TOPIC = "persistent://public/default/amqp.q"
+LIMIT, EARLIER, LETTERS = 300, 200, 10
+
+
+class UpgradedQueue(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        if subprocess.run(["git", "cat-file", "-e", COMMIT], cwd=ROOT, check=False).returncode:
+            raise unittest.SkipTest("the history lacks release 0.3")
+        subprocess.run([ROOT / "tools/build_release.sh", COMMIT], check=True)
+
+    def publish(self, channel, bodies):
+        for body in bodies:
+            channel.publish("", "q", body)
+        self.assertEqual(channel.wait_confirms(), [])
+
+    def test_letters_for_another_subscription_that_were_counted_push_nothing_out(self):
+        bodies = [b"%d" % number for number in range(LIMIT)]
+        with mock.patch.dict(os.environ, GEMINGA=str(ROOT / "build/releases" / COMMIT / "geminga")):
+            server = self.enterContext(AmqpStandalone())
+        with server.connect() as connection, contextlib.closing(pulsar.Client(server.url, logger=QUIET)) as client:
+            channel = connection.channel(confirms=True)
+            channel.declare("q", {"x-max-length": LIMIT})
+            self.publish(channel, bodies[:EARLIER])
+            producer = client.create_producer(TOPIC, f"first geminga.sentBack:{TOPIC}", batching_enabled=False)
+            for _ in range(LETTERS):
+                producer.send(b"letter", {"queue.onlyFor": "other"})
+            wait_until("0.3 counts the letters", lambda: channel.count("q") == EARLIER + LETTERS)
+        server.end(signal.SIGTERM)
+        server.start()
+        with server.connect() as connection:
+            channel = connection.channel(confirms=True)
+            self.publish(channel, bodies[EARLIER:])
+            self.assertEqual([message.body for message in channel.drain("q")], bodies)
