@@ -58,7 +58,7 @@ void backlog_census_restart(struct broker_backlog *self) {
     census->surplus = 0;
     census->bytes = 0;
     census->has_exact_bytes = true;
-    census->is_irregular = census->has_delays = false;
+    census->is_irregular = census->has_delays = census->may_be_high = false;
     backlog_wake(self);
 }
 
@@ -88,12 +88,17 @@ void backlog_census_check(struct broker_backlog *self) {
     backlog_census_forget_bytes(self);
 }
 
+// Only a limit makes such a count worth reading the entries again.
+static bool is_too_vague(const struct backlog_census *census) {
+    return census->may_be_high && (census->needs_count || census->needs_bytes);
+}
+
 // The index of delayed entries may not have been stored, so these entries are looked for again.
 void backlog_census_begin(struct broker_backlog *self, bool is_current) {
     struct backlog_census *census = &self->census;
     withdrawals_note(self);
     census->has_exact_bytes &= is_current;
-    if (census->has_delays || (census->is_irregular && !is_current) ||
+    if (census->has_delays || (census->is_irregular && !is_current) || is_too_vague(census) ||
         (census->needs_bytes && !census->has_exact_bytes))
         backlog_census_restart(self);
 }
@@ -102,6 +107,7 @@ void broker_backlog_need(struct broker_backlog *backlog, bool needs_bytes, bool 
     if (backlog->topic && needs_count != backlog->census.needs_count) backlog_wake(backlog);
     backlog->census.needs_bytes = needs_bytes;
     backlog->census.needs_count = needs_count;
+    if (backlog->topic && is_too_vague(&backlog->census)) backlog_census_restart(backlog);
     if (backlog->topic && !backlog->census.has_exact_bytes) backlog_census_forget_bytes(backlog);
 }
 

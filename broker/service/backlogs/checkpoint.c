@@ -143,7 +143,8 @@ static void failures_decode(struct broker_backlog *self, const struct proto_ml_n
 
 // SAVING
 
-// Each acknowledgement lowers this number, and neither appending nor trimming changes it.
+// Each acknowledgement of a whole entry lowers this number, and neither appending nor trimming
+// changes it.
 static int64_t open_entries(const struct broker_backlog *self) {
     const struct broker_acks *acks = backlog_acks(self);
     return (int64_t)self->census.counted - (int64_t)(acks->done + acks->behind);
@@ -174,7 +175,7 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
                     &values[DELIVERED_LEDGER]);
     values[REWINDS] = self->checkpoint.rewinds;
     values[OPEN_ENTRIES] = open_entries(self);
-    values[TAILS] = (int64_t)census->tails;
+    values[TAILS] = census->may_be_high ? -1 : (int64_t)census->tails;
     values[SURPLUS] = census->surplus;
     values[BYTES] = (int64_t)census->bytes;
     values[MEAN_SIZE] = (int64_t)census->mean_size;
@@ -289,6 +290,9 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     census->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
     census->sifted = checkpoint->sifted = position_decode(self, &values[SIFTED_LEDGER]);
     census->tails = values[TAILS] < 0 ? 0 : (uint64_t)values[TAILS];
+    // 0.3 stores no number of tails, and counts entries that dispatch skips. And others may have
+    // acknowledged part of a batch meanwhile, which leaves the open entries as they were.
+    census->may_be_high = !is_new && (values[TAILS] < 0 || backlog_acks(self)->batches);
     census->surplus = values[SURPLUS];
     census->bytes = (uint64_t)values[BYTES];
     census->mean_size = (uint64_t)values[MEAN_SIZE];
@@ -312,10 +316,7 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     self->horizon.furthest = checkpoint->delivered;
     backlog_census_begin(self, was_closed && open_entries(self) == values[OPEN_ENTRIES]);
     bool is_damaged = values[SURPLUS] > SURPLUS_MAX || values[SURPLUS] < -SURPLUS_MAX;
-    // 0.3 stores no number of tails, and counts entries that dispatch skips. Only limits suffer.
-    bool may_be_high = values[TAILS] < 0 && (census->needs_count || census->needs_bytes);
-    if (was_rewound || is_damaged || may_be_high || (values[FLAGS] & URGENT))
-        backlog_census_restart(self);
+    if (was_rewound || is_damaged || (values[FLAGS] & URGENT)) backlog_census_restart(self);
     if (was_rewound || (values[FLAGS] & DELAYS)) census->indexed = 0;
     if (was_rewound) census->sifted = checkpoint->sifted = 0;
     if (has_position) checkpoint_save(self, false);

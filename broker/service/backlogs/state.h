@@ -28,6 +28,7 @@ struct backlog_census {
     bool needs_count, seeks_urgent;
     bool is_irregular;  // an entry may be a batch or a chunk
     bool has_delays;
+    bool may_be_high;  // the count is from a checkpoint, and may include messages that are gone
     bool is_reading;
     uint64_t withdrawn;  // what census_withdrawn returns unless others have changed the cursor
     uint64_t remote_batch_acks;  // of the subscription, at the last check

@@ -180,6 +180,8 @@ class HeldMessages(RegionsCase):
 
 
 class Batches(RegionsCase):
+    config = (*RegionsCase.config, "acknowledgmentAtBatchIndexLevelEnabled=true")
+
     def fill(self, count, singles=0, arguments=None):
         """One batch of `count` messages, and then some that have their own entries."""
         channel = self.channel(self.east)
@@ -201,14 +203,28 @@ class Batches(RegionsCase):
         channel = self.channel(region)
         return channel, [channel.get(self.queue).tag for _ in range(count)]
 
+    def acknowledge_in_west(self, first, end):
+        """Part of a batch travels only when a region repeats its position, as it does after a load."""
+        west, tags = self.take(self.west, end)
+        for tag in tags[first:]:
+            west.ack(tag)
+        west.close()
+        left = self.count(self.west)
+        self.west.ask("PUT", f"persistent/public/default/amqp.{self.queue}/unload")
+        self.await_count(self.west, left)
+
+    def restart_east(self, listens):
+        self.east.end(signal.SIGTERM)
+        self.east.listens = listens
+        self.east.start()
+
     def assert_not_empty(self):
         with self.assertRaisesRegex(Closed, "not empty"):
             self.channel(self.east).call("queue.delete", queue=self.queue, if_empty=True)
 
     def test_messages_that_another_region_has_acknowledged_push_nothing_out(self):
         self.fill(100, arguments={"x-max-length": 100})
-        west, tags = self.take(self.west, 98)
-        west.ack(tags[-1], multiple=True)
+        self.acknowledge_in_west(0, 98)
         self.await_count(self.east, 2)
         self.publish(self.channel(self.east), numbered(98, 100))
         self.assertEqual(self.bodies(self.east), numbered(100, 98))
@@ -216,9 +232,7 @@ class Batches(RegionsCase):
     def test_held_messages_that_another_region_has_acknowledged_hide_no_ready_ones(self):
         self.fill(77)
         east, held = self.take(self.east, 70)
-        west, tags = self.take(self.west, 72)
-        for tag in tags[5:]:
-            west.ack(tag)
+        self.acknowledge_in_west(5, 72)
         self.await_count(self.east, 5)
         self.assert_not_empty()
         east.nack(held[-1], multiple=True)
@@ -238,4 +252,18 @@ class Batches(RegionsCase):
             west.ack(tag)
             wait_until("the acknowledgement arrives", lambda before=before: acknowledged() != before)
             self.assert_not_empty()
+        self.await_count(self.east, 80)
         self.assertEqual(self.bodies(self.east), numbered(80, 20))
+
+    def test_messages_that_were_acknowledged_while_the_queue_was_closed_push_nothing_out(self):
+        self.fill(100, arguments={"x-max-length": 100})
+        self.restart_east(listens=False)
+        with contextlib.closing(pulsar.Client(self.east.url, logger=QUIET)) as client:
+            consumer = client.subscribe(f"amqp.{self.queue}", "amqp", pulsar.ConsumerType.Shared,
+                                        batch_index_ack_enabled=True)
+            for _ in range(98):
+                consumer.acknowledge(consumer.receive(60_000))
+            consumer.close()
+        self.restart_east(listens=True)
+        self.publish(self.channel(self.east), numbered(98, 100))
+        self.assertEqual(self.bodies(self.east), numbered(100, 98))

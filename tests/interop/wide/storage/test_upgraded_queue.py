@@ -18,6 +18,7 @@ ROOT = Path(__file__).resolve().parents[4]
 COMMIT = "292d6dc4"
 TOPIC = "persistent://public/default/amqp.q"
 LIMIT, EARLIER, LETTERS = 300, 200, 10
+BODIES = [b"%d" % number for number in range(LIMIT)]
 
 
 class UpgradedQueue(unittest.TestCase):
@@ -32,21 +33,39 @@ class UpgradedQueue(unittest.TestCase):
             channel.publish("", "q", body)
         self.assertEqual(channel.wait_confirms(), [])
 
-    def test_letters_for_another_subscription_that_were_counted_push_nothing_out(self):
-        bodies = [b"%d" % number for number in range(LIMIT)]
+    def upgraded(self, arguments):
+        """A server of this tree, with a queue in which 0.3 has counted letters for another subscription."""
         with mock.patch.dict(os.environ, GEMINGA=str(ROOT / "build/releases" / COMMIT / "geminga")):
-            server = self.enterContext(AmqpStandalone())
+            server = self.enterContext(AmqpStandalone(management=True))
         with server.connect() as connection, contextlib.closing(pulsar.Client(server.url, logger=QUIET)) as client:
             channel = connection.channel(confirms=True)
-            channel.declare("q", {"x-max-length": LIMIT})
-            self.publish(channel, bodies[:EARLIER])
+            channel.declare("q", arguments)
+            self.publish(channel, BODIES[:EARLIER])
             producer = client.create_producer(TOPIC, f"first geminga.sentBack:{TOPIC}", batching_enabled=False)
             for _ in range(LETTERS):
                 producer.send(b"letter", {"queue.onlyFor": "other"})
             wait_until("0.3 counts the letters", lambda: channel.count("q") == EARLIER + LETTERS)
         server.end(signal.SIGTERM)
         server.start()
+        return server
+
+    def fill_and_check(self, channel):
+        self.publish(channel, BODIES[EARLIER:])
+        self.assertEqual([message.body for message in channel.drain("q")], BODIES)
+
+    def test_letters_that_were_counted_push_nothing_out(self):
+        with self.upgraded({"x-max-length": LIMIT}).connect() as connection:
+            self.fill_and_check(connection.channel(confirms=True))
+
+    def test_nor_do_they_under_a_later_limit(self):
+        server = self.upgraded({})
+        with server.connect() as connection:
+            connection.channel().count("q")
+        server.end(signal.SIGTERM)
+        server.start()
         with server.connect() as connection:
             channel = connection.channel(confirms=True)
-            self.publish(channel, bodies[EARLIER:])
-            self.assertEqual([message.body for message in channel.drain("q")], bodies)
+            channel.count("q")
+            server.manage("PUT", "policies/%2F/limit", {"pattern": "q", "definition": {"max-length": LIMIT}})
+            wait_until("the queue counts again", lambda: channel.count("q") == EARLIER)
+            self.fill_and_check(channel)
