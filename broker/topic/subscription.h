@@ -155,8 +155,8 @@ struct broker_subscription {
     struct broker_pending *pending;
     struct broker_redelivery *redeliveries;
     uint64_t unacked;  // Shared, Key_Shared: messages at consumers
-    // Rises when another cluster acknowledges some, but not all, messages of a batch.
-    uint64_t remote_batch_acks;
+    // Counts the acknowledgements of some messages of a batch that did not complete it.
+    uint64_t partial_acks;
     struct broker_traffic *out;
     struct broker_times times;
     uint64_t marked;           // the mark-delete position at the time times.marked

@@ -112,6 +112,7 @@ static void batch_front_ack(struct broker_subscription *subscription, uint64_t o
         (void)managed_cursor_ack_batch(subscription->cursor, ordinal, left, word_count);
     else
         (void)broker_acks_add_batch(subscription->own, ordinal, left, word_count);
+    subscription->partial_acks++;
     rt_free(left);
 }
 

@@ -26,7 +26,7 @@ static uint64_t census_withdrawn(const struct broker_backlog *self) {
 
 static void withdrawals_note(struct broker_backlog *self) {
     self->census.withdrawn = census_withdrawn(self);
-    self->census.remote_batch_acks = self->subscription->remote_batch_acks;
+    self->census.partial_acks = self->subscription->partial_acks;
 }
 
 // Another region, an operator or dispatch may acknowledge an entry with taken messages. These must
@@ -80,7 +80,7 @@ void backlog_census_forget_bytes(struct broker_backlog *self) {
 
 void backlog_census_check(struct broker_backlog *self) {
     if (self->census.withdrawn == census_withdrawn(self) &&
-        self->census.remote_batch_acks == self->subscription->remote_batch_acks)
+        self->census.partial_acks == self->subscription->partial_acks)
         return;
     withdrawals_note(self);
     taken_remove_acked(self);
@@ -297,7 +297,8 @@ void backlog_census_advance(struct broker_backlog *self) {
     backlog_census_check(self);
     bool is_blank =
         census->has_exact_bytes && !census->bytes && !census->is_irregular && !census->has_delays;
-    if (!is_blank && backlog_acks(self)->done >= census->counted) backlog_census_restart(self);
+    if ((!is_blank || census->may_be_high) && backlog_acks(self)->done >= census->counted)
+        backlog_census_restart(self);
     census->counted = broker_acks_next_open(backlog_acks(self), census->counted + 1) - 1;
     if (census->counted > census->sifted) census->sifted = census->counted;
     census->sifted = broker_acks_next_open(backlog_acks(self), census->sifted + 1) - 1;

@@ -19,7 +19,9 @@ bool broker_backlog_is_taken(const struct broker_backlog *backlog, struct broker
 static void entry_ack(struct broker_backlog *self, uint64_t ordinal,
                       const struct broker_entry_id *id, uint32_t count) {
     if (broker_acks_has(backlog_acks(self), ordinal)) return;
+    const uint64_t partial_acks = self->subscription->partial_acks;
     broker_consumer_ack(&self->consumer, id);
+    self->census.partial_acks += self->subscription->partial_acks - partial_acks;
     bool is_finished = !id->unacked_words || broker_acks_has(backlog_acks(self), ordinal);
     self->census.withdrawn += is_finished;
     if (ordinal <= self->census.counted) self->census.surplus += is_finished - (int64_t)count;

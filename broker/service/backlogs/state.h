@@ -30,8 +30,8 @@ struct backlog_census {
     bool has_delays;
     bool may_be_high;  // the count is from a checkpoint, and may include messages that are gone
     bool is_reading;
-    uint64_t withdrawn;  // what census_withdrawn returns unless others have changed the cursor
-    uint64_t remote_batch_acks;  // of the subscription, at the last check
+    uint64_t withdrawn;     // what census_withdrawn returns unless others have changed the cursor
+    uint64_t partial_acks;  // the same for the number of that name in the subscription
     uint64_t restarted_ns;
     struct rt_timer pause;
 };

@@ -42,6 +42,7 @@ bool broker_subscription_ack(struct broker_subscription *subscription, uint64_t 
     if (!ordinal) return false;
     bool is_done = ack_one(subscription, ordinal, words, count);
     if (!is_done && count) batch_shrink(subscription, ordinal);
+    subscription->partial_acks += !is_done && count;
     if (!is_done) return false;
     broker_place_update(subscription);
     broker_subscription_forget(subscription, ordinal);

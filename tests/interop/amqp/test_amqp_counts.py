@@ -2,6 +2,7 @@
 
 import contextlib
 import signal
+import time
 
 import pulsar
 
@@ -213,6 +214,14 @@ class Batches(RegionsCase):
         self.west.ask("PUT", f"persistent/public/default/amqp.{self.queue}/unload")
         self.await_count(self.west, left)
 
+    def acknowledge_by_pulsar(self, count):
+        with contextlib.closing(pulsar.Client(self.east.url, logger=QUIET)) as client:
+            consumer = client.subscribe(f"amqp.{self.queue}", "amqp", pulsar.ConsumerType.Shared,
+                                        batch_index_ack_enabled=True)
+            for _ in range(count):
+                consumer.acknowledge(consumer.receive(60_000))
+            consumer.close()
+
     def restart_east(self, listens):
         self.east.end(signal.SIGTERM)
         self.east.listens = listens
@@ -258,12 +267,14 @@ class Batches(RegionsCase):
     def test_messages_that_were_acknowledged_while_the_queue_was_closed_push_nothing_out(self):
         self.fill(100, arguments={"x-max-length": 100})
         self.restart_east(listens=False)
-        with contextlib.closing(pulsar.Client(self.east.url, logger=QUIET)) as client:
-            consumer = client.subscribe(f"amqp.{self.queue}", "amqp", pulsar.ConsumerType.Shared,
-                                        batch_index_ack_enabled=True)
-            for _ in range(98):
-                consumer.acknowledge(consumer.receive(60_000))
-            consumer.close()
+        self.acknowledge_by_pulsar(98)
         self.restart_east(listens=True)
+        self.publish(self.channel(self.east), numbered(98, 100))
+        self.assertEqual(self.bodies(self.east), numbered(100, 98))
+
+    def test_messages_that_a_pulsar_consumer_has_acknowledged_push_nothing_out(self):
+        self.fill(100, arguments={"x-max-length": 100})
+        time.sleep(2)  # an idle queue gives back what it has read ahead
+        self.acknowledge_by_pulsar(98)
         self.publish(self.channel(self.east), numbered(98, 100))
         self.assertEqual(self.bodies(self.east), numbered(100, 98))

@@ -344,12 +344,9 @@ static bool partial_apply(struct intake *self, const struct report_item *item, u
     const struct broker_batch_acks *former = broker_acks_batch(self->acks, ordinal);
     uint32_t left = broker_batch_acks_left(former, origins->messages);
     for (size_t i = 0; i < count; i++) words[i] = rt_read_be64(&r);
-    const bool is_done = broker_subscription_ack(self->subscription, ordinal, words, count);
-    const bool has_shrunk =
-        !is_done &&
+    self->section.arrival.has_moved |=
+        broker_subscription_ack(self->subscription, ordinal, words, count) ||
         broker_batch_acks_left(broker_acks_batch(self->acks, ordinal), origins->messages) != left;
-    self->subscription->remote_batch_acks += has_shrunk;
-    self->section.arrival.has_moved |= is_done || has_shrunk;
     rt_free(words);
     return true;
 }
