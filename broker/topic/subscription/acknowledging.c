@@ -80,7 +80,7 @@ void broker_subscription_ack_upto(struct broker_subscription *subscription, uint
         (void)managed_cursor_ack_upto(subscription->cursor, ordinal);
     else
         (void)broker_acks_add_upto(subscription->own, ordinal);
-    if (count) (void)ack_one(subscription, ordinal + 1, words, count);
+    if (count) subscription->partial_acks += !ack_one(subscription, ordinal + 1, words, count);
     if (moves) broker_place_follow_mark(subscription);
 }
 
