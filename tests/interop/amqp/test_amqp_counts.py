@@ -1,4 +1,4 @@
-"""A queue counts the messages that its consumers will get, since limits and `if_empty` remove messages by that count."""
+"""A queue counts what its consumers will get, since limits and `if_empty` remove messages by that count."""
 
 import contextlib
 import signal
