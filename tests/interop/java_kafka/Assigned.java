@@ -101,6 +101,7 @@ public class Assigned {
     static final Set<String> shared = ConcurrentHashMap.newKeySet(), confirmed = ConcurrentHashMap.newKeySet(),
         consumed = ConcurrentHashMap.newKeySet();
     static final AtomicInteger repeated = new AtomicInteger(), revoked = new AtomicInteger();
+    static final Map<Thread, Integer> held = new ConcurrentHashMap<>();
     static volatile boolean ends;
 
     static void share(String name) {
@@ -123,8 +124,13 @@ public class Assigned {
         try (var consumer = new KafkaConsumer<String, String>(config("group.id", "assigned", "group.protocol", "consumer",
                 "auto.offset.reset", "earliest", "auto.commit.interval.ms", "200"))) {
             consumer.subscribe(new SubscriptionPattern(name + ".*"), new ConsumerRebalanceListener() {
-                public void onPartitionsAssigned(Collection<TopicPartition> partitions) {}
-                public void onPartitionsRevoked(Collection<TopicPartition> partitions) { revoked.addAndGet(partitions.size()); }
+                public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
+                    held.merge(Thread.currentThread(), partitions.size(), Integer::sum);
+                }
+                public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
+                    revoked.addAndGet(partitions.size());
+                    held.merge(Thread.currentThread(), -partitions.size(), Integer::sum);
+                }
             });
             while (!ends) {
                 for (var record : consumer.poll(POLL)) if (!consumed.add(record.value())) repeated.incrementAndGet();
@@ -147,7 +153,8 @@ public class Assigned {
             new Thread(() -> share(name)).start();
             new Thread(() -> consume(name)).start();
         }
-        while (!isStable()) Thread.sleep(POLL.toMillis());
+        // A client can still be taking an earlier assignment when its group is stable.
+        while (!isStable() || !Set.copyOf(held.values()).equals(Set.of(2, 3))) Thread.sleep(POLL.toMillis());
         revoked.set(0);
         int sent = 0;
         for (var input = new Scanner(System.in); input.hasNextLine(); input.nextLine()) {

@@ -104,9 +104,11 @@ class Codec:
 
 
 class KafkaWire:
-    def __init__(self, port, user, password):
+    def __init__(self, port, user=None, password=None):
         self.socket = socket.create_connection(("127.0.0.1", port), 60)
         self.input = self.socket.makefile("rb")
+        if user is None:
+            return
         self.ask("SaslHandshake", 1, Mechanism="PLAIN")
         answer = self.ask("SaslAuthenticate", 1, AuthBytes=f"\0{user}\0{password}")
         assert not answer["ErrorCode"], answer

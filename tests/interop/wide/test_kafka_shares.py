@@ -1,12 +1,14 @@
 """Share groups and group.protocol=consumer with Kafka's Java client and tools."""
 
+import contextlib
 import signal
 import subprocess
 import unittest
 
 from confluent_kafka import Producer
 
-from tests.interop.support.kafka_java import PATIENCE_S, program_command, run, tool
+from tests.interop.support.kafka_java import PATIENCE_S, ApacheKafka, program_command, run, tool
+from tests.interop.support.kafka_messages import KafkaWire
 from tests.interop.support.kafka_servers import KafkaBrokers, KafkaStandalone
 from tests.interop.support.laggards import samples
 from tests.interop.support.servers import wait_until
@@ -82,3 +84,36 @@ class Shares(unittest.TestCase):
                 self.assertEqual(program.stdout.readline(), "sent\n")
                 fault()
             self.assertEqual(program.communicate("\n")[0], "sent\nshared 18000 consumed 18000 repeated 0 revoked 0\n")
+
+
+class Handover(unittest.TestCase):
+    """The first member was told to take both partitions when a second one joins."""
+
+    def handed_over(self, server, name, has_taken):
+        """How many partitions the second member gets before the first has been told to give one up."""
+        wire = self.enterContext(contextlib.closing(KafkaWire(int(server.bootstrap.rpartition(":")[2]))))
+        topic, = wire.ask("CreateTopics", 7, Topics=[{"Name": name, "NumPartitions": 2, "ReplicationFactor": 1}],
+                          timeoutMs=60000)["Topics"]
+        wait_until("the group has a coordinator", lambda: not wire.ask("FindCoordinator", 3, Key=name)["ErrorCode"])
+        epochs, told = {"first": 0, "second": 0}, {"first": [], "second": []}
+
+        def beat(member, owned=()):
+            answer = wire.ask("ConsumerGroupHeartbeat", 1, GroupId=name, MemberId=member, MemberEpoch=epochs[member],
+                              RebalanceTimeoutMs=300000, SubscribedTopicNames=[name],
+                              TopicPartitions=[{"TopicId": topic["TopicId"], "Partitions": owned}] if owned else [])
+            if answer["ErrorCode"]:
+                return None
+            epochs[member] = answer["MemberEpoch"]
+            told[member] = [index for each in answer["Assignment"]["TopicPartitions"] for index in each["Partitions"]]
+            return len(told[member])
+
+        wait_until("the first member is told both", lambda: beat("first") == 2, PATIENCE_S)
+        wait_until("the second has joined", lambda: beat("second") == 0, PATIENCE_S)
+        wait_until("the first is told one", lambda: beat("first", [0, 1] if has_taken else []) == 1, PATIENCE_S)
+        return beat("second")
+
+    def test_only_partitions_that_a_member_reports_wait_for_it_as_in_apache_kafka(self):
+        for kind in ApacheKafka, KafkaStandalone:
+            with self.subTest(kind.__name__), kind() as server:
+                self.assertEqual(self.handed_over(server, "reported", has_taken=True), 0)
+                self.assertEqual(self.handed_over(server, "unreported", has_taken=False), 1)
