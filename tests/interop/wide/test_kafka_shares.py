@@ -90,7 +90,7 @@ class Handover(unittest.TestCase):
     """The first member was told to take both partitions when a second one joins."""
 
     def handed_over(self, server, name, has_taken):
-        """How many partitions the second member gets before the first has been told to give one up."""
+        """How many partitions the second member gets before the first has answered that it gives one up."""
         wire = self.enterContext(contextlib.closing(KafkaWire(int(server.bootstrap.rpartition(":")[2]))))
         topic, = wire.ask("CreateTopics", 7, Topics=[{"Name": name, "NumPartitions": 2, "ReplicationFactor": 1}],
                           timeoutMs=60000)["Topics"]
