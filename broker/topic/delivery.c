@@ -116,6 +116,8 @@ static void pending_add(struct broker_subscription *subscription,
     consumer->held = pending;
     consumer->unacked += pending->messages;
     subscription->unacked += pending->messages;
+    consumer->entrusted++;
+    subscription->entrusted++;
     rt_list_remove(&consumer->link);
     rt_list_push_back(&subscription->consumers, &consumer->link);
     broker_takers_put_last(consumer);

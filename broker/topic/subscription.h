@@ -90,6 +90,7 @@ struct broker_consumer {
     uint64_t oversized;       // the ordinal of that entry
     int64_t permits;
     uint64_t unacked;             // Shared, Key_Shared: messages
+    uint64_t entrusted;           // its share of the subscription's number
     struct broker_note *notes;    // of features (part.h)
     struct broker_pending *held;  // its pending entries, the latest first
     struct broker_traffic *out;
@@ -157,6 +158,9 @@ struct broker_subscription {
     uint64_t unacked;  // Shared, Key_Shared: messages at consumers
     // Counts the acknowledgements of some messages of a batch that did not complete it.
     uint64_t partial_acks;
+    uint64_t entrusted;  // counts the entries that have become pending
+    // Rises when a transaction acknowledges messages, and when such a transaction ends.
+    uint64_t txn_changes;
     struct broker_traffic *out;
     struct broker_times times;
     uint64_t marked;           // the mark-delete position at the time times.marked

@@ -119,6 +119,7 @@ static bool hold(struct pending_acks *self, const struct broker_txn_id *id, bool
         if (wishes[i].ordinal > self->trimming.highest) self->trimming.highest = wishes[i].ordinal;
     }
     self->has_acked_upto |= is_cumulative;
+    self->subscription->txn_changes += is_held;
     rt_free(wishes);
     broker_txn_inquiry_arm(self->subscription->topic, &self->inquiry);
     return is_held;
@@ -166,6 +167,11 @@ static void entries_copy(struct broker_txn_ack *ack) {
 
 // ENDING TRANSACTIONS
 
+static void txn_drop(struct pending_acks *self, struct broker_acking_txn *txn) {
+    broker_held_acks_drop(&self->held, txn);
+    self->subscription->txn_changes++;
+}
+
 static void items_commit(struct pending_acks *self, const struct broker_acking_txn *txn) {
     struct broker_subscription *subscription = self->subscription;
     const struct broker_held_ack *ack = txn->acks;
@@ -199,7 +205,7 @@ static void items_return(struct pending_acks *self, struct broker_acking_txn *tx
     count = 0;
     for (const struct broker_held_ack *ack = txn->acks; ack; ack = ack->next)
         ordinals[count++] = ack->ordinal;
-    broker_held_acks_drop(&self->held, txn);
+    txn_drop(self, txn);
     qsort(ordinals, count, sizeof(*ordinals), ordinal_compare);
     for (size_t i = 0; i < count; i++) {  // each batch once: redeliveries are counted
         if (!i || ordinals[i] != ordinals[i - 1])
@@ -221,7 +227,7 @@ static void on_end_stored(struct managed_record *stored, rt_err err) {
     if (!err && self->subscription) {
         if (ending->commits) items_commit(self, ending->txn);
         if (ending->commits)
-            broker_held_acks_drop(&self->held, ending->txn);
+            txn_drop(self, ending->txn);
         else
             items_return(self, ending->txn);
         self->committed += ending->commits;
@@ -347,7 +353,7 @@ static void on_record(struct broker_ack_log *log, const struct broker_ack_record
     if (record->op != BROKER_ACK_OP_ACK) broker_ended_txns_add(&self->ended, &record->id, -1);
     if (record->op == BROKER_ACK_OP_ACK || !txn) return;
     if (record->op == BROKER_ACK_OP_COMMIT) items_commit(self, txn);
-    broker_held_acks_drop(&self->held, txn);
+    txn_drop(self, txn);
 }
 
 static void on_opened(struct broker_ack_log *log) {

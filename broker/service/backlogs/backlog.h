@@ -148,8 +148,9 @@ struct broker_backlog_counts {
     uint64_t ready_bytes;
     // Rises when others have acknowledged taken messages, which are then not taken any more.
     uint64_t withdrawals;
-    // There may be messages that no count includes: behind an open transaction, in a batch that is
-    // being counted, or in an unsent tail that is not copied yet.
+    // There may be messages that no count includes: behind an open transaction or acknowledged by
+    // one, in a batch that is being counted, in chunks, or in an unsent tail that is not copied
+    // yet.
     bool has_withheld;
 };
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog);

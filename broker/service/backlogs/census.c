@@ -4,6 +4,7 @@
 #include "broker/parts/delayed/delaying.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/standby/standby.h"
+#include "broker/parts/transactions/figures.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/managed_tiers.h"
@@ -19,14 +20,19 @@ static uint64_t foreign_count(const struct broker_backlog *self) {
     return self->subscription->unacked - self->consumer.unacked;
 }
 
-static uint64_t census_withdrawn(const struct broker_backlog *self) {
+// Returns whether others have changed anything since the last call.
+static bool withdrawals_note(struct broker_backlog *self) {
     const struct broker_acks *acks = backlog_acks(self);
-    return acks->done + acks->behind + foreign_count(self);
-}
-
-static void withdrawals_note(struct broker_backlog *self) {
-    self->census.withdrawn = census_withdrawn(self);
-    self->census.partial_acks = self->subscription->partial_acks;
+    const struct backlog_withdrawals former = self->census.known;
+    const struct backlog_withdrawals now = {
+        .acked = acks->done + acks->behind,
+        .partial_acks = self->subscription->partial_acks,
+        .foreign_unacked = foreign_count(self),
+        .foreign_entrusted = self->subscription->entrusted - self->consumer.entrusted};
+    self->census.known = now;
+    return now.acked != former.acked || now.partial_acks != former.partial_acks ||
+           now.foreign_unacked != former.foreign_unacked ||
+           now.foreign_entrusted != former.foreign_entrusted;
 }
 
 // Another region, an operator or dispatch may acknowledge an entry with taken messages. These must
@@ -54,11 +60,13 @@ void backlog_census_restart(struct broker_backlog *self) {
     if (census->counted > census->sifted) census->sifted = census->counted;
     taken_remove_acked(self);
     census->counted = backlog_acks(self)->done;
-    withdrawals_note(self);
+    (void)withdrawals_note(self);
+    census->txn_changes = self->subscription->txn_changes;
+    backlog_chains_clear(&census->chains);
     census->surplus = 0;
     census->bytes = 0;
     census->has_exact_bytes = true;
-    census->is_irregular = census->has_delays = census->may_be_high = false;
+    census->is_irregular = census->has_delays = census->may_be_high = census->may_be_low = false;
     backlog_wake(self);
 }
 
@@ -79,10 +87,8 @@ void backlog_census_forget_bytes(struct broker_backlog *self) {
 }
 
 void backlog_census_check(struct broker_backlog *self) {
-    if (self->census.withdrawn == census_withdrawn(self) &&
-        self->census.partial_acks == self->subscription->partial_acks)
-        return;
-    withdrawals_note(self);
+    if (self->census.txn_changes != self->subscription->txn_changes) return census_discard(self);
+    if (!withdrawals_note(self)) return;
     taken_remove_acked(self);
     if (self->census.is_irregular) return census_discard(self);
     backlog_census_forget_bytes(self);
@@ -96,7 +102,7 @@ static bool is_too_vague(const struct backlog_census *census) {
 // The index of delayed entries may not have been stored, so these entries are looked for again.
 void backlog_census_begin(struct broker_backlog *self, bool is_current) {
     struct backlog_census *census = &self->census;
-    withdrawals_note(self);
+    (void)withdrawals_note(self);
     census->has_exact_bytes &= is_current;
     if (census->has_delays || (census->is_irregular && !is_current) || is_too_vague(census) ||
         (census->needs_bytes && !census->has_exact_bytes))
@@ -156,6 +162,13 @@ static size_t chunked_size(const struct broker_entry_facts *facts) {
     return plain ? plain : total;
 }
 
+// Whether an open transaction has acknowledged the message. Without a batch size: any of the entry.
+static bool is_held(const struct broker_backlog *self, struct backlog_key key) {
+    return self->subscription->txn_changes &&
+           broker_txn_holds_entry(self->subscription, key.ordinal,
+                                  key.batch_size ? (int64_t)key.index : -1);
+}
+
 static void sizes_add(struct broker_backlog *self, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts) {
     const struct broker_pending *pending = broker_pending_of(self->subscription, entry->ordinal);
@@ -169,26 +182,42 @@ static void sizes_add(struct broker_backlog *self, const struct managed_entry *e
     backlog_unpacking_open(&unpacking, rt_loop_slabs(self->loop), &(struct rt_buf){0},
                            entry->payload);
     do {
-        if (backlog_is_ready(self, key)) size_add(&self->census, unpacking.message->payload.size);
+        if (backlog_is_ready(self, key) && !is_held(self, key))
+            size_add(&self->census, unpacking.message->payload.size);
         backlog_unpacking_next(&unpacking);
     } while (unpacking.message && ++key.index < key.batch_size);
     backlog_unpacking_close(&unpacking);
 }
 
-// A chunked message counts with its last chunk.
-static uint32_t message_count(const struct broker_backlog *self, uint64_t ordinal,
+static uint32_t unheld_count(struct broker_backlog *self, uint64_t ordinal, uint32_t batch_size) {
+    uint32_t count = 0;
+    self->census.may_be_low = self->census.is_irregular = true;
+    for (struct backlog_key key = {ordinal, 0, batch_size}; key.index < batch_size; key.index++)
+        count += !backlog_is_acked(self, key) && !is_held(self, key);
+    return count;
+}
+
+// A chunked message counts with the chunk that completes it.
+static uint32_t chunk_count(struct backlog_census *census, const struct broker_chunk *chunk) {
+    const enum backlog_chunk_role role = backlog_chains_add(&census->chains, chunk);
+    census->may_be_low |= role == BACKLOG_CHUNK_STRAY;
+    return role == BACKLOG_CHUNK_COMPLETES;
+}
+
+static uint32_t message_count(struct broker_backlog *self, uint64_t ordinal,
                               const struct broker_entry_facts *facts) {
     uint32_t batch_size = backlog_entry_batch_size(facts);
     struct broker_chunk chunk;
-    if (facts->is_chunk && broker_chunk_read(facts, &chunk))
-        return chunk.index + 1 == chunk.key.count;
+    if (is_held(self, (struct backlog_key){.ordinal = ordinal}))
+        return unheld_count(self, ordinal, batch_size);
+    if (broker_chunk_read(facts, &chunk)) return chunk_count(&self->census, &chunk);
     if (!batch_size) return 1;
     return broker_batch_acks_left(broker_acks_batch(backlog_acks(self), ordinal), batch_size);
 }
 
 static void entry_discard(struct broker_backlog *self, uint64_t ordinal) {
     broker_subscription_discard(self->subscription, ordinal);
-    self->census.withdrawn++;
+    self->census.known.acked++;
 }
 
 static void entry_sift(struct broker_backlog *self, const struct managed_entry *entry) {
@@ -339,6 +368,7 @@ static bool has_withheld(const struct broker_backlog *self, uint64_t last) {
     const uint64_t counted = self->census.counted;
     const char *trouble;
     if (last < broker_ledger_list_last(backlog_spans(self))) return true;
+    if (backlog_census_is_provisional(&self->census)) return true;
     if (counted < last && foreign_count(self)) return true;
     if (self->taken.batches && broker_ordinal_set_next(&self->taken.entries, counted + 1))
         return true;

@@ -174,7 +174,7 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
     position_encode(self, has_horizon ? self->horizon.wanted : self->checkpoint.delivered,
                     &values[DELIVERED_LEDGER]);
     values[REWINDS] = self->checkpoint.rewinds;
-    values[OPEN_ENTRIES] = open_entries(self);
+    values[OPEN_ENTRIES] = backlog_census_is_provisional(census) ? INT64_MAX : open_entries(self);
     values[TAILS] = census->may_be_high ? -1 : (int64_t)census->tails;
     values[SURPLUS] = census->surplus;
     values[BYTES] = (int64_t)census->bytes;

@@ -21,9 +21,9 @@ static void entry_ack(struct broker_backlog *self, uint64_t ordinal,
     if (broker_acks_has(backlog_acks(self), ordinal)) return;
     const uint64_t partial_acks = self->subscription->partial_acks;
     broker_consumer_ack(&self->consumer, id);
-    self->census.partial_acks += self->subscription->partial_acks - partial_acks;
+    self->census.known.partial_acks += self->subscription->partial_acks - partial_acks;
     bool is_finished = !id->unacked_words || broker_acks_has(backlog_acks(self), ordinal);
-    self->census.withdrawn += is_finished;
+    self->census.known.acked += is_finished;
     if (ordinal <= self->census.counted) self->census.surplus += is_finished - (int64_t)count;
 }
 

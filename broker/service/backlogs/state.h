@@ -3,6 +3,7 @@
 #define GEMINGA_BROKER_SERVICE_BACKLOGS_STATE_H
 
 #include "broker/parts/watchers.h"
+#include "broker/service/backlogs/chains.h"
 #include "broker/service/backlogs/identities.h"
 #include "broker/service/backlogs/publishers.h"
 #include "broker/service/backlogs/taken.h"
@@ -12,6 +13,13 @@
 #define BACKLOG_COPY_PROPERTY "geminga.mayBeCopy"
 
 enum { BACKLOG_READ_COUNT = 1000, BACKLOG_READ_BYTES = 1 << 20, BACKLOG_RETRY_MS = 1000 };
+
+// Numbers of the subscription that show what others have done to it. Each is compared alone, since
+// changes of two can cancel out.
+struct backlog_withdrawals {
+    uint64_t acked, partial_acks;  // these follow the backlog's own acknowledgements
+    uint64_t foreign_unacked, foreign_entrusted;
+};
 
 // What the cursor does not tell about the unacknowledged entries up to the ordinal `counted`.
 struct backlog_census {
@@ -29,9 +37,11 @@ struct backlog_census {
     bool is_irregular;  // an entry may be a batch or a chunk
     bool has_delays;
     bool may_be_high;  // the count is from a checkpoint, and may include messages that are gone
+    bool may_be_low;   // it has left out a stray last chunk, or what a transaction has acknowledged
     bool is_reading;
-    uint64_t withdrawn;     // what census_withdrawn returns unless others have changed the cursor
-    uint64_t partial_acks;  // the same for the number of that name in the subscription
+    struct backlog_chain *chains;  // the messages of which it has counted only some chunks
+    struct backlog_withdrawals known;
+    uint64_t txn_changes;  // of the subscription, at the last restart
     uint64_t restarted_ns;
     struct rt_timer pause;
 };
@@ -198,6 +208,10 @@ void backlog_census_add_delay(struct broker_backlog *self, uint64_t ordinal, int
 uint64_t backlog_census_next_unindexed(const struct broker_backlog *self, uint64_t ordinal);
 void backlog_census_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
                             int64_t deliver_at_ms);
+// Whether entries that it has counted as no message may still be delivered.
+static inline bool backlog_census_is_provisional(const struct backlog_census *census) {
+    return census->may_be_low || census->chains;
+}
 static inline void backlog_census_take(struct backlog_census *census, uint64_t ordinal,
                                        size_t size) {
     if (ordinal <= census->counted) census->bytes -= size < census->bytes ? size : census->bytes;

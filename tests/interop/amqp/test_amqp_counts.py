@@ -2,15 +2,12 @@
 
 import contextlib
 import signal
-import socket
 import time
 
 import pulsar
 
 from tests.interop.amqp.test_amqp_regions import RegionsCase, numbered
-from tests.interop.broker import test_transactions as commands
 from tests.interop.support.amqp_wire import Closed
-from tests.interop.support.pulsar_wire import CONNECT, fields, frame, read_command, read_fields
 from tests.interop.support.region_pair import QUIET
 from tests.interop.support.regions import STANDSTILL, replicate
 from tests.interop.support.servers import freeze, wait_until
@@ -188,7 +185,7 @@ class HeldMessages(CountsCase):
 
 
 class Batches(CountsCase):
-    config = (*RegionsCase.config, "acknowledgmentAtBatchIndexLevelEnabled=true", "transactionCoordinatorEnabled=true")
+    config = (*RegionsCase.config, "acknowledgmentAtBatchIndexLevelEnabled=true")
 
     def fill(self, count, singles=0, arguments=None):
         """One batch of `count` messages, and then some that have their own entries."""
@@ -228,31 +225,6 @@ class Batches(CountsCase):
             for _ in range(count):
                 consumer.acknowledge(consumer.receive(60_000))
             consumer.close()
-
-    def connect_to_coordinator(self):
-        """Returns a function that sends one of Pulsar's commands and reads its answer."""
-        peer = self.enterContext(socket.create_connection(("127.0.0.1", int(self.east.url.rpartition(":")[2])), 60))
-        peer.sendall(CONNECT)
-        read_command(peer, commands.CONNECTED)
-
-        def ask(kind, answer=None, **values):
-            peer.sendall(frame(kind, **values))
-            return read_command(peer, answer or kind + 1)
-        ask(commands.LOOKUP, f1=commands.ASSIGNMENT + b"-partition-0", f2=1, f3=0)
-        self.assertNotIn(2, ask(commands.TC_CONNECT, f1=1, f2=0))
-        return ask
-
-    def acknowledge_in_transaction(self, count, total):
-        """Acknowledges the front of the first batch cumulatively. Returns the open transaction."""
-        ask, topic = self.connect_to_coordinator(), f"persistent://public/default/amqp.{self.queue}".encode()
-        number, = ask(commands.NEW_TXN, f1=1, f2=commands.HOUR_MS, f3=0)[2]
-        self.assertNotIn(4, ask(commands.ADD_SUBSCRIPTION, f1=1, f2=number, f3=0, f4=fields(f1=topic, f2=b"amqp")))
-        ask(commands.SUBSCRIBE, commands.SUCCESS, f1=topic, f2=b"amqp", f3=0, f4=1, f5=1)
-        batch = read_fields(ask(commands.FLOW, commands.MESSAGE, f1=1, f2=1)[2][0])
-        upto = fields(f1=batch[1][0], f2=batch[2][0], f5=(1 << total) - (1 << count), f6=total)
-        self.assertNotIn(4, ask(commands.ACK, commands.ACK_RESPONSE, f1=1, f2=commands.CUMULATIVE, f3=upto, f6=number,
-                                f7=0, f8=1))
-        return number
 
     def restart_east(self, listens):
         self.east.end(signal.SIGTERM)
@@ -306,13 +278,3 @@ class Batches(CountsCase):
         self.acknowledge_by_pulsar(98)
         self.publish(self.channel(self.east), numbered(98, 100))
         self.assertEqual(self.bodies(self.east), numbered(100, 98))
-
-    def test_messages_that_a_transaction_has_acknowledged_cumulatively_push_nothing_out(self):
-        self.fill(50, arguments={"x-max-length": 50})
-        self.restart_east(listens=False)
-        number = self.acknowledge_in_transaction(48, 50)
-        self.restart_east(listens=True)
-        self.await_count(self.east, 50)
-        self.assertNotIn(4, self.connect_to_coordinator()(commands.END_TXN, f1=1, f2=number, f3=0, f4=commands.COMMIT))
-        self.publish(self.channel(self.east), numbered(48, 50))
-        self.assertEqual(self.bodies(self.east), numbered(50, 48))

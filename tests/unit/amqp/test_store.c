@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "broker/listeners/amqp/backlog/backlogs.h"
+#include "broker/service/backlogs/chains.h"
 #include "broker/service/backlogs/identities.h"
 #include "broker/service/backlogs/publishers.h"
 #include "broker/service/backlogs/taken.h"
@@ -84,4 +85,41 @@ Test(amqp_identities, a_full_generation_stays_until_its_time_is_over) {
         backlog_identities_add_at(&set, identity, 1);
     cr_expect(backlog_identities_have(&set, BACKLOG_IDENTITIES_KEPT));
     backlog_identities_clear(&set);
+}
+
+static enum backlog_chunk_role chunk_add(struct backlog_chain **chains, uint32_t message,
+                                         uint32_t index) {
+    const struct broker_chunk chunk = {.key = {.uuid_hashes = {message}, .count = 3},
+                                       .index = index};
+    return backlog_chains_add(chains, &chunk);
+}
+
+Test(amqp_store, only_a_last_chunk_behind_all_others_completes_a_message) {
+    static const struct {
+        const char *indexes;
+        enum backlog_chunk_role role;  // of the last
+    } cases[] = {{"012", BACKLOG_CHUNK_COMPLETES},   {"0112", BACKLOG_CHUNK_COMPLETES},
+                 {"01012", BACKLOG_CHUNK_COMPLETES}, {"012012", BACKLOG_CHUNK_COMPLETES},
+                 {"0122", BACKLOG_CHUNK_STRAY},      {"12", BACKLOG_CHUNK_STRAY},
+                 {"0102", BACKLOG_CHUNK_STRAY},      {"01", BACKLOG_CHUNK_INNER}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct backlog_chain *chains = NULL;
+        enum backlog_chunk_role role = BACKLOG_CHUNK_INNER;
+        for (const char *at = cases[i].indexes; *at; at++)
+            role = chunk_add(&chains, 7, (uint32_t)(*at - '0'));
+        cr_assert_eq(role, cases[i].role, "%s", cases[i].indexes);
+        backlog_chains_clear(&chains);
+    }
+}
+
+Test(amqp_store, the_oldest_incomplete_message_is_forgotten) {
+    struct backlog_chain *chains = NULL;
+    for (uint32_t index = 0; index < 2; index++) {
+        for (uint32_t message = 0; message <= BROKER_INCOMPLETE_MAX; message++)
+            cr_assert_eq(chunk_add(&chains, message, index), BACKLOG_CHUNK_INNER);
+    }
+    cr_assert_eq(chunk_add(&chains, 0, 2), BACKLOG_CHUNK_STRAY);
+    for (uint32_t message = 1; message <= BROKER_INCOMPLETE_MAX; message++)
+        cr_assert_eq(chunk_add(&chains, message, 2), BACKLOG_CHUNK_COMPLETES);
+    cr_assert_null(chains);
 }

@@ -1,0 +1,273 @@
+"""What Pulsar's clients do on the topic of a queue must not make its limits or `if_empty` remove messages."""
+
+import signal
+import socket
+import struct
+import time
+import unittest
+
+from tests.interop.broker import test_transactions as commands
+from tests.interop.support.amqp_servers import AmqpStandalone
+from tests.interop.support.amqp_wire import Closed, unique
+from tests.interop.support.pulsar_wire import CONNECT, fields, frame, read_any_frame, read_fields
+from tests.interop.support.servers import wait_until
+
+CONFIG = ("acknowledgmentAtBatchIndexLevelEnabled=true", "transactionCoordinatorEnabled=true",
+          "geminga.amqpGraceMs=1000")
+SEND, REDELIVER, CLOSE_CONSUMER, PING, PONG = 6, 20, 16, 18, 19
+EXCLUSIVE, SHARED = 0, 1
+SIZE = 10
+LIMITS = {"length": {"x-max-length": 10}, "bytes": {"x-max-length-bytes": 10 * SIZE}}
+
+
+def bodies(first, end):
+    return [b"%0*d" % (SIZE, number) for number in range(first, end)]
+
+
+class Rival:
+    """A connection with Pulsar's protocol, and at most one producer and one consumer."""
+
+    def __init__(self, peer, topic):
+        self.peer, self.topic, self.received, self.sequence = peer, topic.encode(), [], 0
+        peer.sendall(CONNECT)
+        self.read(commands.CONNECTED)
+
+    def read(self, wanted):
+        while True:
+            kind, command, _ = read_any_frame(self.peer)
+            assert kind != commands.ERROR, command
+            if kind == PING:
+                self.peer.sendall(frame(PONG))
+            if kind == commands.MESSAGE:
+                entry = read_fields(command[2][0])
+                self.received.append(fields(f1=entry[1][0], f2=entry[2][0]))
+            if kind == wanted:
+                return command
+
+    def ask(self, kind, answer=None, **values):
+        self.peer.sendall(frame(kind, **values))
+        return self.read(answer or kind + 1)
+
+    def send(self, payload, more_metadata, count=1):
+        if not self.sequence:
+            self.ask(commands.PRODUCER, commands.PRODUCER_SUCCESS, f1=self.topic, f2=1, f3=1)
+        self.sequence += 1
+        command = fields(f1=SEND, f6=fields(f1=1, f2=self.sequence, f3=count))
+        metadata = fields(f1=b"rival", f2=self.sequence, f3=int(time.time() * 1000)) + more_metadata
+        whole = b"".join(struct.pack(">I", len(part)) + part for part in (command, metadata)) + payload
+        self.peer.sendall(struct.pack(">I", len(whole)) + whole)
+        self.read(commands.RECEIPT)
+
+    def send_batch(self, items):
+        head = fields(f3=SIZE)
+        payload = b"".join(struct.pack(">I", len(head)) + head + body for body in items)
+        self.send(payload, fields(f9=len(payload), f11=len(items)), len(items))
+
+    def send_halves(self, body, *indexes):
+        for index in indexes:
+            half = body[index * SIZE // 2:][:SIZE // 2]
+            self.send(half, fields(f9=SIZE, f26=body, f27=2, f28=SIZE, f29=index))
+
+    def subscribe(self, kind=SHARED):
+        self.ask(commands.SUBSCRIBE, commands.SUCCESS, f1=self.topic, f2=b"amqp", f3=kind, f4=1, f5=1)
+
+    def take(self, entries, permits=None):
+        self.peer.sendall(frame(commands.FLOW, f1=1, f2=permits or entries))
+        while len(self.received) < entries:
+            self.read(commands.MESSAGE)
+        taken, self.received = self.received, []
+        return taken
+
+    def ack(self, entry, kind=0, **more):
+        answer = self.ask(commands.ACK, commands.ACK_RESPONSE, f1=1, f2=kind, f3=entry, f8=1, **more)
+        assert 4 not in answer, answer
+
+    def coordinator_ask(self, kind, **values):
+        self.ask(commands.LOOKUP, f1=commands.ASSIGNMENT + b"-partition-0", f2=1, f3=0)
+        self.ask(commands.TC_CONNECT, f1=1, f2=0)
+        answer = self.ask(kind, f1=1, f3=0, **values)
+        assert 4 not in answer, answer
+        return answer
+
+    def ack_in_transaction(self, entries, kind=0):
+        """Returns the open transaction."""
+        number, = self.coordinator_ask(commands.NEW_TXN, f2=commands.HOUR_MS)[2]
+        self.coordinator_ask(commands.ADD_SUBSCRIPTION, f2=number, f4=fields(f1=self.topic, f2=b"amqp"))
+        for entry in entries:
+            self.ack(entry, kind, f6=number, f7=0)
+        return number
+
+    def end(self, number, action):
+        self.coordinator_ask(commands.END_TXN, f2=number, f4=action)
+
+
+def part(entry, first, end):
+    """The id of some messages of a batch of ten."""
+    return entry + fields(f5=(1 << 10) - 1 - (1 << end) + (1 << first), f6=10)
+
+
+class Rivals(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(AmqpStandalone(CONFIG))
+
+    def declare(self, arguments):
+        """Returns a rival on a new queue."""
+        self.queue = unique()
+        self.path = f"persistent/public/default/amqp.{self.queue}"
+        self.channel().declare(self.queue, arguments)
+        self.await_count(0)
+        self.server.ask("PUT", f"{self.path}/properties", {"queue.mode": "false"})
+        return self.rival()
+
+    def rival(self):
+        peer = self.enterContext(socket.create_connection(("127.0.0.1", self.server.port), 60))
+        return Rival(peer, f"persistent://public/default/amqp.{self.queue}")
+
+    def channel(self):
+        return self.enterContext(self.server.connect()).channel(confirms=True)
+
+    def publish(self, items):
+        channel = self.channel()
+        for body in items:
+            channel.publish("", self.queue, body)
+        self.assertEqual(channel.wait_confirms(), [])
+
+    def await_count(self, count):
+        channel = self.channel()
+        wait_until(f"the queue counts {count}", lambda: channel.count(self.queue) == count)
+
+    def settle(self):
+        """Lets the queue count, and drop what it takes for too much. A shorter time only hides faults."""
+        self.channel().count(self.queue)
+        time.sleep(1.5)
+
+    def restart(self, listens):
+        self.server.end(signal.SIGTERM)
+        self.server.listens = listens
+        self.server.start()
+
+    def assert_bodies(self, expected):
+        self.assertEqual([message.body for message in self.channel().drain(self.queue)], expected)
+
+    def assert_not_empty(self):
+        with self.assertRaisesRegex(Closed, "not empty"):
+            self.channel().call("queue.delete", queue=self.queue, if_empty=True)
+
+    def test_messages_that_an_open_transaction_has_acknowledged_push_nothing_out(self):
+        for name, limit in LIMITS.items():
+            with self.subTest(name):
+                rival = self.declare(limit)
+                self.publish(bodies(0, 10))
+                rival.subscribe()
+                number = rival.ack_in_transaction(rival.take(5))
+                self.publish(bodies(10, 15))
+                self.settle()
+                rival.end(number, commands.COMMIT)
+                self.assert_bodies(bodies(5, 15))
+
+    def test_nor_does_the_part_of_a_batch_that_it_has_acknowledged(self):
+        for name, limit in LIMITS.items():
+            with self.subTest(name):
+                rival = self.declare(limit)
+                rival.send_batch(bodies(0, 10))
+                rival.subscribe()
+                number = rival.ack_in_transaction([part(*rival.take(1), 2, 10)])
+                rival.ask(CLOSE_CONSUMER, commands.SUCCESS, f1=1, f2=1)
+                self.publish(bodies(10, 18))
+                self.settle()
+                rival.end(number, commands.COMMIT)
+                self.assert_bodies(bodies(0, 2) + bodies(10, 18))
+
+    def test_nor_does_a_cumulative_acknowledgement_from_before_the_queue_was_opened(self):
+        self.declare(LIMITS["length"]).send_batch(bodies(0, 10))
+        self.await_count(10)
+        self.restart(listens=False)
+        try:
+            rival = self.rival()
+            rival.subscribe(EXCLUSIVE)
+            number = rival.ack_in_transaction([part(*rival.take(1), 0, 8)], commands.CUMULATIVE)
+        finally:
+            self.restart(listens=True)
+        self.settle()
+        self.rival().end(number, commands.COMMIT)
+        self.publish(bodies(10, 18))
+        self.assert_bodies(bodies(8, 18))
+
+    def test_such_messages_are_not_ready_and_come_back_after_an_abort(self):
+        for is_closed in False, True:
+            with self.subTest(is_closed=is_closed):
+                rival = self.declare({})
+                self.publish(bodies(0, 3))
+                rival.subscribe()
+                number = rival.ack_in_transaction(rival.take(3))
+                self.assertIsNone(self.channel().get(self.queue))
+                self.assert_not_empty()
+                if is_closed:
+                    self.restart(listens=False)
+                self.rival().end(number, commands.ABORT)
+                if is_closed:
+                    self.restart(listens=False)
+                    self.restart(listens=True)
+                self.await_count(3)
+                self.assert_bodies(bodies(0, 3))
+
+    def test_a_repeated_last_chunk_pushes_nothing_out(self):
+        for name, limit in LIMITS.items():
+            with self.subTest(name):
+                rival = self.declare(limit)
+                self.publish(bodies(0, 3))
+                rival.send_halves(*bodies(3, 4), 0, 1, 1)
+                self.publish(bodies(4, 10))
+                self.settle()
+                self.assert_bodies(bodies(0, 10))
+
+    def test_nor_does_the_rest_of_a_message_whose_first_chunk_was_skipped(self):
+        self.declare(LIMITS["length"]).send_halves(*bodies(0, 1), 0, 1)
+        self.await_count(1)
+        self.server.ask("POST", f"{self.path}/subscription/amqp/skip/1")
+        self.restart(listens=True)
+        self.publish(bodies(1, 11))
+        self.settle()
+        self.assert_bodies(bodies(1, 11))
+
+    def test_interleaved_chunks_count_across_an_unload_and_the_limit_holds(self):
+        rival = self.declare(LIMITS["length"])
+        self.publish(bodies(0, 10))
+        for body in bodies(10, 13):
+            rival.send_halves(body, 0)
+        self.settle()
+        self.server.ask("PUT", f"{self.path}/unload")
+        rival = self.rival()
+        for body in bodies(10, 13):
+            rival.send_halves(body, 1)
+        self.settle()
+        self.await_count(10)
+        wait_until("three messages are dropped",
+                   lambda: self.server.ask("GET", f"{self.path}/stats")["subscriptions"]["amqp"]["msgBacklog"] == 13)
+        self.assert_bodies(bodies(3, 13))
+
+    def test_acknowledged_entries_do_not_make_up_for_messages_that_a_rival_no_longer_holds(self):
+        rival = self.declare(LIMITS["length"])
+        rival.send_batch(bodies(0, 2))
+        rival.send_batch(bodies(2, 4))
+        self.publish(bodies(4, 10))
+        rival.subscribe()
+        first, = rival.take(1, permits=2)
+        self.settle()
+        rival.ack(first)
+        rival.ack(*rival.take(1, permits=2))
+        self.publish(bodies(10, 14))
+        self.assert_bodies(bodies(4, 14))
+
+    def test_a_rival_that_swaps_a_small_message_for_a_large_one_pushes_nothing_out(self):
+        rival = self.declare(LIMITS["bytes"])
+        self.publish([b"s", b"l" * 9 * SIZE])
+        rival.subscribe()
+        small, = rival.take(1)
+        self.settle()
+        rival.take(1)
+        rival.peer.sendall(frame(REDELIVER, f1=1, f2=small))
+        rival.ask(PING)
+        self.publish(bodies(0, 9))
+        self.assert_bodies([b"s", *bodies(0, 9)])
