@@ -71,11 +71,11 @@ void backlog_census_restart(struct broker_backlog *self) {
 }
 
 // Other consumers may cause this with each message, so reading pauses if it happens often.
-static void census_discard(struct broker_backlog *self) {
+void backlog_census_discard(struct broker_backlog *self) {
     struct backlog_census *census = &self->census;
     uint64_t now_ns = rt_loop_now(self->loop), pause_ns = BACKLOG_RETRY_MS * RT_NS_PER_MS;
-    if (census->restarted_ns && now_ns > census->restarted_ns &&
-        now_ns - census->restarted_ns < pause_ns)
+    if (!rt_timer_is_armed(&census->pause) && census->restarted_ns &&
+        now_ns > census->restarted_ns && now_ns - census->restarted_ns < pause_ns)
         rt_timer_after(&census->pause, pause_ns);
     census->restarted_ns = now_ns;
     backlog_census_restart(self);
@@ -83,14 +83,15 @@ static void census_discard(struct broker_backlog *self) {
 
 void backlog_census_forget_bytes(struct broker_backlog *self) {
     self->census.has_exact_bytes = false;
-    if (self->census.needs_bytes) census_discard(self);
+    if (self->census.needs_bytes) backlog_census_discard(self);
 }
 
 void backlog_census_check(struct broker_backlog *self) {
-    if (self->census.txn_changes != self->subscription->txn_changes) return census_discard(self);
+    if (self->census.txn_changes != self->subscription->txn_changes)
+        return backlog_census_discard(self);
     if (!withdrawals_note(self)) return;
     taken_remove_acked(self);
-    if (self->census.is_irregular) return census_discard(self);
+    if (self->census.is_irregular) return backlog_census_discard(self);
     backlog_census_forget_bytes(self);
 }
 
@@ -189,30 +190,47 @@ static void sizes_add(struct broker_backlog *self, const struct managed_entry *e
     backlog_unpacking_close(&unpacking);
 }
 
-static uint32_t unheld_count(struct broker_backlog *self, uint64_t ordinal, uint32_t batch_size) {
+// Marks a count that holds only until others change something, or the backlog is closed.
+static uint32_t count_for_now(struct backlog_census *census, uint32_t count) {
+    census->may_be_low = census->is_irregular = true;
+    return count;
+}
+
+static uint32_t unheld_count(const struct broker_backlog *self, struct backlog_key key) {
     uint32_t count = 0;
-    self->census.may_be_low = self->census.is_irregular = true;
-    for (struct backlog_key key = {ordinal, 0, batch_size}; key.index < batch_size; key.index++)
+    for (; key.index < key.batch_size; key.index++)
         count += !backlog_is_acked(self, key) && !is_held(self, key);
     return count;
 }
 
-// A chunked message counts with the chunk that completes it.
-static uint32_t chunk_count(struct backlog_census *census, const struct broker_chunk *chunk) {
-    const enum backlog_chunk_role role = backlog_chains_add(&census->chains, chunk);
-    census->may_be_low |= role == BACKLOG_CHUNK_STRAY;
-    return role == BACKLOG_CHUNK_COMPLETES;
+// A chunked message counts with the chunk that completes it. Dispatch may have ended it with a
+// later copy of that chunk, which is then the taken one.
+static uint32_t chunk_count(struct broker_backlog *self, struct backlog_key key,
+                            const struct broker_entry_facts *facts,
+                            const struct broker_chunk *chunk) {
+    struct backlog_census *census = &self->census;
+    const enum backlog_chunk_role role =
+        backlog_chains_add(&census->chains, backlog_acks(self), key.ordinal, chunk);
+    if (role != BACKLOG_CHUNK_STRAY) return role == BACKLOG_CHUNK_COMPLETES;
+    if (backlog_taken_has(&self->taken, key))
+        backlog_census_take(census, census->counted, chunked_size(facts));
+    return count_for_now(census, 0);
 }
 
+// An entry that another consumer holds, or a delayed batch, counts as what is subtracted for it.
 static uint32_t message_count(struct broker_backlog *self, uint64_t ordinal,
                               const struct broker_entry_facts *facts) {
-    uint32_t batch_size = backlog_entry_batch_size(facts);
+    const struct broker_pending *pending = broker_pending_of(self->subscription, ordinal);
+    const struct backlog_key key = {ordinal, 0, backlog_entry_batch_size(facts)};
     struct broker_chunk chunk;
+    if (pending && pending->consumer != &self->consumer && (facts->is_chunk || key.batch_size))
+        return count_for_now(&self->census, pending->messages);
     if (is_held(self, (struct backlog_key){.ordinal = ordinal}))
-        return unheld_count(self, ordinal, batch_size);
-    if (broker_chunk_read(facts, &chunk)) return chunk_count(&self->census, &chunk);
-    if (!batch_size) return 1;
-    return broker_batch_acks_left(broker_acks_batch(backlog_acks(self), ordinal), batch_size);
+        return count_for_now(&self->census, unheld_count(self, key));
+    if (broker_chunk_read(facts, &chunk)) return chunk_count(self, key, facts, &chunk);
+    if (!key.batch_size) return 1;
+    if (backlog_is_delayed(self, ordinal)) return count_for_now(&self->census, 1);
+    return broker_batch_acks_left(broker_acks_batch(backlog_acks(self), ordinal), key.batch_size);
 }
 
 static void entry_discard(struct broker_backlog *self, uint64_t ordinal) {
@@ -262,11 +280,11 @@ static bool entry_count(struct broker_backlog *self, const struct managed_entry 
         unsent_discard(self, entry->ordinal);
         return true;
     }
+    if (facts.deliver_at_ms > 0)
+        backlog_census_add_delay(self, entry->ordinal, facts.deliver_at_ms);
     uint32_t count = message_count(self, entry->ordinal, &facts);
     self->census.surplus += (int64_t)count - 1;
     self->census.is_irregular |= count != 1;
-    if (facts.deliver_at_ms > 0)
-        backlog_census_add_delay(self, entry->ordinal, facts.deliver_at_ms);
     if (count && facts.deliver_at_ms <= 0) sizes_add(self, entry, &facts);
     return true;
 }

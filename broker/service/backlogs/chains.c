@@ -3,6 +3,7 @@
 struct backlog_chain {
     struct broker_chunk_key key;
     UT_hash_handle hh;  // the oldest first
+    uint64_t first;     // the ordinal of its first chunk
     uint32_t next;      // the index of the chunk that it awaits
 };
 
@@ -12,15 +13,21 @@ static void chain_free(struct backlog_chain **chains, struct backlog_chain *chai
 }
 
 enum backlog_chunk_role backlog_chains_add(struct backlog_chain **chains,
+                                           const struct broker_acks *acks, uint64_t ordinal,
                                            const struct broker_chunk *chunk) {
     struct backlog_chain *chain = NULL;
     HASH_FIND(hh, *chains, &chunk->key, sizeof(chunk->key), chain);
+    if (chain && broker_acks_has(acks, chain->first)) {
+        chain_free(chains, chain);
+        chain = NULL;
+    }
     if (!chain && !chunk->index) {
         if (HASH_COUNT(*chains) == BROKER_INCOMPLETE_MAX) chain_free(chains, *chains);
         chain = RT_NEW(struct backlog_chain);
         chain->key = chunk->key;
         HASH_ADD(hh, *chains, key, sizeof(chain->key), chain);
     }
+    if (!chunk->index) chain->first = ordinal;
     if (chain && (!chunk->index || chunk->index == chain->next)) chain->next = chunk->index + 1;
     if (chunk->index + 1 < chunk->key.count) return BACKLOG_CHUNK_INNER;
     if (!chain || chain->next < chunk->key.count) return BACKLOG_CHUNK_STRAY;

@@ -1,5 +1,5 @@
 // Follows the chunks of messages through a log, in its order, and tells which chunk completes one.
-// It decides as dispatch does (broker/topic/chunks.h). Pure.
+// It decides as dispatch does at a first delivery (broker/topic/chunks.h). Pure.
 #ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_CHAINS_H
 #define GEMINGA_BROKER_SERVICE_BACKLOGS_CHAINS_H
 
@@ -13,8 +13,10 @@ enum backlog_chunk_role {
     BACKLOG_CHUNK_STRAY  // a last chunk whose message is not known to have all the others
 };
 
-// Beyond BROKER_INCOMPLETE_MAX messages the oldest is forgotten.
+// A message is forgotten if its first chunk is in `acks`, or beyond BROKER_INCOMPLETE_MAX newer
+// ones.
 enum backlog_chunk_role backlog_chains_add(struct backlog_chain **chains,
+                                           const struct broker_acks *acks, uint64_t ordinal,
                                            const struct broker_chunk *chunk);
 void backlog_chains_clear(struct backlog_chain **chains);
 

@@ -224,6 +224,9 @@ void backlog_intake_add(struct broker_backlog *self, const struct broker_deliver
                                  .was_delayed = facts->deliver_at_ms > 0,
                                  .was_delivered = may_be_repeated(self, delivery)};
     if (facts->is_chunk) chunks_attach(self, entry);
+    // A batch that has waited was counted as one message.
+    if (entry->was_delayed && entry->id.batch_size && self->census.may_be_low)
+        backlog_census_discard(self);
     entry_insert(self, entry);
     self->intake.was_used = true;
     self->intake.is_awaited = false;

@@ -37,7 +37,7 @@ struct backlog_census {
     bool is_irregular;  // an entry may be a batch or a chunk
     bool has_delays;
     bool may_be_high;  // the count is from a checkpoint, and may include messages that are gone
-    bool may_be_low;   // it has left out a stray last chunk, or what a transaction has acknowledged
+    bool may_be_low;   // it has left out what others hold, a stray chunk, or a delayed batch
     bool is_reading;
     struct backlog_chain *chains;  // the messages of which it has counted only some chunks
     struct backlog_withdrawals known;
@@ -200,7 +200,8 @@ void backlog_census_begin(struct broker_backlog *self, bool is_current);
 bool backlog_census_rests(const struct broker_backlog *self);
 void backlog_census_advance(struct broker_backlog *self);
 void backlog_census_restart(struct broker_backlog *self);
-void backlog_census_check(struct broker_backlog *self);  // notices what others have withdrawn
+void backlog_census_discard(struct broker_backlog *self);  // a restart that may wait
+void backlog_census_check(struct broker_backlog *self);    // notices what others have withdrawn
 void backlog_census_forget_bytes(struct broker_backlog *self);
 // Enters the entry into the index of delayed entries, unless it is due.
 void backlog_census_add_delay(struct broker_backlog *self, uint64_t ordinal, int64_t deliver_at_ms);
@@ -208,7 +209,7 @@ void backlog_census_add_delay(struct broker_backlog *self, uint64_t ordinal, int
 uint64_t backlog_census_next_unindexed(const struct broker_backlog *self, uint64_t ordinal);
 void backlog_census_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
                             int64_t deliver_at_ms);
-// Whether entries that it has counted as no message may still be delivered.
+// Whether entries may turn out to have other messages than it has counted.
 static inline bool backlog_census_is_provisional(const struct backlog_census *census) {
     return census->may_be_low || census->chains;
 }

@@ -1,5 +1,6 @@
 """What Pulsar's clients do on the topic of a queue must not make its limits or `if_empty` remove messages."""
 
+import concurrent.futures
 import signal
 import socket
 import struct
@@ -14,7 +15,7 @@ from tests.interop.support.servers import wait_until
 
 CONFIG = ("acknowledgmentAtBatchIndexLevelEnabled=true", "transactionCoordinatorEnabled=true",
           "geminga.amqpGraceMs=1000")
-SEND, REDELIVER, CLOSE_CONSUMER, PING, PONG = 6, 20, 16, 18, 19
+SEND, REDELIVER, CLOSE_CONSUMER, PING = 6, 20, 16, 18
 EXCLUSIVE, SHARED = 0, 1
 SIZE = 10
 LIMITS = {"length": {"x-max-length": 10}, "bytes": {"x-max-length-bytes": 10 * SIZE}}
@@ -36,8 +37,6 @@ class Rival:
         while True:
             kind, command, _ = read_any_frame(self.peer)
             assert kind != commands.ERROR, command
-            if kind == PING:
-                self.peer.sendall(frame(PONG))
             if kind == commands.MESSAGE:
                 entry = read_fields(command[2][0])
                 self.received.append(fields(f1=entry[1][0], f2=entry[2][0]))
@@ -58,10 +57,10 @@ class Rival:
         self.peer.sendall(struct.pack(">I", len(whole)) + whole)
         self.read(commands.RECEIPT)
 
-    def send_batch(self, items):
+    def send_batch(self, items, **more):
         head = fields(f3=SIZE)
         payload = b"".join(struct.pack(">I", len(head)) + head + body for body in items)
-        self.send(payload, fields(f9=len(payload), f11=len(items)), len(items))
+        self.send(payload, fields(f9=len(payload), f11=len(items), **more), len(items))
 
     def send_halves(self, body, *indexes):
         for index in indexes:
@@ -271,3 +270,54 @@ class Rivals(unittest.TestCase):
         rival.ask(PING)
         self.publish(bodies(0, 9))
         self.assert_bodies([b"s", *bodies(0, 9)])
+
+    def test_chunks_that_a_rival_holds_hide_no_ready_message(self):
+        rival = self.declare({})
+        rival.send_halves(*bodies(0, 1), 0, 1)
+        rival.subscribe()
+        rival.take(2, permits=1)
+        self.publish(bodies(1, 2))
+        self.settle()
+        self.assert_not_empty()
+        self.await_count(1)
+        self.restart(listens=True)
+        self.await_count(2)
+        self.assert_bodies(bodies(0, 2))
+
+    def test_a_message_with_a_repeated_chunk_takes_no_room_while_a_rival_holds_it(self):
+        """The second delivery of the message ends with the second copy of its last chunk."""
+        rival = self.declare(LIMITS["bytes"])
+        rival.subscribe()
+        rival.send_halves(*bodies(0, 1), 0, 1, 1)
+        self.settle()
+        rival.take(2, permits=3)
+        rival.peer.sendall(frame(REDELIVER, f1=1))
+        rival.take(2, permits=1)
+        self.settle()
+        self.publish(bodies(1, 11))
+        self.settle()
+        self.assert_bodies(bodies(1, 11))
+
+    def test_a_delayed_batch_pushes_nothing_out_and_counts_when_it_is_due(self):
+        rival = self.declare(LIMITS["length"])
+        self.publish(bodies(0, 10))
+        rival.send_batch(bodies(10, 16), f19=int(time.time() * 1000) + commands.HOUR_MS)
+        self.settle()
+        self.assert_bodies(bodies(0, 10))
+        rival.send_batch(bodies(16, 20), f19=int(time.time() * 1000) + 1500)
+        self.await_count(4)
+        self.assert_bodies(bodies(16, 20))
+
+    def test_a_get_is_answered_while_a_rival_keeps_acknowledging_in_a_transaction(self):
+        rival = self.declare({})
+        self.publish(bodies(0, 300))
+        rival.subscribe()
+        held = rival.take(300)
+        number, channel = rival.ack_in_transaction([held.pop()]), self.channel()
+        channel.count(self.queue)
+        rival.ack(held.pop(), f6=number, f7=0)  # so soon after a count, the next one pauses
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            answer = pool.submit(channel.get, self.queue)
+            while not concurrent.futures.wait([answer], 0.3).done:
+                rival.ack(held.pop(), f6=number, f7=0)
+        self.assertIsNone(answer.result())

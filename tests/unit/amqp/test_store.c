@@ -87,11 +87,14 @@ Test(amqp_identities, a_full_generation_stays_until_its_time_is_over) {
     backlog_identities_clear(&set);
 }
 
+// All chunks have the ordinal 1.
+static struct broker_acks chunk_acks;
+
 static enum backlog_chunk_role chunk_add(struct backlog_chain **chains, uint32_t message,
                                          uint32_t index) {
     const struct broker_chunk chunk = {.key = {.uuid_hashes = {message}, .count = 3},
                                        .index = index};
-    return backlog_chains_add(chains, &chunk);
+    return backlog_chains_add(chains, &chunk_acks, 1, &chunk);
 }
 
 Test(amqp_store, only_a_last_chunk_behind_all_others_completes_a_message) {
@@ -122,4 +125,13 @@ Test(amqp_store, the_oldest_incomplete_message_is_forgotten) {
     for (uint32_t message = 1; message <= BROKER_INCOMPLETE_MAX; message++)
         cr_assert_eq(chunk_add(&chains, message, 2), BACKLOG_CHUNK_COMPLETES);
     cr_assert_null(chains);
+}
+
+Test(amqp_store, no_chunk_completes_a_message_that_was_acknowledged_meanwhile) {
+    struct backlog_chain *chains = NULL;
+    for (uint32_t index = 0; index < 2; index++) (void)chunk_add(&chains, 7, index);
+    broker_acks_init(&chunk_acks, 1);
+    cr_assert_eq(chunk_add(&chains, 7, 2), BACKLOG_CHUNK_STRAY);
+    cr_assert_null(chains);
+    broker_acks_fini(&chunk_acks);
 }
