@@ -223,11 +223,16 @@ static uint32_t message_count(struct broker_backlog *self, uint64_t ordinal,
     const struct broker_pending *pending = broker_pending_of(self->subscription, ordinal);
     const struct backlog_key key = {ordinal, 0, backlog_entry_batch_size(facts)};
     struct broker_chunk chunk;
-    if (pending && pending->consumer != &self->consumer && (facts->is_chunk || key.batch_size))
+    const bool is_chunk = broker_chunk_read(facts, &chunk);
+    const bool is_foreign = pending && pending->consumer != &self->consumer;
+    const bool is_in_txn = is_held(self, (struct backlog_key){.ordinal = ordinal});
+    // Copies of chunks before and behind a message that others have do not form another one.
+    if (is_chunk && (is_foreign || is_in_txn))
+        backlog_chains_forget(&self->census.chains, &chunk.key);
+    if (is_foreign && (facts->is_chunk || key.batch_size))
         return count_for_now(&self->census, pending->messages);
-    if (is_held(self, (struct backlog_key){.ordinal = ordinal}))
-        return count_for_now(&self->census, unheld_count(self, key));
-    if (broker_chunk_read(facts, &chunk)) return chunk_count(self, key, facts, &chunk);
+    if (is_in_txn) return count_for_now(&self->census, unheld_count(self, key));
+    if (is_chunk) return chunk_count(self, key, facts, &chunk);
     if (!key.batch_size) return 1;
     if (backlog_is_delayed(self, ordinal)) return count_for_now(&self->census, 1);
     return broker_batch_acks_left(broker_acks_batch(backlog_acks(self), ordinal), key.batch_size);

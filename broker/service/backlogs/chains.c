@@ -7,6 +7,13 @@ struct backlog_chain {
     uint32_t next;      // the index of the chunk that it awaits
 };
 
+static struct backlog_chain *chain_find(struct backlog_chain *chains,
+                                        const struct broker_chunk_key *key) {
+    struct backlog_chain *chain = NULL;
+    HASH_FIND(hh, chains, key, sizeof(*key), chain);
+    return chain;
+}
+
 static void chain_free(struct backlog_chain **chains, struct backlog_chain *chain) {
     HASH_DEL(*chains, chain);
     rt_free(chain);
@@ -15,8 +22,7 @@ static void chain_free(struct backlog_chain **chains, struct backlog_chain *chai
 enum backlog_chunk_role backlog_chains_add(struct backlog_chain **chains,
                                            const struct broker_acks *acks, uint64_t ordinal,
                                            const struct broker_chunk *chunk) {
-    struct backlog_chain *chain = NULL;
-    HASH_FIND(hh, *chains, &chunk->key, sizeof(chunk->key), chain);
+    struct backlog_chain *chain = chain_find(*chains, &chunk->key);
     if (chain && broker_acks_has(acks, chain->first)) {
         chain_free(chains, chain);
         chain = NULL;
@@ -33,6 +39,11 @@ enum backlog_chunk_role backlog_chains_add(struct backlog_chain **chains,
     if (!chain || chain->next < chunk->key.count) return BACKLOG_CHUNK_STRAY;
     chain_free(chains, chain);
     return BACKLOG_CHUNK_COMPLETES;
+}
+
+void backlog_chains_forget(struct backlog_chain **chains, const struct broker_chunk_key *key) {
+    struct backlog_chain *chain = chain_find(*chains, key);
+    if (chain) chain_free(chains, chain);
 }
 
 void backlog_chains_clear(struct backlog_chain **chains) {

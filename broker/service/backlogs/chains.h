@@ -18,6 +18,7 @@ enum backlog_chunk_role {
 enum backlog_chunk_role backlog_chains_add(struct backlog_chain **chains,
                                            const struct broker_acks *acks, uint64_t ordinal,
                                            const struct broker_chunk *chunk);
+void backlog_chains_forget(struct backlog_chain **chains, const struct broker_chunk_key *key);
 void backlog_chains_clear(struct backlog_chain **chains);
 
 #endif

@@ -145,9 +145,9 @@ static void failures_decode(struct broker_backlog *self, const struct proto_ml_n
 
 // Each acknowledgement of a whole entry lowers this number, and neither appending nor trimming
 // changes it.
-static int64_t open_entries(const struct broker_backlog *self, uint64_t counted) {
+static int64_t open_entries(const struct broker_backlog *self) {
     const struct broker_acks *acks = backlog_acks(self);
-    return (int64_t)counted - (int64_t)(acks->done + acks->behind);
+    return (int64_t)self->census.counted - (int64_t)(acks->done + acks->behind);
 }
 
 static void position_encode(const struct broker_backlog *self, uint64_t ordinal, int64_t *pair) {
@@ -157,7 +157,7 @@ static void position_encode(const struct broker_backlog *self, uint64_t ordinal,
     pair[1] = position.entry;
 }
 
-// A provisional count is stored like one that has just begun.
+// A provisional count is stored as that of no entries.
 static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS]) {
     const struct backlog_census *census = &self->census;
     const bool is_provisional = backlog_census_is_provisional(census);
@@ -177,7 +177,7 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
     position_encode(self, has_horizon ? self->horizon.wanted : self->checkpoint.delivered,
                     &values[DELIVERED_LEDGER]);
     values[REWINDS] = self->checkpoint.rewinds;
-    values[OPEN_ENTRIES] = open_entries(self, counted);
+    values[OPEN_ENTRIES] = is_provisional ? 0 : open_entries(self);
     values[TAILS] = census->may_be_high ? -1 : (int64_t)census->tails;
     values[SURPLUS] = is_provisional ? 0 : census->surplus;
     values[BYTES] = is_provisional ? 0 : (int64_t)census->bytes;
@@ -304,8 +304,8 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     census->has_delays = values[FLAGS] & DELAYS;
     census->seeks_urgent = values[FLAGS] & URGENT;
     // A broker of 0.3 does not set the flag.
-    bool was_rewound = values[FLAGS] & BROKER_QUEUE_WAS_REWOUND ||
-                       open_entries(self, census->counted) > values[OPEN_ENTRIES];
+    bool was_rewound =
+        values[FLAGS] & BROKER_QUEUE_WAS_REWOUND || open_entries(self) > values[OPEN_ENTRIES];
     checkpoint->note = values[NOTE];
     checkpoint->was_exact = is_new || was_closed;
     checkpoint->rewinds = (uint32_t)values[REWINDS] + was_rewound;
@@ -317,8 +317,7 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
                                     ? position_decode(self, &values[DELIVERED_LEDGER])
                                     : broker_ledger_list_last(backlog_spans(self));
     self->horizon.furthest = checkpoint->delivered;
-    backlog_census_begin(self,
-                         was_closed && open_entries(self, census->counted) == values[OPEN_ENTRIES]);
+    backlog_census_begin(self, was_closed && open_entries(self) == values[OPEN_ENTRIES]);
     bool is_damaged = values[SURPLUS] > SURPLUS_MAX || values[SURPLUS] < -SURPLUS_MAX;
     if (was_rewound || is_damaged || (values[FLAGS] & URGENT)) backlog_census_restart(self);
     if (was_rewound || (values[FLAGS] & DELAYS)) census->indexed = 0;

@@ -14,7 +14,8 @@ from tests.interop.support.pulsar_wire import CONNECT, fields, frame, read_any_f
 from tests.interop.support.servers import wait_until
 
 CONFIG = ("acknowledgmentAtBatchIndexLevelEnabled=true", "transactionCoordinatorEnabled=true",
-          "geminga.amqpGraceMs=1000")
+          "geminga.amqpGraceMs=1000", "managedLedgerMaxEntriesPerLedger=5",
+          "managedLedgerMinLedgerRolloverTimeMinutes=0")
 SEND, REDELIVER, CLOSE_CONSUMER, PING = 6, 20, 16, 18
 EXCLUSIVE, SHARED = 0, 1
 SIZE = 10
@@ -141,8 +142,8 @@ class Rivals(unittest.TestCase):
         self.channel().count(self.queue)
         time.sleep(1.5)
 
-    def restart(self, listens):
-        self.server.end(signal.SIGTERM)
+    def restart(self, listens, number=signal.SIGTERM):
+        self.server.end(number)
         self.server.listens = listens
         self.server.start()
 
@@ -298,6 +299,18 @@ class Rivals(unittest.TestCase):
         self.settle()
         self.assert_bodies(bodies(1, 11))
 
+    def test_nor_do_the_copies_of_its_first_and_last_chunk(self):
+        rival = self.declare(LIMITS["length"])
+        rival.subscribe()
+        rival.send_halves(*bodies(0, 1), 0, 0, 1, 1)
+        self.settle()
+        rival.take(2, permits=1)
+        self.settle()
+        self.publish(bodies(1, 11))
+        self.settle()
+        # In another order of dispatch they form a duplicate.
+        self.assertIn([message.body for message in self.channel().drain(self.queue)], (bodies(1, 11), bodies(0, 11)))
+
     def test_a_delayed_batch_pushes_nothing_out_and_counts_when_it_is_due(self):
         rival = self.declare(LIMITS["length"])
         self.publish(bodies(0, 10))
@@ -321,3 +334,24 @@ class Rivals(unittest.TestCase):
             while not concurrent.futures.wait([answer], 0.3).done:
                 rival.ack(held.pop(), f6=number, f7=0)
         self.assertIsNone(answer.result())
+
+    def test_a_trim_behind_a_batch_that_a_rival_has_held_is_not_taken_for_a_seek(self):
+        rival, channel = self.declare({}), self.channel()
+        rival.subscribe()
+        rival.send_batch(bodies(0, 2))
+        batch, = rival.take(1)
+        self.settle()
+        self.publish(bodies(2, 42))
+        for _ in range(40):
+            channel.ack(channel.get(self.queue).tag)
+        self.settle()
+        self.publish(bodies(42, 43))
+        channel.get(self.queue)
+        self.settle()
+        rival.ack(batch)
+        self.settle()
+        self.server.ask("POST", f"{self.path}/trim")
+        self.restart(listens=True, number=signal.SIGKILL)
+        self.settle()
+        numbers = self.server.ask("GET", f"{self.path}/internalStats")["cursors"]["amqp"]["properties"]
+        self.assertEqual(numbers["geminga.backlog.rewinds"], 0)
