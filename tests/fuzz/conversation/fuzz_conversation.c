@@ -5,12 +5,18 @@
 #include <stdlib.h>
 
 #include "runtime/digest/crc32c.h"
+#include "runtime/poison.h"
 #include "tests/fuzz/broker/stage.h"
 #include "tests/fuzz/conversation/damage.h"
 #include "tests/fuzz/conversation/garble.h"
 #include "tests/fuzz/conversation/speaker.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/sim/service/tokens.h"
+
+#ifdef RT_HAS_ASAN
+void __lsan_disable(void);
+void __lsan_enable(void);
+#endif
 
 enum { LINES_MAX = 100, WAIT_MS_MAX = 12000 };
 
@@ -119,15 +125,31 @@ static void line_run(char *text) {
     }
 }
 
+// A simulated kill frees the broker's heap, but not what libraries such as zlib have allocated.
+// stage_close() still counts the broker's own memory.
+static void library_leaks_allow(bool allows) {
+#ifdef RT_HAS_ASAN
+    if (allows)
+        __lsan_disable();
+    else
+        __lsan_enable();
+#else
+    (void)allows;
+#endif
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     memset(&run, 0, sizeof(run));
     char *rest = rt_arena_text(&run.arena, RT_BYTES(data, size));
     run.checksum = rt_crc32c(0, RT_BYTES(data, size));
     damage_set(NULL);
     const char *const *flags = strstr(rest, "cramped") ? cramped_flags : open_flags;
+    bool kills = strstr(rest, "kill") != NULL;
+    if (kills) library_leaks_allow(true);
     stage_open(strstr(rest, "secure") ? secure_flags : flags);
     for (unsigned i = 0; *rest && i < LINES_MAX; i++) line_run(line_cut(&rest, '\n'));
     stage_close();
+    if (kills) library_leaks_allow(false);
     garble_stop();
     rt_arena_fini(&run.arena);
     return 0;
