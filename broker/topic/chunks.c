@@ -1,6 +1,7 @@
 #include "broker/topic/chunks.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "broker/topic/topic.h"
@@ -168,12 +169,31 @@ static void first_chunk_abandon(struct broker_chunking *self, struct broker_loos
     rt_flush_later(subscription->topic->loop, &subscription->dispatch);
 }
 
+static bool is_spent(const struct broker_chunking *self, const struct loose_chunk *item) {
+    return item->until && is_acked(self, item->until) && !is_acked(self, item->ordinal);
+}
+
+static int ordinal_compare(const void *key, const void *item) {
+    const uint64_t wanted = *(const uint64_t *)key;
+    const uint64_t ordinal = ((const struct loose_chunk *)item)->ordinal;
+    return (wanted > ordinal) - (wanted < ordinal);
+}
+
+bool broker_chunk_is_spent(const struct broker_subscription *subscription,
+                           const struct broker_chunk *chunk, uint64_t ordinal) {
+    const struct broker_chunking *self = broker_chunking_of(subscription);
+    const struct broker_loose_group *group = self ? group_find(self, &chunk->key) : NULL;
+    const struct loose_chunk *item =
+        group ? bsearch(&ordinal, group->items, group->count, sizeof(*item), ordinal_compare)
+              : NULL;
+    return item && is_spent(self, item);
+}
+
 // The same as copies_discard for messages that have left in another way, such as dead letters.
 static void copies_review(struct broker_chunking *self, const struct broker_loose_group *group) {
     for (uint32_t i = 0; i < group->count; i++) {
-        const struct loose_chunk *item = &group->items[i];
-        if (item->until && is_acked(self, item->until) && !is_acked(self, item->ordinal))
-            self->discard(self->subscription, item->ordinal);
+        if (is_spent(self, &group->items[i]))
+            self->discard(self->subscription, group->items[i].ordinal);
     }
 }
 

@@ -103,6 +103,11 @@ struct broker_chunked_message *broker_chunking_add(struct broker_chunking *chunk
                                                    uint64_t ordinal,
                                                    struct broker_consumer *consumer);
 
+// Whether the entry is a loose copy of a chunk within an acknowledged message. It will be
+// acknowledged within seconds.
+bool broker_chunk_is_spent(const struct broker_subscription *subscription,
+                           const struct broker_chunk *chunk, uint64_t ordinal);
+
 // Notes a chunk that Exclusive or Failover sends.
 void broker_chunking_follow(struct broker_chunking *chunks, const struct broker_chunk *chunk,
                             uint64_t ordinal);

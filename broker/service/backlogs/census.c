@@ -209,6 +209,8 @@ static uint32_t chunk_count(struct broker_backlog *self, struct backlog_key key,
                             const struct broker_entry_facts *facts,
                             const struct broker_chunk *chunk) {
     struct backlog_census *census = &self->census;
+    if (broker_chunk_is_spent(self->subscription, chunk, key.ordinal))
+        return count_for_now(census, 0);
     const enum backlog_chunk_role role =
         backlog_chains_add(&census->chains, backlog_acks(self), key.ordinal, chunk);
     if (role != BACKLOG_CHUNK_STRAY) return role == BACKLOG_CHUNK_COMPLETES;

@@ -37,7 +37,7 @@ struct backlog_census {
     bool is_irregular;  // an entry may be a batch or a chunk
     bool has_delays;
     bool may_be_high;  // the count is from a checkpoint, and may include messages that are gone
-    bool may_be_low;   // it has left out what others hold, a stray chunk, or a delayed batch
+    bool may_be_low;   // it has left out what others hold, a surplus chunk, or a delayed batch
     bool is_reading;
     struct backlog_chain *chains;  // the messages of which it has counted only some chunks
     struct backlog_withdrawals known;

@@ -311,6 +311,21 @@ class Rivals(unittest.TestCase):
         # In another order of dispatch they form a duplicate.
         self.assertIn([message.body for message in self.channel().drain(self.queue)], (bodies(1, 11), bodies(0, 11)))
 
+    def test_nor_do_they_when_a_transaction_has_acknowledged_the_message(self):
+        for name, limit in LIMITS.items():
+            with self.subTest(name):
+                rival = self.declare(limit)
+                rival.subscribe()
+                rival.send_halves(*bodies(0, 1), 0, 0, 1)
+                self.settle()
+                number = rival.ack_in_transaction(rival.take(2, permits=1))
+                rival.send_halves(*bodies(0, 1), 1)
+                self.publish(bodies(1, 11))
+                self.settle()
+                rival.end(number, commands.COMMIT)
+                self.settle()
+                self.assert_bodies(bodies(1, 11))
+
     def test_a_delayed_batch_pushes_nothing_out_and_counts_when_it_is_due(self):
         rival = self.declare(LIMITS["length"])
         self.publish(bodies(0, 10))
