@@ -157,30 +157,29 @@ static void position_encode(const struct broker_backlog *self, uint64_t ordinal,
     pair[1] = position.entry;
 }
 
-// A provisional count is stored as that of no entries.
 static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS]) {
     const struct backlog_census *census = &self->census;
-    const bool is_provisional = backlog_census_is_provisional(census);
-    const uint64_t counted = is_provisional ? backlog_acks(self)->done : census->counted;
     if (census->has_exact_bytes && !self->taken.count && !self->subscription->unacked)
         values[FLAGS] |= EXACT_BYTES;
     if (census->is_irregular) values[FLAGS] |= IRREGULAR;
     if (census->has_delays && broker_delaying_count(self->topic)) values[FLAGS] |= DELAYS;
+    // With this flag each release counts again, and OPEN_ENTRIES still shows a seek.
+    if (backlog_census_is_provisional(census)) values[FLAGS] |= DELAYS;
     if (self->urgent.ordinals.count) values[FLAGS] |= URGENT;
     if (self->appends.recalls_early || rt_timer_is_armed(&self->appends.aging))
         values[FLAGS] |= IDENTITIES;
     values[NOTE] = self->checkpoint.note;
-    position_encode(self, counted, &values[COUNTED_LEDGER]);
+    position_encode(self, census->counted, &values[COUNTED_LEDGER]);
     position_encode(self, census->sifted, &values[SIFTED_LEDGER]);
     bool has_horizon = !(values[FLAGS] & CLOSED) && self->horizon.wanted != BACKLOG_NO_HORIZON;
     if (has_horizon) values[FLAGS] |= HORIZON;
     position_encode(self, has_horizon ? self->horizon.wanted : self->checkpoint.delivered,
                     &values[DELIVERED_LEDGER]);
     values[REWINDS] = self->checkpoint.rewinds;
-    values[OPEN_ENTRIES] = is_provisional ? 0 : open_entries(self);
+    values[OPEN_ENTRIES] = open_entries(self);
     values[TAILS] = census->may_be_high ? -1 : (int64_t)census->tails;
-    values[SURPLUS] = is_provisional ? 0 : census->surplus;
-    values[BYTES] = is_provisional ? 0 : (int64_t)census->bytes;
+    values[SURPLUS] = census->surplus;
+    values[BYTES] = (int64_t)census->bytes;
     values[MEAN_SIZE] = (int64_t)census->mean_size;
 }
 
