@@ -212,6 +212,8 @@ static void on_permitted(struct broker_conn *conn, struct proto_pulsar_command *
         handlers[command->type].refuse(conn, request, refusal);
     } else {
         broker_conn_refuse(conn, request, refusal);
+        if (command->type == PROTO_PULSAR_SUBSCRIBE)
+            conn_subscribe_refused(conn, command->subscribe.consumer_id);
     }
 }
 

@@ -66,6 +66,8 @@ void conn_producers_live(struct broker_conn *conn);
 rt_err on_subscribe(struct broker_conn *conn, struct proto_pulsar_command *command);
 rt_err on_flow(struct broker_conn *conn, struct proto_pulsar_command *command);
 rt_err on_close_consumer(struct broker_conn *conn, struct proto_pulsar_command *command);
+// Follows the ERROR that answers the SUBSCRIBE of consumer `id`.
+void conn_subscribe_refused(struct broker_conn *conn, uint64_t id);
 void conn_consumers_end(struct broker_conn *conn);
 void conn_consumers_ready(struct broker_conn *conn);  // its output was sent
 void conn_consumers_live(struct broker_conn *conn);   // the client has answered a probe

@@ -119,10 +119,35 @@ static void on_ready(void *context) {
     broker_conn_success(consumer->conn, consumer->request);
 }
 
+static void close_send(struct broker_conn *conn, uint64_t id, struct service_destination owner) {
+    const struct proto_pulsar_command command = {
+        .type = PROTO_PULSAR_CLOSE_CONSUMER,
+        .close_consumer = {.consumer_id = id,
+                           .request_id = UINT64_MAX,
+                           .assigned_broker_service_url = owner.url,
+                           .has_assigned_broker_service_url = owner.url.size > 0,
+                           .assigned_broker_service_url_tls = owner.url_tls,
+                           .has_assigned_broker_service_url_tls = owner.url_tls.size > 0}};
+    broker_conn_send(conn, &command);
+}
+
+// The library for C++ 4, from 4.0.1 on, takes a refused consumer for connected, and tries again
+// only when that is closed (docs/protocols/pulsar-wire-behaviour.md, 9).
+void conn_subscribe_refused(struct broker_conn *conn, uint64_t id) {
+    const struct rt_bytes client = rt_bytes_of(conn->client);
+    if (rt_bytes_starts_with(client, RT_BYTES_LITERAL("Pulsar-CPP-v4.")) &&
+        !rt_bytes_starts_with(client, RT_BYTES_LITERAL("Pulsar-CPP-v4.0.0")) &&
+        !consumer_find_any(conn, id))
+        close_send(conn, id, (struct service_destination){0});
+}
+
 static void on_refused(void *context, const struct broker_refusal *refusal) {
     struct conn_consumer *consumer = context;
-    broker_conn_refuse(consumer->conn, consumer->request, refusal);
+    struct broker_conn *conn = consumer->conn;
+    const uint64_t id = consumer->id;
+    broker_conn_refuse(conn, consumer->request, refusal);
     consumer_remove(consumer, false);
+    conn_subscribe_refused(conn, id);
 }
 
 static void on_activated(void *context, bool is_active) {
@@ -146,15 +171,8 @@ static void on_closed(void *context, const struct service_closure *closure) {
     struct conn_consumer *consumer = context;
     const struct service_destination owner = conn_announce_destination(
         consumer->conn, closure, PROTO_PULSAR_MIGRATED_CONSUMER, consumer->id);
-    const struct proto_pulsar_command command = {
-        .type = PROTO_PULSAR_CLOSE_CONSUMER,
-        .close_consumer = {.consumer_id = consumer->id,
-                           .request_id = UINT64_MAX,
-                           .assigned_broker_service_url = owner.url,
-                           .has_assigned_broker_service_url = owner.url.size > 0,
-                           .assigned_broker_service_url_tls = owner.url_tls,
-                           .has_assigned_broker_service_url_tls = owner.url_tls.size > 0}};
-    if (closure->cause != SERVICE_CLOSED_UNSUBSCRIBED) broker_conn_send(consumer->conn, &command);
+    if (closure->cause != SERVICE_CLOSED_UNSUBSCRIBED)
+        close_send(consumer->conn, consumer->id, owner);
     consumer_remove(consumer, false);
 }
 
@@ -264,7 +282,10 @@ static void consumer_create(struct broker_conn *conn,
 // it received, and its permits.
 rt_err on_subscribe(struct broker_conn *conn, struct proto_pulsar_command *command) {
     const struct proto_pulsar_subscribe *request = &command->subscribe;
-    if (!conn_access_use_tenant(conn, request->topic, request->request_id)) return RT_OK;
+    if (!conn_access_use_tenant(conn, request->topic, request->request_id)) {
+        conn_subscribe_refused(conn, request->consumer_id);
+        return RT_OK;
+    }
     struct conn_consumer *old = consumer_find_any(conn, request->consumer_id);
     if (!old) {
         if (!conn_fetch_start(conn, request)) consumer_create(conn, request);

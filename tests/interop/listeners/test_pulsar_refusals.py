@@ -1,6 +1,7 @@
 """Errors for requests that are invalid, repeated or beyond a limit. Codes and texts are those of Apache's
 broker."""
 
+import concurrent.futures
 import signal
 import socket
 import subprocess
@@ -8,11 +9,12 @@ import sys
 import unittest
 import urllib.request
 
-from tests.interop.support.pulsar_wire import (CONNECT, fields, frame, message_frame, read_command, read_frame)
+from tests.interop.support.pulsar_wire import (CONNECT, fields, frame, message_frame, read_any_frame, read_command,
+                                               read_frame)
 from tests.interop.listeners.test_pulsar_python import PulsarCase, Standalone
 
 CONNECTED, SUBSCRIBE, PRODUCER, RECEIPT, MESSAGE, FLOW, SUCCESS, ERROR = 3, 4, 5, 7, 9, 11, 13, 14
-SEND_ERROR, PRODUCER_SUCCESS, PARTITIONS, PARTITIONS_RESPONSE = 8, 17, 21, 22
+SEND_ERROR, CLOSE_CONSUMER, PRODUCER_SUCCESS, PARTITIONS, PARTITIONS_RESPONSE = 8, 16, 17, 21, 22
 PRODUCER_BUSY, NOT_ALLOWED, TOPIC_NOT_FOUND = 16, 22, 11
 EXCLUSIVE, SHARED = 0, 1
 NOBODY = (1 << 64) - 1  # no request
@@ -114,6 +116,34 @@ class Refusals(Wire):
         read_command(peer, RECEIPT)
         peer.sendall(message_frame(1, 1, b"x", fields(f19=1002)))
         self.assertEqual(read_command(peer, SEND_ERROR)[3], [NOT_ALLOWED])
+
+
+class RefusedConsumers(Wire):
+    """Newer clients in C++ subscribe again only if the refused consumer is closed."""
+
+    config = ("allowAutoSubscriptionCreation=false",)
+
+    def test_a_refused_consumer_tries_until_its_subscription_exists(self):
+        self.produce(1)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            subscribing = pool.submit(self.subscribe)
+            self.assertFalse(concurrent.futures.wait([subscribing], 1).done)
+            url = f"http://127.0.0.1:{self.server.http_port}/admin/v2/persistent/public/default/{self.topic}"
+            request = urllib.request.Request(f"{url}/subscription/s", b'{"ledgerId":-1,"entryId":-1}',
+                                             {"Content-Type": "application/json"}, method="PUT")
+            urllib.request.urlopen(request, timeout=60).close()
+        self.assertEqual(self.numbers(subscribing.result(), 1), [0])
+
+    def test_only_those_clients_get_a_close(self):
+        for client, answer in ((b"Pulsar-CPP-v4.0.1", CLOSE_CONSUMER), (b"Pulsar-CPP-v4.2.0", CLOSE_CONSUMER),
+                               (b"Pulsar-CPP-v4.0.0", ERROR), (b"Pulsar-CPP-v3.7.2", ERROR),
+                               (b"Pulsar-Java-v4.1.0", ERROR)):
+            with self.subTest(client):
+                peer = self.connect(frame(2, f1=client, f4=20))
+                for request in 1, 2:
+                    peer.sendall(frame(SUBSCRIBE, f1=self.topic.encode(), f2=b"s", f3=SHARED, f4=7, f5=request))
+                    kind, _, _ = read_any_frame(peer)
+                    self.assertEqual(kind, ERROR if request == 1 else answer)
 
 
 class SeveralTopics(PulsarCase):
