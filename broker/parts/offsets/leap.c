@@ -41,6 +41,12 @@ int64_t broker_leap_end(const struct broker_topic *topic, uint64_t epoch, int64_
     return next + TAIL_LEAP + (int64_t)(due - epoch) * OFFSETS_PER_TICK;
 }
 
+bool broker_leap_has_given(const struct broker_topic *topic, int64_t offset) {
+    const uint64_t epoch = broker_leap_epoch(topic);
+    const int64_t first = EPOCH_BASE + (int64_t)epoch * OFFSETS_PER_TICK;
+    return epoch && offset >= first && offset - first < TAIL_LEAP;
+}
+
 // Clients may know offsets that were given out after the backup that this cluster was restored
 // from. The end stays until the next entry, so that consumers of an idle topic reach it.
 int64_t broker_leap_floor(const struct broker_topic *topic) {

@@ -165,6 +165,9 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
     struct replication_group group = replication_group_load(mirror);
     int64_t shown = broker_mirror_state(mirror).offset, offset = offset_of(mirror, &query->answer);
     if (offset < 0 || group.epoch != self->epoch) return committing_end(self, false);
+    // A kept cursor may lie in front of its offset: at the start of a trimmed log, or of a batch.
+    if (offset < shown && offset < group.kept_offset)
+        offset = group.kept_offset < shown ? group.kept_offset : shown;
     self->commit.shown = shown;
     if (offset > shown || (offset < shown && (group.flags & REPLICATION_GROUP_GOES_BACK))) {
         self->commit.act = BROKER_MIRROR_COMMITS;

@@ -39,7 +39,8 @@ static size_t items_make(struct report_item *items) {
         {REPORT_FLOOR, {east, {7, 4}, 100}, .id = 45},
         {REPORT_PURGED, .offset = 21},
         {REPORT_ROLL_CALL, .id = 70},
-        {REPORT_ROLL, .id = 70}};
+        {REPORT_ROLL, .id = 70},
+        {REPORT_OFFSET, .commit = {22, 1}}};
     memcpy(items, all, sizeof(all));
     return sizeof(all) / sizeof(all[0]);
 }

@@ -111,7 +111,31 @@ static uint64_t restart_ordinal(const struct broker_subscription *subscription) 
     return kept > first ? kept : first;
 }
 
-// The group begins again at the start of the log, and the sender tells it all that it has consumed.
+// A promotion has nothing to undo if its cluster's group is at the same offset, or has passed all
+// older records. No report could bring this one forward again if either log is trimmed. Other
+// offsets are not compared, since the clusters may number older records differently.
+static int64_t kept_offset_find(const struct arrival *self,
+                                const struct broker_subscription *subscription,
+                                const struct replication_group *group) {
+    // With these the cursor is not where the offset is.
+    enum {
+        UNSETTLED = REPLICATION_GROUP_ADVANCES | REPLICATION_GROUP_GOES_BACK |
+                    REPLICATION_GROUP_IS_DELETED | REPLICATION_GROUP_IS_BEHIND_LOG |
+                    REPLICATION_GROUP_IS_BEYOND_LOG
+    };
+    const struct broker_topic *topic = subscription->topic;
+    if (!subscription->is_mirror || !topic->settings.standby || (group->flags & UNSETTLED) ||
+        replication_mirror_is_displaced(subscription) ||
+        replication_lacks_until(subscription, self->cluster, RT_BYTES(NULL, 0)) >
+            broker_ledger_list_first(managed_ledger_spans(topic->log)))
+        return 0;
+    const int64_t offset = broker_mirror_state(subscription).offset;
+    const bool is_kept = offset == self->offset || (self->has_leaped && offset < self->offset);
+    return is_kept && offset > 0 ? offset : 0;
+}
+
+// The group begins again at the start of the log, unless it keeps its offset, and the sender tells
+// it all that it has consumed.
 static void group_restart(struct broker_subscription *subscription, struct replication_group *group,
                           int64_t pending) {
     group->arrived = -1;
@@ -124,7 +148,9 @@ static void group_restart(struct broker_subscription *subscription, struct repli
     const int64_t kept_from = broker_offsets_kept_from(subscription);
     if (group->epoch || replication_feeds_here(subscription)) replication_start_note(subscription);
     positions_of(subscription->topic)->is_resetting = true;
-    broker_subscription_reset(subscription, restart_ordinal(subscription));
+    broker_subscription_reset(subscription, group->kept_offset
+                                                ? broker_subscription_acks(subscription)->done
+                                                : restart_ordinal(subscription));
     positions_of(subscription->topic)->is_resetting = false;
     if (is_reset) log_start_suspend(subscription);
     if (!is_reset) broker_offsets_keep_from(subscription, kept_from);
@@ -135,7 +161,7 @@ static void group_restart(struct broker_subscription *subscription, struct repli
 // The coordinator removes the offset, and then the mirror.
 static void mirror_delete(struct broker_subscription *mirror) {
     struct replication_group group = replication_group_load(mirror);
-    group.epoch = 0;
+    group.epoch = group.kept_offset = 0;
     group_restart(mirror, &group, REPLICATION_GROUP_IS_DELETED);
     traveller_commit_later(traveller_get(mirror), REPLICATION_COMMIT_PENDING);
 }
@@ -280,6 +306,7 @@ bool arrival_admit(const struct arrival *self, struct broker_subscription *subsc
     if ((is_feed && self->has_items && replication_feed_take_restart(subscription)) ||
         epoch > group.epoch || (group.flags & REPLICATION_GROUP_IS_DELETED)) {
         group.epoch = epoch;
+        group.kept_offset = kept_offset_find(self, subscription, &group);
         group_restart(subscription, &group, REPLICATION_GROUP_GOES_BACK);
     }
     if (epoch != group.epoch) return false;

@@ -10,6 +10,8 @@ struct arrival {
     struct report_item head;  // REPORT_SUBSCRIPTION
     uint64_t deleted_ms;      // 0: the group was not deleted
     uint64_t heard_ms;        // with a deletion: the last move here that the sender knew of
+    int64_t offset;           // that the group has committed in the sender; 0: not told
+    bool has_leaped;          // that offset is from after the sender's promotion
     bool has_items;           // false: the section only names the subscription
     bool is_complete;
     bool has_moved;  // it has acknowledged a message that was not acknowledged before

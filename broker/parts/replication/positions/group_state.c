@@ -11,6 +11,7 @@
 #define MOVED "geminga.group.moved"
 #define HEARD "geminga.group.heard"
 #define ARRIVED "geminga.group.arrived"
+#define KEPT_OFFSET "geminga.group.keptOffset"
 #define TRUSTED "geminga.group.trusted"
 #define IS_WATCHED "geminga.group.isWatched"  // TRUSTED counts
 
@@ -34,9 +35,10 @@ bool replication_is_group(const struct broker_subscription *subscription) {
 
 struct replication_group replication_group_load(const struct broker_subscription *subscription) {
     const struct managed_cursor *cursor = subscription->cursor;
-    return (struct replication_group){number_of(cursor, FLAGS, 0), number_of(cursor, EPOCH, 0),
-                                      number_of(cursor, MOVED, 0), number_of(cursor, HEARD, 0),
-                                      number_of(cursor, ARRIVED, -1)};
+    return (struct replication_group){
+        number_of(cursor, FLAGS, 0),    number_of(cursor, EPOCH, 0),
+        number_of(cursor, MOVED, 0),    number_of(cursor, HEARD, 0),
+        number_of(cursor, ARRIVED, -1), number_of(cursor, KEPT_OFFSET, 0)};
 }
 
 void replication_group_store(struct broker_subscription *subscription,
@@ -47,6 +49,7 @@ void replication_group_store(struct broker_subscription *subscription,
     number_set(cursor, MOVED, group->moved_ms, 0);
     number_set(cursor, HEARD, group->heard_ms, 0);
     number_set(cursor, ARRIVED, group->arrived, -1);
+    number_set(cursor, KEPT_OFFSET, group->kept_offset, 0);
 }
 
 void replication_group_flag(struct broker_subscription *subscription, int64_t flags, bool is_set) {

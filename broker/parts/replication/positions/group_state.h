@@ -45,10 +45,11 @@ enum replication_group_flag {
 
 struct replication_group {
     int64_t flags;
-    int64_t epoch;     // rises with each reset; acknowledgements of a lower one are ignored
-    int64_t moved_ms;  // when a client of this cluster last moved it
-    int64_t heard_ms;  // `moved_ms` of the cluster that has reported last, by its clock
-    int64_t arrived;   // the offset that is committed for another cluster, until its move; or -1
+    int64_t epoch;        // rises with each reset; acknowledgements of a lower one are ignored
+    int64_t moved_ms;     // when a client of this cluster last moved it
+    int64_t heard_ms;     // `moved_ms` of the cluster that has reported last, by its clock
+    int64_t arrived;      // the offset that is committed for another cluster, until its move; or -1
+    int64_t kept_offset;  // the epoch of a promotion takes a mirror no further back; or 0
 };
 
 bool replication_is_group(const struct broker_subscription *subscription);

@@ -155,6 +155,10 @@ static void item_take(struct intake *self, const struct report_item *item) {
                 self->positions->snapshots, origin->position, origin->ledger_ms);
         return;
     case REPORT_COMPLETE: section->arrival.is_complete = true; return;
+    case REPORT_OFFSET:
+        section->arrival.offset = (int64_t)item->commit.offset;
+        section->arrival.has_leaped = item->commit.has_leaped != 0;
+        return;
     case REPORT_DELETED:
         section->arrival.deleted_ms = item->deletion.time_ms;
         section->arrival.heard_ms = item->deletion.heard_ms;
@@ -534,8 +538,9 @@ static bool subscription_create(struct intake *self) {
     return false;
 }
 
-// The epoch of a promotion puts the subscription back to the start of the log, and the items bring
-// it forward again. So neither comes without the other, even if this cluster is promoted meanwhile.
+// The epoch of a promotion may put the subscription back to the start of the log, and the items
+// bring it forward again. So neither comes without the other, even if this cluster is promoted
+// meanwhile.
 static bool section_admit(struct intake *self) {
     struct section *section = &self->section;
     const uint64_t told = section->arrival.head.subscription.epoch;

@@ -17,6 +17,7 @@ static const struct {
                              [REPORT_ABSENT] = {.has_bytes = true, .numbers = 6},
                              [REPORT_KEEPS] = {.numbers = 1},
                              [REPORT_PURGED] = {.numbers = 1},
+                             [REPORT_OFFSET] = {.numbers = 2},
                              [REPORT_ROLL_CALL] = {.numbers = 1},
                              [REPORT_ROLL] = {.numbers = 1},
                              [REPORT_FLOOR] = {.has_origin = true, .numbers = 1},

@@ -35,6 +35,7 @@ enum report_kind {
     REPORT_PURGED,     // the standby has deleted the records below this offset while it was active
     REPORT_ROLL_CALL,  // the receiver is to name its subscriptions
     REPORT_ROLL,       // this report has named them all
+    REPORT_OFFSET,     // the offset that the group has committed in the sender
     REPORT_KIND_END
 };
 
@@ -63,6 +64,9 @@ struct report_item {
         struct {
             uint64_t first_ledger, count;
         } tally;
+        struct {
+            uint64_t offset, has_leaped;
+        } commit;
         uint64_t count;   // ACKED: entries. PARTIAL: messages of the entry
         uint64_t offset;  // KEEPS, PURGED
         // REQUEST, CONFIRMATION, START. FLOOR: that of the start; 0: there is none. ROLL_CALL,

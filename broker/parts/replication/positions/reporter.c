@@ -1,5 +1,6 @@
 // Tells other clusters what the subscriptions have acknowledged since the last report. Each step
 // keeps its progress in the traveller, so a round can stop at any entry that has to be read.
+#include "broker/parts/offsets/leap.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/positions/late.h"
@@ -90,15 +91,30 @@ void replication_positions_introduce(struct broker_topic *topic, struct rt_buf *
     report_writer_fini(&report);
 }
 
+// Any section may be the first one of a promotion's epoch that the other cluster gets.
+static void offset_add(struct report_writer *report, const struct broker_subscription *mirror) {
+    enum { OUTDATED = REPLICATION_GROUP_GOES_BACK | REPLICATION_GROUP_IS_DELETED };
+    const struct replication_group group = replication_group_load(mirror);
+    const int64_t offset = broker_mirror_state(mirror).offset;
+    if (offset <= 0 || !group.epoch || group.epoch != positions_epoch_min(mirror->topic) ||
+        (group.flags & OUTDATED) || broker_mirror_is_of_log_start(mirror))
+        return;
+    const bool has_leaped = broker_leap_has_given(mirror->topic, offset);
+    report_add(report,
+               &(struct report_item){REPORT_OFFSET, .commit = {(uint64_t)offset, has_leaped}});
+}
+
 static void tell(struct telling *self, const struct report_item *item) {
+    const struct broker_subscription *subscription = self->traveller->subscription;
     if (self->report == &self->positions->report && self->report->bytes.size >= REPORT_BYTES) {
         reporter_send(self->positions);
         self->has_head = false;
     }
     // An earlier report with the start may have expired, or a crash may have undone it there.
-    if (item->kind == REPORT_POSITION && start_add(self->report, self->traveller->subscription))
+    if (item->kind == REPORT_POSITION && start_add(self->report, subscription))
         self->has_head = false;
-    if (!self->has_head) head_add(self->report, self->traveller->subscription);
+    if (!self->has_head) head_add(self->report, subscription);
+    if (!self->has_head && subscription->is_mirror) offset_add(self->report, subscription);
     self->has_head = self->traveller->is_begun = true;
     report_add(self->report, item);
 }

@@ -432,6 +432,66 @@ Test(sim_system, offsets_that_have_arrived_are_not_taken_for_commits_after_a_cra
     script_check(arrival_before_crash, WITHOUT_DEVICES, WITH(KAFKA) | WITH(KAFKA_PURGES));
 }
 
+// A GROUP WHOSE POSITION IS TRIMMED, and whose records are still in the compacted ledger
+
+enum { NEW_RECORDS = 1000 };  // a step: the group consumes records from after the promotion
+
+static const struct trimming {
+    bool is_trimmed[2];
+    int64_t step[2];  // how far the group moves in each region while they are apart
+    bool keeps;       // east's group is not rewound
+} trimmings[] = {{{[WEST] = true}, .keeps = true},
+                 {{[EAST] = true}, .keeps = true},
+                 {{true, true}, .keeps = true},
+                 {{[WEST] = true}, {[EAST] = 2, [WEST] = NEW_RECORDS}, .keeps = true},
+                 {{[WEST] = true}, {[EAST] = 2}, .keeps = false},
+                 {{[WEST] = true}, {[WEST] = -4}, .keeps = false}},
+  *trimming;
+
+static void log_trim(unsigned region) {
+    rest_insist(region, "POST", "1", TOPIC_PATH "/messageTTL?messageTTL=1", "orders");
+    rest_insist(region, "PUT", NULL, TOPIC_PATH "/compaction", "orders");
+    time_pass(SECONDS(RETURN_S));
+    rest_insist(region, "PUT", NULL, TOPIC_PATH "/unload", "orders");
+    (void)tool_run(region, FETCH);
+    time_pass(SECONDS(RETURN_S));
+}
+
+static void promoted_with_trimmed_position(void) {
+    const int64_t *step = trimming->step;
+    records_publish(EAST);
+    const int64_t common = message_count;
+    if (step[EAST] || step[WEST]) records_publish(EAST);
+    (void)tool_run(EAST, common);
+    time_pass(SECONDS(RETURN_S));
+    regions_separate(true);
+    const int64_t former = tool_run(EAST, common + step[EAST]);
+    clients_stop(EAST, 0);
+    CHECK(standby_promote(WEST));
+    if (step[WEST] == NEW_RECORDS) records_publish(WEST);
+    const struct channel west = {.process = &(struct kafka_process){.region = WEST}};
+    const int64_t promoted =
+        tool_run(WEST, step[WEST] == NEW_RECORDS ? offsets_end(&west) - 1 : common + step[WEST]);
+    for (unsigned r = 0; r < 2; r++) {
+        if (trimming->is_trimmed[r]) log_trim(r);
+    }
+    regions_separate(false);
+    time_pass(SECONDS(RETURN_S));
+    switch_note(EAST);
+    const int64_t offset = tool_run(EAST, FETCH);
+    if (trimming->keeps) CHECK(offset >= former);
+    // Without later records the group may pass the markers up to the leap.
+    if (step[EAST] || step[WEST]) CHECK(offset <= promoted);
+}
+
+Test(sim_system, offsets_of_a_former_cluster_do_not_fall_to_the_start_of_a_trimmed_log) {
+    for (trimming = trimmings; trimming < trimmings + COUNT_OF(trimmings); trimming++) {
+        script_check_without_retention(promoted_with_trimmed_position, WITHOUT_DEVICES,
+                                       WITH(KAFKA) | WITH(COMPACTION) | WITH(KAFKA_COMPACTS) |
+                                           WITH(TIME_TO_LIVE));
+    }
+}
+
 // THE PROMOTED CLUSTER DOES NOT KNOW THAT THE TOPIC HAS OFFSETS
 
 #define PROPERTIES_PATH "/admin/v2/persistent/" SPACE "/orders/properties"
