@@ -31,6 +31,9 @@ class Standalone:
         self.folder = tempfile.TemporaryDirectory(prefix="pulsar-")
         with open(f"{self.folder.name}/broker.conf", "w") as file:
             file.writelines(f"{line}\n" for line in config)
+            # What is offloaded must not depend on how full this machine's disk is.
+            if any(line.startswith("managedLedgerOffloadDriver=") for line in config):
+                file.write("geminga.offloadDiskUsagePercent=100\n")
         self.port, self.http_port = free_ports(2)  # they stay reserved while the server is down
         self.data = "data"
         self.process = None
