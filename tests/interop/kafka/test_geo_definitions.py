@@ -250,7 +250,8 @@ class Definitions(TopicCase):
     def keys(self, region):
         self.server = region
         try:
-            return b"".join(key for _, key, _ in self.read())
+            # A deletion may arrive between the consumer's question for the log start and its fetch.
+            return b"".join(key for _, key, _ in self.read(reset="earliest"))
         finally:
             self.server = self.east
 

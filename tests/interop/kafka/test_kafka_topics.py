@@ -74,11 +74,11 @@ class TopicCase(unittest.TestCase):
         producer.flush(START_TIMEOUT_S)
         self.assertEqual(errors, [None] * len(pairs))
 
-    def read(self, offset=-2):
+    def read(self, offset=-2, reset="error"):
         """Returns offset, key and value of each record of the first partition."""
         consumer = Consumer(self.settings() | {
             "group.id": "none", "enable.partition.eof": True, "enable.auto.commit": False, "fetch.wait.max.ms": 5,
-            "auto.offset.reset": "error", "check.crcs": True})
+            "auto.offset.reset": reset, "check.crcs": True})
         self.addCleanup(consumer.close)
         consumer.assign([TopicPartition(self.topic, 0, offset)])
         records = []
