@@ -112,8 +112,8 @@ static uint64_t restart_ordinal(const struct broker_subscription *subscription) 
 }
 
 // A promotion has nothing to undo if its cluster's group is at the same offset, or has passed all
-// older records. No report could bring this one forward again if either log is trimmed. Other
-// offsets are not compared, since the clusters may number older records differently.
+// older records there. No report could bring this one back to a position that either log has
+// trimmed. Other offsets are not compared, since the clusters may number older records differently.
 static int64_t kept_offset_find(const struct arrival *self,
                                 const struct broker_subscription *subscription,
                                 const struct replication_group *group) {
