@@ -1,5 +1,6 @@
 #include "broker/parts/offsets/leap.h"
 
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/backup/restored.h"
@@ -41,7 +42,7 @@ int64_t broker_leap_end(const struct broker_topic *topic, uint64_t epoch, int64_
     return next + TAIL_LEAP + (int64_t)(due - epoch) * OFFSETS_PER_TICK;
 }
 
-bool broker_leap_has_given(const struct broker_topic *topic, int64_t offset) {
+bool broker_offset_has_leaped(const struct broker_topic *topic, int64_t offset) {
     const uint64_t epoch = broker_leap_epoch(topic);
     const int64_t first = EPOCH_BASE + (int64_t)epoch * OFFSETS_PER_TICK;
     return epoch && offset >= first && offset - first < TAIL_LEAP;

@@ -14,9 +14,6 @@ uint64_t broker_leap_epoch(const struct broker_topic *topic);   // 0: there was 
 // Returns `next` behind the leap that is due, if there is one. `epoch` is the last leap epoch that
 // the offsets of the topic take into account.
 int64_t broker_leap_end(const struct broker_topic *topic, uint64_t epoch, int64_t next);
-// Whether the offset is among the first 2^32 behind the last leap. Rarely, a wide gap has put older
-// records there.
-bool broker_leap_has_given(const struct broker_topic *topic, int64_t offset);
 
 // Returns the lowest offset of a new message after a restore; 0: there was none.
 int64_t broker_leap_floor(const struct broker_topic *topic);

@@ -19,6 +19,9 @@ bool broker_offsets_require(struct broker_topic *topic);
 bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_bounds *bounds);
 // Whether an old entry that has not been counted yet may have this offset. The bounds are known.
 bool broker_offset_is_uncounted(const struct broker_topic *topic, int64_t offset);
+// Whether the offset is among the first 2^32 behind the leap of the last promotion. Rarely, a wide
+// gap has put older records there.
+bool broker_offset_has_leaped(const struct broker_topic *topic, int64_t offset);
 // Returns the end of the messages in the log that are older than the topic's offsets, as an
 // ordinal; 0: there are none, or it has no offsets.
 uint64_t broker_offsets_last_counted(const struct broker_topic *topic);

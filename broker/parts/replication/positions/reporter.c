@@ -1,6 +1,5 @@
 // Tells other clusters what the subscriptions have acknowledged since the last report. Each step
 // keeps its progress in the traveller, so a round can stop at any entry that has to be read.
-#include "broker/parts/offsets/leap.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/positions/late.h"
@@ -99,7 +98,7 @@ static void offset_add(struct report_writer *report, const struct broker_subscri
     if (offset <= 0 || !group.epoch || group.epoch != positions_epoch_min(mirror->topic) ||
         (group.flags & OUTDATED) || broker_mirror_is_of_log_start(mirror))
         return;
-    const bool has_leaped = broker_leap_has_given(mirror->topic, offset);
+    const bool has_leaped = broker_offset_has_leaped(mirror->topic, offset);
     report_add(report,
                &(struct report_item){REPORT_OFFSET, .commit = {(uint64_t)offset, has_leaped}});
 }
