@@ -87,8 +87,8 @@ class TerminatedTest(unittest.TestCase):
             meta.stop()
         for region in self.both:
             region.ask("POST", f"{self.path}/terminate")
-        self.change("enable?to=east&timeout=1")
-        self.change("switch?to=west&timeout=10")
+        self.change("enable?to=east")
+        self.change("switch?to=west")
 
     def test_topic_that_is_replicated_only_to_a_third_cluster_holds_no_switch_up(self):
         north = self.enterContext(ListenerStandalone("north", CONFIG))
@@ -104,4 +104,4 @@ class TerminatedTest(unittest.TestCase):
         self.east.ask("POST", f"{self.path}/terminate")
         replicate(self.both, self.space)
         self.change("enable?to=east")
-        self.change("switch?to=west&timeout=10")
+        self.change("switch?to=west")
