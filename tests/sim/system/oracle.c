@@ -69,6 +69,7 @@ static void outcome_await(struct audience_place place) {
 // A time to live or a quota takes messages from subscriptions and from the replicator.
 static void backlogs_excuse(struct message *message, unsigned region) {
     message->in[region].may_be_dropped = message->may_have_been_dropped = true;
+    message->dropping_regions |= 1u << region;
     for (unsigned a = 0; a < AUDIENCES; a++)
         message->in[region].fates[a].is_excused |= !audience_rows[a].is_reader;
     EACH_OTHER(r, region) message->in[r].is_excused |= message->region == region;

@@ -131,6 +131,7 @@ struct message {
     bool is_half;                // `txn` is its row in the database
     bool is_idempotent;          // from a producer of Kafka
     bool may_have_been_dropped;  // in any region, also in one that has lost its disks since
+    unsigned dropping_regions;   // a bit for each of these; a refill of its topic leaves it set
     struct traits traits;
     const struct transaction *txn;
     uint64_t queued_ns, sent_ns, confirmed_ns;

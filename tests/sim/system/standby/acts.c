@@ -375,7 +375,7 @@ static bool letters_may_be_lacked(struct audience_place place, unsigned standby)
         if (m->topic != place.topic || (!is_read && !queue_may_be_given_up(m, source))) continue;
         has_reader |= is_read;
         is_withheld |= standby_may_be_withheld(m);
-        is_dropped |= m->in[standby].may_be_dropped;
+        is_dropped |= m->dropping_regions >> standby & 1;
     }
     if (place.region != standby && is_withheld && (uses(TIME_TO_LIVE) || has_reader)) return true;
     if (letters_are_retained()) return false;
@@ -387,7 +387,7 @@ static bool letters_may_be_lacked(struct audience_place place, unsigned standby)
 static bool parked_may_be_lacked(unsigned topic, unsigned standby) {
     if (letters_are_retained() || !standby_is_unproven(standby)) return false;
     for (const struct message *m = messages; m < messages + message_count; m++) {
-        if (m->topic == topic && m->is_half && m->in[standby].may_be_dropped) return true;
+        if (m->topic == topic && m->is_half && m->dropping_regions >> standby & 1) return true;
     }
     return false;
 }

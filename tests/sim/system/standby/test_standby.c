@@ -85,6 +85,7 @@ Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout =
         10800813,  // a broker without the configuration store is asked to create a deleted topic
         11200629,  // a bookie registers just before auto-recovery repeats a failed repair
         11800622,  // a promoted region has trimmed its log beyond the position of Kafka's group
+        12000968,  // a deposed region has evicted messages and dead letters; both are refilled
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
