@@ -350,9 +350,10 @@ const struct stream_case stream_case_bytes_written_to_reserved_space_are_sent_in
     .client = {.opened = reserve_opened},
 };
 
-// FAIRNESS: ten thousand empty frames come at once; a turn takes at most 1024 of them.
+// FAIRNESS: ten thousand empty frames come at once; a turn takes at most 1024 of those that
+// were left, and as many of a receive that ends in it.
 
-enum { BURST = 10000, TURN_FRAMES_MAX = 1024 };
+enum { BURST = 10000, TURN_FRAMES_MAX = 2 * 1024 };
 
 static void burst_opened(struct stream_end *end) {
     for (int i = 0; i < BURST; i++) send_length(&end->conn, 0);
