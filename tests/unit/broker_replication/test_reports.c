@@ -13,7 +13,8 @@ static const uint8_t golden[] = {
     5,    12, 2,   1,  77,                              // retry
     6,    7,  55,  44, 8,   42, 9,  43, 10, 16, 45, 11, 1,  'g', 2,
     9,    0,  0,   0,  0,   12, 18, 5,  13, 18, 5,  30, 14, 20,  // count, counted, keeps
-    15,   8,  45,  16, 21,  17, 70, 18, 70};                     // floor, purged, roll call, roll
+    15,   8,  45,  16, 21,  17, 70, 18, 70,                      // floor, purged, roll call, roll
+    19,   22, 1};                                                // offset
 
 static const uint8_t words[] = {0, 0, 0, 0, 0, 0, 0, 6};
 
@@ -83,7 +84,7 @@ Test(broker_reports, truncated_report_has_only_whole_items) {
 }
 
 Test(broker_reports, items_that_make_no_sense_are_refused) {
-    const struct rt_bytes wrong[] = {RT_BYTES_LITERAL("\2\23"),              // of no kind
+    const struct rt_bytes wrong[] = {RT_BYTES_LITERAL("\2\24"),              // of no kind
                                      RT_BYTES_LITERAL("\2\3\2\1"),           // without a cluster
                                      RT_BYTES_LITERAL("\2\x83\1e\2\0\2\0"),  // no entries
                                      RT_BYTES_LITERAL("\2\x83\1e\2\0\1\1"),  // entry -1
