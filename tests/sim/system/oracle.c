@@ -68,7 +68,7 @@ static void outcome_await(struct audience_place place) {
 
 // A time to live or a quota takes messages from subscriptions and from the replicator.
 static void backlogs_excuse(struct message *message, unsigned region) {
-    message->in[region].may_be_dropped = message->may_have_been_dropped = true;
+    message->in[region].may_be_dropped = true;
     message->dropping_regions |= 1u << region;
     for (unsigned a = 0; a < AUDIENCES; a++)
         message->in[region].fates[a].is_excused |= !audience_rows[a].is_reader;
@@ -519,9 +519,8 @@ void oracle_txn_commit(struct transaction *txn) {
 void oracle_txn_outcome(struct transaction *txn, unsigned region, client_result result,
                         const char *why) {
     bool is_quick = now_ns() - txn->began_ns < MILLISECONDS(QUICK_TXN_MS);
-    const struct limits *limits = &facts[region].limits;
     trace("transaction %d ends: %s %s", (int)(txn - transactions), client_result_name(result), why);
-    if (result && is_quick && !limits->evicts && !limits->ttl_s &&
+    if (result && is_quick && !facts[region].limits.evicts && !facts[region].limits.ttl_s &&
         !is_excused_since(region, txn->began_ns))
         rule_broken("nothing is refused without a reason", "a transaction in %s: %s %s",
                     region_names[region], client_result_name(result), why);

@@ -127,11 +127,11 @@ struct message {
     // A pushed message has no receipt. It counts as confirmed when it has reached an audience, or
     // when its region has had no fault for some seconds after it. Then it is settled.
     bool is_pushed, is_settled;
-    bool was_undisturbed;        // until it was settled, not even by an unload
-    bool is_half;                // `txn` is its row in the database
-    bool is_idempotent;          // from a producer of Kafka
-    bool may_have_been_dropped;  // in any region, also in one that has lost its disks since
-    unsigned dropping_regions;   // a bit for each of these; a refill of its topic leaves it set
+    bool was_undisturbed;  // until it was settled, not even by an unload
+    bool is_half;          // `txn` is its row in the database
+    bool is_idempotent;    // from a producer of Kafka
+    // A bit for each region that may have dropped it, even if that has lost its disks or the topic.
+    unsigned dropping_regions;
     struct traits traits;
     const struct transaction *txn;
     uint64_t queued_ns, sent_ns, confirmed_ns;

@@ -190,7 +190,7 @@ void standby_note_switch(unsigned to) {
     copies_note_switch(to);
     for (struct message *m = messages; m < messages + message_count; m++) {
         bool may_be_gone = notes[m - messages].may_be_unsent || notes[m - messages].may_be_lost;
-        if (may_be_gone || m->may_have_been_dropped || m->is_half) continue;
+        if (may_be_gone || m->dropping_regions || m->is_half) continue;
         for (struct presence *presence = m->in; presence < m->in + 2; presence++) {
             presence->is_excused &= !presence->awaits_refill;
             presence->awaits_refill = false;
@@ -202,7 +202,7 @@ void standby_note_switch(unsigned to) {
 
 // What a time to live or a quota has taken from the replicator holds a switch up only in a backlog.
 static bool is_stored_in(const struct message *message, unsigned region) {
-    const bool may_be_withheld = message->may_have_been_dropped && message->region != region;
+    const bool may_be_withheld = message->dropping_regions && message->region != region;
     return message->in[region].position.is_known ||
            (!may_be_withheld && copies_exist_in(region, copies_origin_of(message)));
 }
@@ -211,7 +211,7 @@ void standby_note_loss(void) {
     for (const struct message *m = messages; m < messages + message_count; m++) {
         bool is_seen = m->in[EAST].position.is_known || m->in[WEST].position.is_known;
         notes[m - messages].may_be_lost |=
-            !is_seen && (m->may_have_been_dropped || !copies_exist(copies_origin_of(m)));
+            !is_seen && (m->dropping_regions || !copies_exist(copies_origin_of(m)));
     }
     halves_doubt_verdicts();
 }

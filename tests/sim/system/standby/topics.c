@@ -57,7 +57,7 @@ void roamer_skip(const struct step *step) {
 
 bool standby_may_be_withheld(const struct message *message) {
     const bool is_held = oracle_limits(EAST).refuses || oracle_limits(WEST).refuses;
-    return message->may_have_been_dropped &&
+    return message->dropping_regions &&
            (is_held || !standby_was_calm(message->queued_ns) ||
             !region_was_faultless(BETWEEN_REGIONS, message->queued_ns, now_ns()));
 }
