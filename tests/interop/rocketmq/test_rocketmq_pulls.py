@@ -304,7 +304,11 @@ class StoresTest(unittest.TestCase):
         for body in b"old", large:
             wire.send("t", body).ok()
         wait_until("the group is served", lambda: wire.pull("g", "t", 2).code == NONE)
-        pulls = [wire.start_pull("g", "t", 1) for _ in range(24)]
+        server.process.send_signal(signal.SIGSTOP)  # only pulls that arrive together share a read
+        try:
+            pulls = [wire.start_pull("g", "t", 1) for _ in range(24)]
+        finally:
+            server.process.send_signal(signal.SIGCONT)
         self.assertLessEqual({result_of(wire.answer(pull)) for pull in pulls}, {(0, 2), (AGAIN, 1)})
         reads = wait_until("the bookie has counted", lambda: server.metric("bookie_READ_BYTES") // len(large))
         self.assertLess(reads, 6)
