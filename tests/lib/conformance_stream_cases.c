@@ -350,8 +350,8 @@ const struct stream_case stream_case_bytes_written_to_reserved_space_are_sent_in
     .client = {.opened = reserve_opened},
 };
 
-// FAIRNESS: ten thousand empty frames come at once; a turn takes at most 1024 of those that
-// were left, and as many of a receive that ends in it.
+// FAIRNESS: ten thousand empty frames come at once. A turn of the loop delivers at most 1024 frames
+// from the connection's buffer, and 1024 more if the socket is read in the same turn.
 
 enum { BURST = 10000, TURN_FRAMES_MAX = 2 * 1024 };
 
