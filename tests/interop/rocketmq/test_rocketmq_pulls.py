@@ -25,7 +25,7 @@ from tests.interop.support.protocol_clients import CLIENTS, Message
 from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
 from tests.interop.support.rocketmq_wire import Wire, encode_batch
-from tests.interop.support.servers import START_TIMEOUT_S, free_ports, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, free_ports, freeze, wait_until
 
 PULL, BY_KEY, AT_TIME, END, START, EARLIEST, BY_ID, CHECK, BATCH = 11, 12, 29, 30, 31, 32, 33, 46, 320
 RESET = 222
@@ -304,7 +304,7 @@ class StoresTest(unittest.TestCase):
         for body in b"old", large:
             wire.send("t", body).ok()
         wait_until("the group is served", lambda: wire.pull("g", "t", 2).code == NONE)
-        server.process.send_signal(signal.SIGSTOP)  # only pulls that arrive together share a read
+        freeze(server.process)  # only pulls that arrive together share a read
         try:
             pulls = [wire.start_pull("g", "t", 1) for _ in range(24)]
         finally:
