@@ -37,6 +37,8 @@ static void on_open(struct rt_conn *conn) {
     proto_mqtt_put_number(&w, PROTO_MQTT_SESSION_EXPIRY, device->session_expiry_s);
     if (device->receive_max)
         proto_mqtt_put_number(&w, PROTO_MQTT_RECEIVE_MAXIMUM, device->receive_max);
+    if (device->packet_size_max)
+        proto_mqtt_put_number(&w, PROTO_MQTT_MAXIMUM_PACKET_SIZE, device->packet_size_max);
     proto_mqtt_put_number(&will, PROTO_MQTT_WILL_DELAY, device->will_delay_s);
     if (device->will.expiry_s)
         proto_mqtt_put_number(&will, PROTO_MQTT_MESSAGE_EXPIRY, device->will.expiry_s);

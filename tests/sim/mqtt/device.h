@@ -84,6 +84,7 @@ struct device {
     bool clean, reconnects;
     uint32_t session_expiry_s, will_delay_s;
     uint16_t keep_alive_s, receive_max;  // 0: none
+    uint32_t packet_size_max;            // 0: none
     struct device_message will;          // none without a topic
 
     // Results.

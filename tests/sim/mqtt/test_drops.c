@@ -49,13 +49,18 @@ static void writes_delay(uint64_t ms) {
 }
 
 // Kills the shard's owner, with its writes under way, when the reader gets the message behind
-// `dropped`.
+// `dropped`. A reader with a limit on the size of packets returns without it.
 static void expect_lasting_drop(unsigned dropped) {
     device_hold_acks(reader, false);
     for (unsigned number; (number = receive()) != dropped + 1;) cr_assert_lt(number, dropped);
     for (unsigned i = 0; i < CLUSTER_BOOKIES; i++)
         rt_sim_cut(cluster.world.sim, cluster.brokers[owner].sim_node, cluster.world.sim_nodes[i]);
     cluster_kill(owner);
+    if (reader->packet_size_max) {
+        reader->packet_size_max = 0;
+        device_leave(reader, DEVICE_CLOSES);
+        device_connect(reader);
+    }
     cluster_pass_ms(30000);
     while (scene_unread(reader)) cr_assert_neq(receive(), dropped, "it follows a later message");
     scene_await(publish(1, LASTING_S));
@@ -83,6 +88,33 @@ Test(mqtt_drops, an_expired_message_does_not_return_after_a_crash, .description 
 
 Test(mqtt_drops, an_expired_message_does_not_return_behind_qos_0, .description = TEST_SEEDED) {
     expire_before(0);
+}
+
+static void exceed_before(uint8_t qos) {
+    enum { SIZE_MAX_BYTES = 200 };
+    struct test_seeds seeds = test_seeds_begin(2, NULL, 0);
+    for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
+        story_open(seed, 2, NULL);
+        scene_leave(reader, DEVICE_DISCONNECTS);
+        reader->packet_size_max = SIZE_MAX_BYTES;
+        reader->host = 1;  // the owner, so that no front outlives it and repeats the drop
+        scene_connect(reader);
+        publish(1, LASTING_S);
+        publish(1, LASTING_S);
+        publish(1, LASTING_S)->message.padding = SIZE_MAX_BYTES;
+        publish(qos, LASTING_S);
+        cluster_pass_ms(1000);
+        writes_delay(SLOW_WRITE_MS);
+        expect_lasting_drop(3);
+    }
+}
+
+Test(mqtt_drops, a_too_large_message_does_not_return_after_a_crash, .description = TEST_SEEDED) {
+    exceed_before(1);
+}
+
+Test(mqtt_drops, a_too_large_message_does_not_return_behind_qos_0, .description = TEST_SEEDED) {
+    exceed_before(0);
 }
 
 // Only a busy connection has packet ids beyond its window.

@@ -23,6 +23,8 @@ enum {
 
 void mqtt_delivering_open(struct mqtt_attachment *conn, const struct mqtt_device_facts *device) {
     const struct mqtt_settings *settings = conn->engine->settings;
+    conn->packet_size_max = (uint32_t)mqtt_lesser(
+        device->packet_size_max ? device->packet_size_max : UINT32_MAX, PROTO_MQTT_PACKET_SIZE_MAX);
     if (device->version == PROTO_MQTT_V5) {
         conn->window_max =
             (uint32_t)mqtt_lesser(device->receive_max, (uint64_t)settings->window_max);
@@ -232,6 +234,19 @@ static void item_publish(struct mqtt_attachment *conn, struct mqtt_inbox_item *i
     item->is_unsent = false;
 }
 
+// The front measures the same packet, before it gives the topic an alias. Its discard could be
+// stored only after later items were sent.
+static bool item_is_too_large(const struct mqtt_attachment *conn,
+                              const struct mqtt_inbox_item *item,
+                              const struct mqtt_message *message) {
+    struct proto_mqtt_delivery publish = mqtt_message_delivery(message, 0);
+    const struct mqtt_identifiers identifiers = mqtt_inbox_identifiers(item);
+    publish.qos = item->qos;
+    publish.identifiers = identifiers.values;
+    publish.identifier_count = identifiers.count;
+    return proto_mqtt_delivery_size(&publish, conn->version) > conn->packet_size_max;
+}
+
 // Returns false if the device may have the message. The item is not sent yet.
 static bool item_drop_if_unfit(struct mqtt_attachment *conn, uint32_t index,
                                const struct mqtt_message *message) {
@@ -242,6 +257,8 @@ static bool item_drop_if_unfit(struct mqtt_attachment *conn, uint32_t index,
         mqtt_session_count_drop(conn->session, MQTT_DROP_EXPIRED);
     else if (!mqtt_session_may_receive(conn->session, message))
         mqtt_session_count_drop(conn->session, MQTT_DROP_DENIED);
+    else if (!conn->awaits_rules && item_is_too_large(conn, item, message))
+        mqtt_session_count_drop(conn->session, MQTT_DROP_TOO_LARGE);
     else
         return false;
     // Without PUBREL the device might keep the id, and ignore a later message that has it.

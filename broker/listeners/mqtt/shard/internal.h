@@ -126,12 +126,13 @@ struct mqtt_attachment {
 
     uint32_t subacks;  // deliveries wait until these have been sent
     uint32_t window, window_max, qos2_window;
+    uint32_t packet_size_max;
     uint32_t sent;        // the first items of the inbox, which this attachment has sent
     uint32_t sent_qos2;   // those of them with QoS 2
     uint32_t loans;       // unacknowledged messages of shared subscriptions
     uint32_t passed;      // counts the items that were sent or dropped, and may wrap
     uint32_t finished;    // counts the finished deliveries, up to a limit
-    uint64_t sweep_mark;  // of the latest drops of expired or denied items; sending waits for it
+    uint64_t sweep_mark;  // of the latest drops of unfit items; sending waits for it
     uint64_t sweep_ms;    // their time, by which items expire until sending has resumed; 0: none
     struct rt_list transients;
     size_t transient_bytes;
