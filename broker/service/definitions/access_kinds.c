@@ -1,9 +1,11 @@
 // The users of the cluster and the rules of a namespace, as their tables have them. The key is the
 // user's name or the principal.
+#include "broker/auth/removals.h"
 #include "broker/auth/tables/edit.h"
 #include "broker/service/definitions/kinds.h"
 #include "broker/service/definitions/state.h"
 #include "broker/service/identity.h"
+#include "broker/service/manage/management.h"
 #include "broker/service/manage/table_edits.h"
 
 struct access {
@@ -15,7 +17,9 @@ struct access {
     struct broker_table_item item;
     struct broker_manage_request removal;
     struct rt_arena arena;
+    int64_t generation;  // of the user that was last read, also a marked one; -1: there was none
     bool is_removing, is_closed;
+    bool has_namesake;  // to be stored after the removal
 };
 
 static void on_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
@@ -42,15 +46,37 @@ static void access_list(struct broker_definition_lane *lane) {
 
 static void user_remove(struct access *self);
 
+static const struct broker_definition *user_record(const struct access *self) {
+    return definitions_find(definitions_lane_table(self->lane), definitions_of_users.name,
+                            self->lane->key);
+}
+
+// Users that the clusters had before they shared them are only found, and are no namesakes.
+static bool is_later_user(const struct broker_definition *record, int64_t generation) {
+    return record && record->form == BROKER_DEFINITION_SET &&
+           broker_user_generation(record->value) > generation;
+}
+
+// Neither a change of a user here nor its removal undoes a namesake that has arrived.
+//
 // A user whose removal has begun counts as absent. If a change from another cluster waits, the
 // removal is ended first, so that the name keeps no rights.
-static void mark_read(struct access *self) {
+static void user_read_end(struct access *self) {
     struct broker_definition_lane *lane = self->lane;
-    const struct broker_definition *record =
-        definitions_find(definitions_lane_table(lane), definitions_of_users.name, lane->key);
-    json_decref(lane->value);
-    lane->value = NULL;
-    if (record && record->here.is_pending) return user_remove(self);
+    const struct broker_definition *record = user_record(self);
+    const bool is_pending = record && record->here.is_pending;
+    struct broker_removal removal;
+    const rt_err err = broker_removal_find(self->tables, rt_bytes_of(lane->key), &removal);
+    if (err) return broker_definition_done(lane, err, NULL);
+    self->generation = lane->value ? broker_user_generation(lane->value) : -1;
+    const int64_t last = lane->value ? self->generation : removal.generation - 1;
+    if (is_pending && last >= 0 && is_later_user(record, last)) definitions_lane_yield(lane);
+    if (json_object_get(lane->value, BROKER_REMOVAL_MARK) &&
+        !json_object_get(lane->value, "password")) {
+        json_decref(lane->value);
+        lane->value = NULL;
+        if (is_pending) return user_remove(self);
+    }
     broker_definition_done(lane, RT_OK, NULL);
 }
 
@@ -60,10 +86,9 @@ static void on_synced(struct broker_tables_sync *sync) {
     rt_err err = broker_tables_find(self->tables, self->edit.kind, self->edit.space,
                                     rt_bytes_of(self->lane->key), &entry);
     if (!err) err = broker_json_parse(entry->text, &self->lane->value, NULL);
-    if (!err && json_object_get(self->lane->value, BROKER_REMOVAL_MARK) &&
-        !json_object_get(self->lane->value, "password"))
-        return mark_read(self);
-    broker_definition_done(self->lane, err == RT_ENOTFOUND ? RT_OK : err, NULL);
+    if (err == RT_ENOTFOUND) err = RT_OK;
+    if (!err && self->edit.kind == BROKER_TABLE_USERS) return user_read_end(self);
+    broker_definition_done(self->lane, err, NULL);
 }
 
 // A former keeper may have applied a change that this broker's copy still lacks.
@@ -108,9 +133,20 @@ static void on_removed(struct broker_manage_request *request) {
     why = is_gone ? NULL : rt_arena_optional_text(&self->arena, why);
     broker_manage_fini(request);
     self->is_removing = false;
-    const bool was_closed = self->is_closed;
-    broker_definition_done(self->lane, is_gone ? RT_OK : RT_EAGAIN, why);
+    self->generation = -1;
+    const bool was_closed = self->is_closed, has_namesake = self->has_namesake;
+    self->has_namesake = false;
+    if (is_gone && has_namesake && !was_closed) return access_apply(self->lane);
+    broker_definition_done(self->lane, is_gone && !has_namesake ? RT_OK : RT_EAGAIN, why);
     if (was_closed) access_free(self);
+}
+
+// When another cluster has removed the user that this one has; 0: it has not.
+static int64_t removal_ms_of(const struct access *self) {
+    const struct broker_definition *record = user_record(self);
+    if (record && !record->value) return record->changed_ms;
+    if (!is_later_user(record, self->generation)) return 0;
+    return json_integer_value(json_object_get(record->value, BROKER_USER_REMOVAL_MS));
 }
 
 // A user also has rights that only this cluster knows.
@@ -121,7 +157,9 @@ static void user_remove(struct access *self) {
     self->is_removing = true;
     self->removal = (struct broker_manage_request){
         .action = BROKER_MANAGE_EDIT_USERS,
-        .value = json_pack("[{ss ss}]", "name", lane->key, "action", "remove"),
+        .value = json_pack("[{ss ss sI}]", "name", lane->key, "action", "remove", "ms",
+                           (json_int_t)removal_ms_of(self)),
+        .is_global = true,
         .done = on_removed};
     broker_principal_init(&principal, lane->service, NULL);
     broker_principal_assume_broker(&principal);
@@ -129,9 +167,19 @@ static void user_remove(struct access *self) {
     broker_principal_fini(&principal);
 }
 
+// A change of a user that was removed here is not applied. The lane then reads the namesake as a
+// change of this cluster, and sends it again.
 static void user_apply(struct broker_definition_lane *lane) {
-    if (lane->value) return access_apply(lane);
-    user_remove(lane->state);
+    struct access *self = lane->state;
+    const struct broker_definition *record = user_record(self);
+    if (!lane->value) return user_remove(self);
+    const int64_t generation = broker_user_generation(lane->value);
+    if (self->generation < 0 || generation == self->generation ||
+        (record && record->form == BROKER_DEFINITION_FOUND))
+        return access_apply(lane);
+    if (generation < self->generation) return broker_definition_done(lane, RT_OK, NULL);
+    self->has_namesake = true;
+    user_remove(self);
 }
 
 static void access_open(struct broker_definition_lane *lane, enum broker_table_kind kind,
@@ -176,7 +224,7 @@ const struct broker_definition_kind definitions_of_users = {.name = "users",
                                                             .list = access_list,
                                                             .read = access_read,
                                                             .apply = user_apply};
-const struct broker_definition_kind definitions_of_rules = {.name = "rules",
+const struct broker_definition_kind definitions_of_rules = {.name = BROKER_KIND_RULES,
                                                             .is_optional = true,
                                                             .open = rules_open,
                                                             .close = access_close,

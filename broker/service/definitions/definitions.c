@@ -174,6 +174,7 @@ void broker_definitions_open(struct broker_service *first) {
         self->kinds[self->kind_count].kind = kinds[self->kind_count];
     first->management->definitions = self;
     first->management->note = broker_definitions_note;
+    first->management->withdraw = definitions_withdraw;
 }
 
 void broker_definitions_start(struct broker_definitions *self) {

@@ -31,7 +31,7 @@ struct lane {
 
     enum phase phase;
     char *key;
-    bool is_noted, is_explicit;
+    bool is_noted, is_explicit, yields;
     struct broker_definition record;  // while it is stored and applied
     enum definition_step step;
     int64_t applied;  // the digest that has just been applied, while the key is read again
@@ -227,7 +227,7 @@ static void read_start(struct lane *self) {
     self->face.key = self->key;
     self->face.value = NULL;
     self->face.made_ms = 0;
-    self->face.is_copy = false;
+    self->face.is_copy = self->yields = false;
     if (self->kind->read) return self->kind->read(&self->face);
     event_settle(self);
 }
@@ -292,6 +292,7 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
         return key_end(self, true, "its value is larger than 320 KiB");
     // Another value than the applied one is a change of this cluster, and must not be overwritten.
     if (self->applied) self->record.here.base = self->record.here.next = self->applied;
+    if (self->yields) self->record.here.base = broker_definition_digest(value);
     self->step = definition_settle(&self->record, &sight);
     // Like a found value, a new one replaces none that another cluster has never shared.
     if (is_created && !stored) self->record.first = self->record.digest;
@@ -380,6 +381,10 @@ void broker_definition_rescan(struct broker_definition_lane *lane) {
 
 const struct definitions_table *definitions_lane_table(struct broker_definition_lane *lane) {
     return &lane_of(lane)->space->table;
+}
+
+void definitions_lane_yield(struct broker_definition_lane *lane) {
+    lane_of(lane)->yields = true;
 }
 
 struct broker_definition_state broker_definition_state(struct broker_definition_lane *lane,
@@ -477,14 +482,18 @@ static struct lane *lane_find(const struct definitions_space *space, const char 
     return NULL;
 }
 
+bool definitions_kind_runs(const struct definitions_space *space,
+                           const struct broker_definition_kind *kind) {
+    return definitions_kind_travels(space, kind) &&
+           (kind->is_one_way || json_array_size(space->clusters)) &&
+           (!kind->is_in_shared_store || !space->all->service->config->locations.shared);
+}
+
 void definitions_lanes_review(struct definitions_space *space) {
     for (size_t i = 0; i < space->all->kind_count; i++) {
         const struct registered_kind *row = &space->all->kinds[i];
         struct lane *lane = lane_find(space, row->kind->name);
-        bool is_wanted = space->is_keeper && definitions_kind_travels(space, row->kind) &&
-                         (row->kind->is_one_way || json_array_size(space->clusters));
-        is_wanted &=
-            !row->kind->is_in_shared_store || !space->all->service->config->locations.shared;
+        const bool is_wanted = space->is_keeper && definitions_kind_runs(space, row->kind);
         if (lane && !is_wanted) lane_close(lane);
         if (!lane && is_wanted) lane_open(space, row);
     }

@@ -5,6 +5,7 @@
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/service/definitions/followed.h"
 #include "broker/service/definitions/kinds.h"
+#include "broker/service/manage/management.h"
 #include "broker/service/manage/steps.h"
 
 // Where the definitions of a kind are in the record.
@@ -285,7 +286,7 @@ static void grants_open(struct broker_definition_lane *lane) {
     view_open(lane, &layout);
 }
 
-const struct broker_definition_kind definitions_of_grants = {.name = "grants",
+const struct broker_definition_kind definitions_of_grants = {.name = BROKER_KIND_GRANTS,
                                                              .is_optional = true,
                                                              .is_in_shared_store = true,
                                                              .open = grants_open,

@@ -203,7 +203,7 @@ static void on_entry(struct definitions_table *table, const struct definitions_e
     if (!record->version) return note_take(self, entry);
     if (is_new && record->here.is_pending)
         definitions_lanes_note(self, record->kind, record->key, false);
-    else if (is_new && strcmp(record->origin, definitions_cluster(self)) == 0)
+    if (is_new && strcmp(record->origin, definitions_cluster(self)) == 0)
         definitions_peers_send(self, entry->name);
 }
 

@@ -111,6 +111,12 @@ void definitions_write_start(struct definitions_write *write, definitions_writte
 // lanes.c
 
 const struct definitions_table *definitions_lane_table(struct broker_definition_lane *lane);
+// The value that `read` is about to give is older than the record that waits, even if it is new
+// here, and so is no change of this cluster.
+void definitions_lane_yield(struct broker_definition_lane *lane);
+// Whether the keeper has a lane for the kind.
+bool definitions_kind_runs(const struct definitions_space *space,
+                           const struct broker_definition_kind *kind);
 // Opens and closes lanes, so that a keeper has one for each kind that travels.
 void definitions_lanes_review(struct definitions_space *space);
 void definitions_lanes_rescan(struct definitions_space *space);
@@ -159,6 +165,15 @@ void definitions_survey_start(struct broker_definitions *all);
 void definitions_survey_stop(struct broker_definitions *all);
 // Opens the space, if the namespace exists, although it may list no other cluster.
 void definitions_survey_admit(struct broker_definitions *all, const char *space);
+// Whether it is known if the namespace, which exists, is replicated.
+bool definitions_survey_has_read(const struct broker_definitions *all, const char *space);
+
+// withdrawal.c
+
+struct broker_withdrawal;
+// The `withdraw` of broker/service/manage/management.h.
+rt_err definitions_withdraw(struct broker_service *service,
+                            const struct broker_withdrawal *withdrawal);
 
 static inline const char *definitions_cluster(const struct definitions_space *space) {
     return broker_service_cluster(space->all->service);

@@ -17,6 +17,7 @@ struct item {
     struct item *spaces;  // of a tenant
     json_t *allowed;      // the clusters of a tenant; NULL: its record has not been read
     bool is_admitted;     // another cluster sends definitions to the namespace
+    bool is_read;         // the record of a namespace, after that of its tenant
     char name[];
 };
 
@@ -70,6 +71,7 @@ static void on_space(void *owner, const struct meta_record_op *op) {
     struct item *self = owner;
     if (!op) return item_free(&self->tenant->spaces, self);
     if (!self->tenant->allowed) return;
+    self->is_read = true;
     json_t *record = record_parse(op);
     json_t *clusters = broker_definition_partners(record, own_cluster(self->all));
     for (size_t i = json_array_size(clusters); i--;) {
@@ -171,6 +173,17 @@ void definitions_survey_admit(struct broker_definitions *all, const char *space)
     struct item *item = space_ensure(tenant, rt_bytes_of(space));
     item->is_admitted = true;
     followed_refresh(item->record);
+}
+
+// A name of the first version has a cluster, and is never replicated.
+bool definitions_survey_has_read(const struct broker_definitions *all, const char *space) {
+    const size_t tenant_size = strcspn(space, "/");
+    struct item *tenant = NULL, *item = NULL;
+    if (strrchr(space, '/') != space + tenant_size) return true;
+    if (all->survey) HASH_FIND(hh, all->survey->tenants, space, tenant_size, tenant);
+    if (!tenant || !tenant->allowed) return false;
+    HASH_FIND(hh, tenant->spaces, space, strlen(space), item);
+    return item ? item->is_read : !tenant->list;
 }
 
 void definitions_survey_stop(struct broker_definitions *all) {

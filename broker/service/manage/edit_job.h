@@ -23,6 +23,9 @@ struct edit_job {
     struct rt_timer closing;
     manage_fn *closed;
     unsigned waited_ms;
+    int64_t removal_ms;  // of a removal that another cluster has made; otherwise 0
+    bool awaits_keeper;  // a shared right of the present place is not settled yet
+    unsigned keeper_waits;
 };
 
 static inline struct edit_job *edit_job_of(struct manage_job *job) {

@@ -8,6 +8,17 @@
 #include "broker/service/manage/peer_request.h"
 #include "broker/service/service.h"
 
+#define BROKER_KIND_GRANTS "grants"
+#define BROKER_KIND_RULES "rules"
+#define BROKER_KIND_MQTT_PERMISSIONS "mqtt-permissions"
+
+// A right of a user that another cluster has removed, as a definition (broker/definition.h).
+struct broker_withdrawal {
+    const char *space, *kind, *key;
+    json_t *rest;        // the value without the user's rights; NULL: nothing is left
+    int64_t removal_ms;  // by the clock of that cluster
+};
+
 struct broker_management {
     struct broker_service *service;  // of the first loop; NULL: the broker does not serve yet
     struct broker_peer_client peers;
@@ -17,6 +28,9 @@ struct broker_management {
     struct broker_definitions *definitions;
     void (*note)(struct broker_service *service, struct rt_bytes space, const char *kind,
                  const char *key, bool is_explicit);
+    // On the first loop. RT_OK: the caller removes the right. RT_EEXIST: another cluster has given
+    // it after the removal, so it stays. RT_EAGAIN: the caller reads the right again later.
+    rt_err (*withdraw)(struct broker_service *service, const struct broker_withdrawal *withdrawal);
 
     struct rt_list jobs;     // private from here
     struct rt_task *closed;  // is deferred when the last job has ended

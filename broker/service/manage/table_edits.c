@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/auth/hashes.h"
+#include "broker/auth/removals.h"
 #include "broker/auth/rules/rules.h"
 #include "broker/service/manage/edit_job.h"
 #include "broker/service/manage/operations.h"
@@ -285,8 +286,23 @@ static bool deletes_verifiers(const json_t *given) {
 }
 
 static rt_err removal_mark(json_t *user) {
+    const int64_t generation = broker_user_generation(user);
     json_object_clear(user);
     json_object_set_new(user, BROKER_REMOVAL_MARK, json_true());
+    if (generation) json_object_set_new(user, BROKER_USER_GENERATION, json_integer(generation));
+    return RT_OK;
+}
+
+static rt_err user_create(const struct edit_job *self, struct rt_bytes name, json_t **user,
+                          struct rt_why *why) {
+    struct broker_removal removal;
+    if (broker_removal_find(broker_service_tables(self->job.service), name, &removal))
+        return rt_why_set(why, RT_EINVAL,
+                          "A record of removed users is damaged; the broker's log names it");
+    *user = removal.ms
+                ? json_pack("{sI sI}", BROKER_USER_GENERATION, (json_int_t)removal.generation,
+                            BROKER_USER_REMOVAL_MS, (json_int_t)removal.ms)
+                : json_object();
     return RT_OK;
 }
 
@@ -348,12 +364,13 @@ static rt_err user_merge(struct broker_table_edit *edit, size_t item, json_t **u
     if (is_own && !json_object_get(*user, "password"))
         return rt_why_set(why, RT_ENOTFOUND, "The user does not exist, or has no password");
     if (fault) return rt_why_set(why, RT_EINVAL, "%s", fault);
-    if (!*user) *user = json_object();
+    rt_err err = *user ? RT_OK : user_create(self, edit->items[item].key, user, why);
+    if (err) return err;
     bool has_no_tags = json_is_array(tags) && !json_array_size(tags);
     if (tags) member_set(*user, "tags", has_no_tags ? NULL : json_deep_copy(tags));
     if (superuser)
         member_set(*user, "superuser", json_is_false(superuser) ? NULL : json_deep_copy(superuser));
-    rt_err err = password_merge(self, item, *user, why);
+    err = password_merge(self, item, *user, why);
     if (err || !deletes_verifiers(given) || json_object_get(*user, "password")) return err;
     return removal_mark(*user);
 }
@@ -362,7 +379,9 @@ static const char *user_edit_fault(const json_t *given) {
     const json_t *password = json_object_get(given, "password"),
                  *hash = json_object_get(given, "hash"), *scram = json_object_get(given, "scram");
     if (has_action(given, "remove"))
-        return json_object_size(given) > 2 ? "A removal has only \"name\" and \"action\"" : NULL;
+        return json_object_size(given) > 2u + !!json_object_get(given, "ms")
+                   ? "A removal has only \"name\" and \"action\""
+                   : NULL;
     if (json_object_get(given, "action") && !has_action(given, "add") &&
         !has_action(given, "change") && !has_action(given, "put"))
         return "\"action\" is add, change, put or remove";
@@ -393,6 +412,8 @@ static void on_users_edited(struct broker_table_edit *edit, rt_err err) {
         self->removed[self->removal_count++] = (const char *)self->items[i].key.data;
     }
     if (!self->removal_count || job->request->is_dry_run) return results_give(self);
+    if (job->request->is_global)
+        self->removal_ms = json_integer_value(json_object_get(edit_at(self, 0), "ms"));
     edit_job_remove_users(self);
 }
 
@@ -454,8 +475,10 @@ static bool own_passwords_are_many(const struct manage_job *job) {
 }
 
 static void users_run(struct manage_job *job) {
-    static const char *const members[] = {"name",  "action", "password",  "hash",
-                                          "scram", "tags",   "superuser", NULL};
+    const char *const members[] = {
+        "name",  "action", "password",  "hash",
+        "scram", "tags",   "superuser", job->request->is_global ? "ms" : NULL,
+        NULL};
     struct edit_job *self = edit_job_of(job);
     if (!job->is_superuser && !job->request->is_permitted) {
         if (!changes_own_password(job)) return manage_refuse_non_superuser(job);

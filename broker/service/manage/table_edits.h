@@ -7,6 +7,8 @@
 //     "action"    "add" refuses a user that exists, "change" one that does not, "put" (the
 //                 default) takes both. "remove" also removes all rights of the name, and
 //                 keeps what denies. So does the deletion of the last verifier by "scram".
+//     "ms"        only with `is_global`, in a removal that another cluster has made at this time:
+//                 the rights that other clusters have given since then stay.
 //     "password"  in clear; null removes it. Or "hash", in a form of hashes.h. Or "scram", which
 //                 maps mechanisms to such hashes or to null, as Kafka changes them.
 //     What an edit does not name stays as it is.
@@ -29,12 +31,14 @@
 #define GEMINGA_BROKER_SERVICE_MANAGE_TABLE_EDITS_H
 
 #include "broker/auth/admission.h"
+#include "broker/auth/removals.h"
 #include "broker/auth/user.h"
 #include "broker/service/manage/manage.h"
 
 enum { BROKER_EDITS_MAX = 10000 };
 
-// The only member of a user whose removal has begun. Until that ends, the name is not given again.
+// A user whose removal has begun has only this member and its generation (broker/auth/removals.h).
+// Until the removal ends, the name is not given again.
 #define BROKER_REMOVAL_MARK "removing"
 
 // For reading and watching, on the service's loop. Nothing there checks a permission.

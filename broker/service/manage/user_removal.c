@@ -1,16 +1,24 @@
-// Removes users. The first edit has replaced their entries by a mark. Their rules, grants, places
-// among administrators, MQTT patterns and groups go next, and the entries last. So an interrupted
-// removal leaves a user that is listed, cannot log in, and can only be removed again.
+// Removes users. The first edit has replaced their entries by a mark. The removal is noted next,
+// which ends their MQTT sessions. Their rules, grants, places among administrators, MQTT patterns
+// and groups follow, and the entries go last. So an interrupted removal leaves a user that is
+// listed, cannot log in, and can only be removed again.
 #include <string.h>
 
 #include "broker/auth/own_login.h"
 #include "broker/auth/owners.h"
+#include "broker/auth/removals.h"
+#include "broker/auth/tables/neighbours.h"
 #include "broker/service/documents/snapshot.h"
 #include "broker/service/manage/edit_job.h"
+#include "broker/service/manage/management.h"
 #include "broker/service/manage/table_edits.h"
+#include "runtime/machine.h"
 
 // All brokers and gateways close the connections of a lost password within this time.
 enum { CLOSING_MS = 2000, CLOSING_STEP_MS = 100 };
+enum { KEEPER_STEP_MS = 50, KEEPER_WAITS_MAX = 600 };
+// A bucket with more entries than this forgets the removals that are older than KEPT_DAYS.
+enum { CROWDED_BUCKET = 1024, KEPT_DAYS = 30 };
 enum { TENANT_DEPTH = 1, DEPTH_MAX = 3 };  // Names of the first version have a cluster, too.
 
 // A record below /admin/policies.
@@ -57,17 +65,54 @@ static void closing_await(struct edit_job *self, manage_fn *closed) {
     rt_timer_after(&self->closing, CLOSING_STEP_MS * RT_NS_PER_MS);
 }
 
+// SHARED RIGHTS. If another cluster has removed the user, a namesake may have rights already.
+
+// Returns whether this job replaces the definition by `rest`.
+static bool right_withdraw(struct edit_job *self, const char *space, const char *kind,
+                           const char *key, json_t *rest) {
+    if (!self->removal_ms) return true;
+    const rt_err err = self->job.management->withdraw(
+        self->job.service, &(struct broker_withdrawal){space, kind, key, rest, self->removal_ms});
+    self->awaits_keeper |= err == RT_EAGAIN;
+    return !err;
+}
+
+static void keeper_step(struct rt_timer *timer) {
+    struct edit_job *self = rt_container_of(timer, struct edit_job, closing);
+    if (self->job.management->is_stopping) return (void)edit_job_refuse(self, RT_ECANCELED);
+    if (++self->keeper_waits > KEEPER_WAITS_MAX)
+        return manage_refuse(&self->job, BROKER_MANAGE_BUSY,
+                             "A replicated right of the user is not removed yet");
+    self->closed(&self->job);
+}
+
+// Returns true if `again` will repeat the step.
+static bool keeper_await(struct edit_job *self, manage_fn *again) {
+    if (!self->awaits_keeper) return false;
+    self->awaits_keeper = false;
+    self->closed = again;
+    rt_timer_init(&self->closing, self->job.service->loop, keeper_step, "manage.user_rights");
+    rt_timer_after(&self->closing, KEEPER_STEP_MS * RT_NS_PER_MS);
+    return true;
+}
+
 // ENTRIES
 
-bool edit_job_is_marked(const struct edit_job *self, struct rt_bytes user) {
+// Returns the generation of a marked user, or -1.
+static int64_t marked_generation(const struct edit_job *self, struct rt_bytes user) {
     const struct broker_entry *entry;
     json_t *value = NULL;
     const bool is_marked = !broker_tables_find(broker_service_tables(self->job.service),
                                                BROKER_TABLE_USERS, RT_BYTES("", 0), user, &entry) &&
                            !broker_json_parse(entry->text, &value, NULL) &&
                            json_object_get(value, BROKER_REMOVAL_MARK);
+    const int64_t generation = is_marked ? broker_user_generation(value) : -1;
     json_decref(value);
-    return is_marked;
+    return generation;
+}
+
+bool edit_job_is_marked(const struct edit_job *self, struct rt_bytes user) {
+    return marked_generation(self, user) >= 0;
 }
 
 // Another request may have ended the removal, and a new user may have the name.
@@ -75,6 +120,7 @@ static rt_err entry_remove(struct broker_table_edit *edit, size_t item, json_t *
                            struct rt_why *why) {
     (void)edit, (void)item, (void)why;
     if (*value) json_object_del(*value, BROKER_REMOVAL_MARK);
+    if (json_object_size(*value) == 1) json_object_del(*value, BROKER_USER_GENERATION);
     edit_drop_if_empty(value);
     return RT_OK;
 }
@@ -154,32 +200,66 @@ static bool list_strip(const struct edit_job *self, json_t *roles) {
     return json_array_size(roles) < count;
 }
 
-static bool map_strip(const struct edit_job *self, json_t *roles) {
-    const size_t count = json_object_size(roles);
-    const char *role;
+// `parts` is the key of the grant as a definition, and is released.
+static bool grant_withdraw(struct edit_job *self, json_t *parts) {
+    struct rt_buf key = {0};
+    broker_json_print(parts, &key);
+    rt_buf_append(&key, RT_BYTES("", 1));
+    const bool is_withdrawn = right_withdraw(self, self->places->name + 1, BROKER_KIND_GRANTS,
+                                             (const char *)key.data, NULL);
+    rt_buf_fini(&key);
+    json_decref(parts);
+    return is_withdrawn;
+}
+
+// `topic` is NULL for the grants on the namespace.
+static bool map_strip(struct edit_job *self, json_t *roles, const char *topic) {
+    const char *member = topic ? "destination_auth" : "namespace_auth", *role;
+    bool has_changed = false;
     json_t *actions;
     void *behind;
     json_object_foreach_safe(roles, behind, role, actions) {
-        if (is_removed(self, role)) json_object_del(roles, role);
+        if (!is_removed(self, role)) continue;
+        for (size_t i = json_array_size(actions); i-- > 0;) {
+            if (grant_withdraw(
+                    self, json_pack("[s s* s O]", member, topic, role, json_array_get(actions, i))))
+                has_changed |= json_array_remove(actions, i) == 0;
+        }
+        if (!json_array_size(actions)) has_changed |= json_object_del(roles, role) == 0;
     }
-    return json_object_size(roles) < count;
+    return has_changed;
 }
 
 // A subscription without roles is open to all consumers, so one keeps a role that no client has.
-static bool grants_strip(const struct edit_job *self, json_t *grants) {
+// That role is stored before a keeper can take the last other one.
+static bool subscription_strip(struct edit_job *self, const char *name, json_t *roles) {
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(roles); i++)
+        count += is_removed(self, json_string_value(json_array_get(roles, i)));
+    bool has_changed = count && count == json_array_size(roles);
+    if (has_changed) json_array_append_new(roles, json_string(BROKER_OWN_ROLE));
+    if (has_changed && self->removal_ms) return self->awaits_keeper = true;
+    for (size_t i = json_array_size(roles); i-- > 0;) {
+        const char *role = json_string_value(json_array_get(roles, i));
+        if (is_removed(self, role) &&
+            grant_withdraw(self, json_pack("[sss]", "subscription_auth_roles", name, role)))
+            has_changed |= json_array_remove(roles, i) == 0;
+    }
+    return has_changed;
+}
+
+static bool grants_strip(struct edit_job *self, json_t *grants) {
     json_t *topics = json_object_get(grants, "destination_auth"), *roles;
-    bool has_changed = map_strip(self, json_object_get(grants, "namespace_auth"));
+    bool has_changed = map_strip(self, json_object_get(grants, "namespace_auth"), NULL);
     const char *name;
     void *behind;
     json_object_foreach_safe(topics, behind, name, roles) {
-        if (!map_strip(self, roles)) continue;
+        if (!map_strip(self, roles, name)) continue;
         has_changed = true;
         if (!json_object_size(roles)) json_object_del(topics, name);
     }
     json_object_foreach(json_object_get(grants, "subscription_auth_roles"), name, roles) {
-        if (!list_strip(self, roles)) continue;
-        has_changed = true;
-        if (!json_array_size(roles)) json_array_append_new(roles, json_string(BROKER_OWN_ROLE));
+        has_changed |= subscription_strip(self, name, roles);
     }
     return has_changed;
 }
@@ -232,6 +312,7 @@ static void on_listed(struct broker_steps *steps, rt_err err) {
 static void children_list(struct broker_steps *steps, rt_err err) {
     struct edit_job *self = self_of(steps);
     if (has_failed(steps, err)) return;
+    if (keeper_await(self, place_begin)) return;
     if (self->places->depth == DEPTH_MAX) return on_listed(steps, RT_ENOTFOUND);
     path_set(self, "/admin/policies", "");
     broker_steps_list(steps, on_listed);
@@ -239,13 +320,26 @@ static void children_list(struct broker_steps *steps, rt_err err) {
 
 static bool document_change(struct broker_steps *steps, json_t *document) {
     struct edit_job *self = self_of(steps);
-    if (!patterns_strip(self, json_object_get(document, "permissions")))
-        children_list(steps, RT_OK);
-    else if (!self->waited_ms)
+    json_t *patterns = json_object_get(document, "permissions");
+    bool has_changed = patterns_strip(self, patterns);
+    if (has_changed && !self->waited_ms) {
         closing_await(self, place_begin);
-    else
-        return true;
-    return false;
+        return false;
+    }
+    json_t *rest = json_pack("{sO?}", "permissions", patterns);
+    has_changed = has_changed && right_withdraw(self, self->places->name + 1,
+                                                BROKER_KIND_MQTT_PERMISSIONS, "permissions", rest);
+    json_decref(rest);
+    if (!has_changed) children_list(steps, RT_OK);
+    return has_changed;
+}
+
+static void on_document_changed(struct broker_steps *steps, rt_err err) {
+    const struct edit_job *self = self_of(steps);
+    if (!err && self->job.management->note)
+        self->job.management->note(self->job.service, rt_bytes_of(self->places->name + 1),
+                                   BROKER_KIND_MQTT_PERMISSIONS, "permissions", false);
+    children_list(steps, err);
 }
 
 static void document_update(struct broker_steps *steps, rt_err err) {
@@ -253,11 +347,11 @@ static void document_update(struct broker_steps *steps, rt_err err) {
     if (has_failed(steps, err)) return;
     if (self->places->depth == TENANT_DEPTH) return children_list(steps, RT_OK);
     path_set(self, BROKER_DOCUMENTS_PATH, "/mqtt");
-    broker_steps_update(steps, document_change, false, children_list);
+    broker_steps_update(steps, document_change, false, on_document_changed);
 }
 
 static bool record_change(struct broker_steps *steps, json_t *record) {
-    const struct edit_job *self = self_of(steps);
+    struct edit_job *self = self_of(steps);
     const bool has_changed = self->places->depth == TENANT_DEPTH
                                  ? list_strip(self, json_object_get(record, "adminRoles"))
                                  : grants_strip(self, json_object_get(record, "auth_policies"));
@@ -294,12 +388,17 @@ static void denials_keep(const json_t *from, const char *kind, const char *membe
 static rt_err rules_strip(struct broker_table_edit *edit, size_t item, json_t **value,
                           struct rt_why *why) {
     json_t *kept = json_object();
-    (void)edit, (void)item, (void)why;
+    (void)why;
     denials_keep(*value, "kafka", "permission", "Deny", kept);
     denials_keep(*value, "mosquitto", "access", "deny", kept);
-    json_decref(*value);
-    *value = kept;
-    edit_drop_if_empty(value);
+    edit_drop_if_empty(&kept);
+    if (*value && !json_equal(*value, kept) &&
+        right_withdraw(edit_job_of_edit(edit), (const char *)edit->space.data, BROKER_KIND_RULES,
+                       (const char *)edit->items[item].key.data, kept)) {
+        json_decref(*value);
+        *value = json_incref(kept);
+    }
+    json_decref(kept);
     return RT_OK;
 }
 
@@ -307,7 +406,10 @@ static void space_strip_next(struct manage_job *job);
 
 static void on_stripped(struct broker_table_edit *edit, rt_err err) {
     struct edit_job *self = edit_job_of_edit(edit);
-    if (err == RT_ENOTFOUND || !edit_job_refuse(self, err)) space_strip_next(&self->job);
+    if (err != RT_ENOTFOUND && edit_job_refuse(self, err)) return;
+    if (keeper_await(self, space_strip_next)) return;
+    self->space_count--;
+    space_strip_next(&self->job);
 }
 
 static void space_strip_next(struct manage_job *job) {
@@ -328,11 +430,87 @@ static void space_strip_next(struct manage_job *job) {
                 .key = rt_bytes_of(rt_arena_text(job->arena, rt_buf_bytes(&key)))};
     }
     rt_buf_fini(&key);
-    if (count && !self->waited_ms) return closing_await(self, space_strip_next);
-    self->space_count--;
-    if (!count) return manage_yield(job, space_strip_next);
+    if (!count) {
+        self->space_count--;
+        return manage_yield(job, space_strip_next);
+    }
+    if (!self->waited_ms) return closing_await(self, space_strip_next);
     edit_job_start(self, (struct broker_table_edit){BROKER_TABLE_RULES, space, items, count,
                                                     .merge = rules_strip, .done = on_stripped});
+}
+
+// THE NOTE OF THE REMOVAL (broker/auth/removals.h). Items behind those of the users are old notes.
+
+static int64_t wall_ms(const struct edit_job *self) {
+    return (int64_t)(rt_machine_wall_ns(rt_loop_machine(self->job.service->loop)) / RT_NS_PER_MS);
+}
+
+static rt_err removal_note(struct broker_table_edit *edit, size_t item, json_t **value,
+                           struct rt_why *why) {
+    const struct edit_job *self = edit_job_of_edit(edit);
+    const int64_t former_ms = json_integer_value(json_object_get(*value, "ms"));
+    const int64_t now_ms = wall_ms(self);
+    json_t *next = NULL;
+    (void)why;
+    if (item < self->removal_count) {
+        // Another request may have ended the removal, and a namesake may have sessions.
+        const int64_t generation = marked_generation(self, rt_bytes_of(self->removed[item]));
+        if (generation < 0 || !is_removed(self, self->removed[item])) return RT_OK;
+        next = json_pack("{sI sI}", "ms", (json_int_t)(now_ms > former_ms ? now_ms : former_ms + 1),
+                         BROKER_USER_GENERATION, (json_int_t)generation + 1);
+    } else if (now_ms - former_ms < (int64_t)KEPT_DAYS * 24 * 3600 * 1000) {
+        return RT_OK;
+    }
+    json_decref(*value);
+    *value = next;
+    return RT_OK;
+}
+
+static void on_noted(struct broker_table_edit *edit, rt_err err) {
+    struct edit_job *self = edit_job_of_edit(edit);
+    struct manage_job *job = &self->job;
+    for (size_t i = 0; !err && i < self->removal_count; i++) err = edit->items[i].err;
+    if (edit_job_refuse(self, err)) return;
+    spaces_list(self, BROKER_TABLE_RULES);
+    self->places = rt_arena_zero(job->arena, 1, sizeof(*self->places));
+    self->places->name = "";
+    space_strip_next(job);
+}
+
+// Appends some notes of the bucket of `key`, if that is crowded. They are chosen at random
+// among its first ones, whose places the later ones then take.
+static void neighbours_add(struct edit_job *self, struct rt_bytes key, struct rt_buf *items) {
+    enum { SAMPLES = 8 };
+    const struct broker_table *table;
+    if (broker_tables_get(broker_service_tables(self->job.service), BROKER_TABLE_ENDS,
+                          RT_BYTES("", 0), &table) ||
+        !broker_table_neighbour(table, key, CROWDED_BUCKET))
+        return;
+    for (unsigned i = 0; i < SAMPLES; i++) {
+        const size_t at = rt_random_below(rt_loop_random(self->job.service->loop), CROWDED_BUCKET);
+        const struct rt_bytes found = broker_table_neighbour(table, key, at)->key;
+        if (!rt_bytes_starts_with(found, RT_BYTES_LITERAL(BROKER_REMOVAL_PREFIX))) continue;
+        const struct broker_table_item item = {.key = rt_arena_copy(self->job.arena, found)};
+        rt_buf_append(items, RT_BYTES(&item, sizeof(item)));
+    }
+}
+
+static void removals_note(struct edit_job *self) {
+    struct rt_arena *arena = self->job.arena;
+    struct rt_buf old = {0};
+    struct rt_bytes *keys = rt_arena_zero(arena, self->removal_count, sizeof(*keys));
+    for (size_t i = 0; i < self->removal_count; i++) {
+        keys[i] = rt_bytes_of(rt_arena_print(arena, BROKER_REMOVAL_PREFIX "%s", self->removed[i]));
+        neighbours_add(self, keys[i], &old);
+    }
+    const size_t count = self->removal_count + old.size / sizeof(struct broker_table_item);
+    struct broker_table_item *items = rt_arena_zero(arena, count, sizeof(*items));
+    for (size_t i = 0; i < self->removal_count; i++) items[i].key = keys[i];
+    if (old.size) memcpy(items + self->removal_count, old.data, old.size);
+    rt_buf_fini(&old);
+    edit_job_start(self,
+                   (struct broker_table_edit){BROKER_TABLE_ENDS, .items = items, .count = count,
+                                              .merge = removal_note, .done = on_noted});
 }
 
 void edit_job_remove_users(struct edit_job *self) {
@@ -344,9 +522,5 @@ void edit_job_remove_users(struct edit_job *self) {
     // Users of earlier releases may have these names, whose rights belong to other clients.
     json_object_del(job->scratch, "*");
     json_object_del(job->scratch, "ANONYMOUS");
-    spaces_list(self, BROKER_TABLE_RULES);
-    self->edit.items = rt_arena_zero(job->arena, self->removal_count, sizeof(*self->edit.items));
-    self->places = rt_arena_zero(job->arena, 1, sizeof(*self->places));
-    self->places->name = "";
-    space_strip_next(job);
+    removals_note(self);
 }

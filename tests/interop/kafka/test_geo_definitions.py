@@ -1,5 +1,6 @@
 """Definitions travel between two regions. Kills, clocks and a third region are in tests/sim/test_definitions.c."""
 
+import contextlib
 import json
 import shutil
 import signal
@@ -370,6 +371,109 @@ class Definitions(TopicCase):
         self.assertEqual(get(self.east, "users/cut"), second)
         self.east.ask("DELETE", "users/cut")
         self.await_value(self.west, "users/cut", None)
+
+    def share_rights(self):
+        space = self.namespace(self.regions)
+        for region in self.regions:
+            region.ask("POST", f"namespaces/{space}/replicatedDefinitions",
+                       {"include": ["users", "rules", "grants", "mqtt-permissions"]})
+            self.addCleanup(region.ask, "POST", f"namespaces/{space}/replicatedDefinitions", {})
+        return space
+
+    @contextlib.contextmanager
+    def cut_off(self, space):
+        records = {region: region.ask("GET", f"clusters/{other.name}")
+                   for region, other in (self.regions, self.regions[::-1])}
+        line = f"definitions are not replicated namespace={space} "
+        for region, other in (self.regions, self.regions[::-1]):
+            region.ask("POST", f"clusters/{other.name}", records[region] | {"serviceUrl": None})
+        try:
+            for region in self.regions:
+                wait_until("the regions are cut off", lambda region=region: line in region.whole_log())
+            yield
+        finally:
+            for region, other in (self.regions, self.regions[::-1]):
+                region.ask("POST", f"clusters/{other.name}", records[region])
+
+    def grant_and_rule(self, region, space, name, action):
+        rule = {"rabbitmq": [dict.fromkeys(("configure", "write", "read"), ".*")]}
+        region.ask("POST", f"namespaces/{space}/permissions/{name}", [action])
+        region.ask("POST", f"namespaces/{space}/rules", [{"principal": f"User:{name}", "add": rule}])
+
+    def rights(self, region, space):
+        return [get(region, f"namespaces/{space}/{part}") for part in ("permissions", "rules")]
+
+    def expect_namesake(self, space, name, rights):
+        self.await_value(self.west, f"users/{name}?hashes=true", get(self.east, f"users/{name}?hashes=true"))
+        self.assertNotIn(name, get(self.west, f"{SPACE}/permissions"))
+        wait_until("the regions agree", lambda: get(self.east, f"namespaces/{space}/definitions/west")["buckets"]
+                   == get(self.west, f"namespaces/{space}/definitions/east")["buckets"])
+        wait_until("both have the rights of the namesake",
+                   lambda: [self.rights(region, space) for region in self.regions] == [rights] * 2)
+
+    def test_a_namesake_from_a_cut_off_region_has_its_own_rights_and_no_others(self):
+        space, user = self.share_rights(), "users/again?hashes=true"
+        reserved, mqtt = f"namespaces/{space}/permissions/subscription", f"/admin/v3/mqtt/{space}/permissions"
+        patterns = [{"role": role, "publish": ["#"]} for role in ("again", "other")]
+        self.east.ask("PUT", "users/again", {"password": "a long password"})
+        self.grant_and_rule(self.east, space, "again", "consume")
+        self.await_value(self.west, user, get(self.east, user))
+        wait_until("west has the rights", lambda: self.rights(self.west, space) == self.rights(self.east, space))
+        self.west.ask("POST", f"{SPACE}/permissions/again", ["consume"])
+        with self.cut_off(space):
+            self.east.ask("DELETE", "users/again")
+            self.west.ask("POST", f"namespaces/{space}/permissions/again", ["consume", "produce"])
+            self.west.ask("POST", f"{reserved}/own", ["again"])
+            self.west.ask("POST", f"namespaces/{space}/definitions/east", [  # no other route takes them without logins
+                {"format": 1, "kind": "mqtt-permissions", "key": "permissions", "form": "set", "version": 1,
+                 "origin": "west", "value": {"permissions": patterns}}])
+            self.await_value(self.west, mqtt, patterns)
+            self.east.ask("PUT", "users/again", {"password": "another password"})
+            self.grant_and_rule(self.east, space, "again", "consume")
+            rights, namesake = self.rights(self.east, space), get(self.east, user)
+            self.west.ask("PUT", "users/again", {"password": "the later password of the removed user"})
+        self.await_value(self.west, user, namesake)
+        self.expect_namesake(space, "again", rights)
+        self.assertEqual(get(self.west, reserved), {"own": ["geminga:broker"]})
+        for region in self.regions:
+            self.await_value(region, mqtt, patterns[1:])
+        self.west.ask("POST", f"{SPACE}/permissions/again", ["produce"])
+        self.east.ask("PUT", "users/again", {"password": "a third password"})
+        self.await_value(self.west, user, get(self.east, user))
+        self.assertEqual(get(self.west, f"{SPACE}/permissions")["again"], ["produce"])
+
+    def test_rights_that_follow_a_removal_outlast_it_in_a_slower_region(self):
+        space = self.share_rights()
+        self.east.ask("PUT", "users/soon", {"password": "a long password"})
+        self.grant_and_rule(self.east, space, "soon", "consume")
+        self.await_value(self.west, "users/soon", get(self.east, "users/soon"))
+        wait_until("west has the rights", lambda: self.rights(self.west, space) == self.rights(self.east, space))
+        self.west.ask("POST", f"{SPACE}/permissions/soon", ["consume"])
+        with self.cut_off(space):
+            self.east.ask("DELETE", "users/soon")
+            self.grant_and_rule(self.east, space, "soon", "produce")
+            rights = self.rights(self.east, space)
+        self.await_value(self.west, "users/soon", None)
+        self.east.ask("PUT", "users/soon", {"password": "another password"})
+        self.expect_namesake(space, "soon", rights)
+
+    def test_a_namesake_outlasts_a_kill_during_the_removal_of_its_predecessor(self):
+        space = self.share_rights()
+        self.east.ask("PUT", "users/killed", {"password": "a long password"})
+        self.grant_and_rule(self.east, space, "killed", "consume")
+        self.await_value(self.west, "users/killed", get(self.east, "users/killed"))
+        self.grant_and_rule(self.west, "public/default", "killed", "consume")  # so the removal takes 2 s
+        with self.cut_off(space):
+            self.east.ask("DELETE", "users/killed")
+            self.east.ask("PUT", "users/killed", {"password": "another password"})
+            self.grant_and_rule(self.east, space, "killed", "consume")
+            rights, namesake = self.rights(self.east, space), get(self.east, "users/killed?hashes=true")
+        wait_until("the removal has begun", lambda: (get(self.west, "users/killed?hashes=true") or {}).get("hash")
+                   in (None, namesake["hash"]))
+        self.west.end(signal.SIGKILL)
+        self.west.start()
+        self.expect_namesake(space, "killed", rights)
+        self.assertEqual(get(self.east, "users/killed?hashes=true"), namesake)
 
     def test_the_active_region_follows_no_change_or_deletion_of_the_other_one(self):
         space = self.namespace(self.regions)

@@ -68,6 +68,10 @@ class Acls(unittest.TestCase):
         self.edit(role, add={"kafka": [{"permission": "Deny", "operation": operation, "resourceType": "Topic",
                                         "patternType": "LITERAL", "name": topic, "host": "*"}]})
 
+    def await_end(self, *clients):
+        wait_until("the sessions have ended",
+                   lambda: all(self.root.attempt("GET", "session", clientId=name)[0] == 404 for name in clients))
+
     def take_over(self, files, *flags, status=0):
         for name, text in files.items():
             (self.folder / name).parent.mkdir(exist_ok=True)
@@ -189,10 +193,6 @@ class Acls(unittest.TestCase):
             self.root.pulsar("PUT", f"users/{name}", {"password": password_login(name)["password"]})
             self.set_lines(name, *lines)
 
-        def kept_and_denied():
-            session = self.root.mqtt("GET", "session", clientId="entitled")
-            return session["waiting"] + session["inFlight"], session["dropped"]["denied"]
-
         add("granted", "read other")
         add("entitled", "read news")
         self.set_lines("filed", "read news")
@@ -213,19 +213,14 @@ class Acls(unittest.TestCase):
             self.root.pulsar("POST", "users", [{"name": name, "action": "remove"} for name in ("granted", "entitled")])
             self.admin.publish("news", qos=1)
             self.assertEqual(self.admin.receive().topic, "news")
-            wait_until("the message is routed", lambda: any(kept_and_denied()))
-            self.assertEqual(kept_and_denied(), (1, 0))
-            wait_until("the shard has ended both connections", lambda: not any(
-                self.root.mqtt("GET", "session", clientId=name)["connected"] for name in ("granted", "entitled")))
+            self.await_end("granted", "entitled")
         finally:
             front.process.send_signal(signal.SIGCONT)
         codes = [granted.wait_closed(), entitled.wait_closed()]
-        self.assertEqual([found.topic for found in granted.passed if found.kind == PUBLISH], [])
+        self.assertEqual([found.topic for found in (*granted.passed, *entitled.passed) if found.kind == PUBLISH], [])
         self.assertEqual(codes, [NOT_AUTHORIZED] * 2)
         self.assertEqual(filed.receive().topic, "news")
         self.assertEqual(topics_of(self.admin), [])
-        add("entitled", "read news")
-        self.assertEqual(self.connect("entitled", **password_login("entitled"), **LASTING).receive().topic, "news")
 
     def test_the_will_of_a_removed_user_is_not_published_after_its_session_has_moved(self):
         for name in ("leaver", "stayer"):
@@ -240,8 +235,8 @@ class Acls(unittest.TestCase):
         self.root.pulsar("POST", f"namespaces/{self.root.space}/permissions/leaver", ["produce", "consume"])
         watcher = self.connect(**login("admin"))
         watcher.subscribe("#", 1)
-        for name in ("leaver", "stayer"):
-            self.root.mqtt("DELETE", "session", clientId=name)
+        self.await_end("leaver")
+        self.root.mqtt("DELETE", "session", clientId="stayer")
         self.assertEqual(watcher.receive().topic, "stayer")
         self.assertEqual(topics_of(watcher), [])
 

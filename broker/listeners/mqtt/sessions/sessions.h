@@ -121,7 +121,8 @@ struct mqtt_session {
     struct mqtt_connection_id connection;    // the latest
     uint64_t connected_ms, disconnected_ms;  // wall clock
 
-    struct rt_timer timer;             // not stored, like the next three
+    struct rt_timer timer;             // not stored, like the next four
+    uint64_t owner_since_ms;           // follows the last removal of its role's name; 0: unknown
     struct broker_standing *standing;  // NULL: no permission has been checked
     uint64_t unclaimed_ns;             // since when the connection has no attachment
     uint32_t *dropped;                 // counts by enum mqtt_drop
@@ -133,7 +134,7 @@ struct mqtt_session {
     bool is_connected : 1;
     // What CONNACK has told the latest connection. In a standby namespace a PUBLISH sets it, too.
     bool was_present : 1;
-    bool is_orphan : 1;  // not stored: its namespace was deleted, and it ends soon
+    bool is_orphan : 1;  // not stored: its namespace or its user is gone, and it ends soon
     uint16_t client_size;
     uint8_t client[];
 };

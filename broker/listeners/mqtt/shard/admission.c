@@ -21,6 +21,7 @@ struct mqtt_admission {
     struct rt_bytes client;
     size_t size;  // of the allocation
     uint64_t opened_ns;
+    uint64_t password_id;  // as in struct mqtt_device_facts, also without authorization
     bool clean_start, is_repeated;
     struct rt_timer check;
     uint8_t memory[];  // of the texts and the will
@@ -47,6 +48,7 @@ void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id
     struct mqtt_admission *admission = conn->admission = rt_alloc(sizeof(*admission) + size);
     admission->conn = conn;
     admission->opened_ns = rt_loop_now(engine->shard->loop);
+    admission->password_id = device->password_id;
     admission->size = sizeof(*admission) + size;
     mqtt_usage_add(&conn->served->requests, admission->size);
     admission->clean_start = connect->clean_start;
@@ -255,6 +257,8 @@ static void admit(struct mqtt_attachment *conn, struct mqtt_session *session) {
         mqtt_session_init_timer(conn->engine, session);
     }
     mqtt_record_connect(sessions, session, &admission->connect);
+    session->owner_since_ms = 0;
+    mqtt_session_review_owner(session);
     attach(conn, session, MQTT_PHASE_ACCEPTING);
 }
 
@@ -286,10 +290,26 @@ static uint8_t permission_refusal(struct mqtt_attachment *conn) {
     return conn->may_connect ? PROTO_MQTT_SUCCESS : PROTO_MQTT_SERVER_UNAVAILABLE;
 }
 
+// Whether this broker knows the device's password and the last removal of its name, so that a
+// namesake finds the former user's session ended. The connection is dated behind that removal,
+// whatever the clocks say.
+static bool login_confirm(struct mqtt_admission *admission) {
+    const struct mqtt_server *server = admission->conn->engine->server;
+    struct mqtt_session_connect *connect = &admission->connect;
+    struct broker_standing standing = {.password_id = admission->password_id};
+    struct broker_removal removal;
+    if (!server->config->authenticates) return true;
+    if (broker_standing_check_login(server->service, &standing, connect->role) ||
+        broker_removal_find(broker_service_tables(server->service), connect->role, &removal))
+        return false;
+    connect->time_ms = mqtt_greater(connect->time_ms, (uint64_t)removal.ms + 1);
+    return true;
+}
+
 void mqtt_admission_decide(struct mqtt_attachment *conn) {
     struct mqtt_admission *admission = conn->admission;
     if (mqtt_attachment_awaits_room(conn)) return;
-    const bool lacks_login = mqtt_attachment_lacks_login(conn, admission->connect.role);
+    const bool lacks_login = !login_confirm(admission);
     if (lacks_login && rt_loop_now(conn->engine->shard->loop) <
                            admission->opened_ns + LOGIN_PATIENCE_MS * RT_NS_PER_MS)
         return rt_timer_after(&admission->check, CLAIM_CHECK_MS * RT_NS_PER_MS);

@@ -80,7 +80,7 @@ static void advance_closing(struct mqtt_attachment *conn) {
     attachment_free(conn);
 }
 
-// The sessions of a deleted namespace end by their timers.
+// Orphans end by their timers.
 static void permission_review(struct mqtt_attachment *conn) {
     conn->may_connect = true;
     if (conn->has_disconnect || conn->session->is_orphan) return;

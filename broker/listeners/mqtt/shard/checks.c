@@ -121,10 +121,10 @@ bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_me
 
 bool mqtt_will_awaits_rules(struct mqtt_session *session) {
     const struct mqtt_served_space *served = session->space->served;
-    if (!session->will || served->allows_all) return false;
-    if (!served->watch.rules) return true;
+    if (!session->will || session->is_orphan) return false;
+    if (!mqtt_space_has_rules(served)) return true;
+    if (served->allows_all) return false;
     const struct mqtt_actor actor = actor_of(session, false);
     const struct rt_bytes name = mqtt_will_message(session->will).topic;
-    return !session->is_orphan &&
-           mqtt_check_publish(served->watch.rules, &actor, name) == RT_EAGAIN;
+    return mqtt_check_publish(served->watch.rules, &actor, name) == RT_EAGAIN;
 }

@@ -168,7 +168,10 @@ static void timer_fire(struct rt_timer *timer) {
     assert(session->is_orphan || !session->attachment || session->attachment->has_disconnect);
     if (session->is_connected && !session->attachment && !session->is_orphan)
         mqtt_count(engine->server, MQTT_STATISTIC_UNCLAIMED, 1);
-    mqtt_session_disconnect(engine, session, PROTO_MQTT_ADMINISTRATIVE_ACTION);
+    const struct mqtt_rules *rules = session->space->served->watch.rules;
+    const bool lacks_user = session->is_orphan && rules && mqtt_rules_space_exists(rules);
+    mqtt_session_disconnect(
+        engine, session, lacks_user ? PROTO_MQTT_NOT_AUTHORIZED : PROTO_MQTT_ADMINISTRATIVE_ACTION);
 }
 
 void mqtt_session_init_timer(struct mqtt_engine *engine, struct mqtt_session *session) {

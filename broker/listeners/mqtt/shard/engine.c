@@ -58,22 +58,44 @@ void mqtt_space_wake(struct mqtt_served_space *served) {
 
 // NAMESPACES
 
-// A namespace that is created again must not inherit sessions. Their timers end them.
-static void orphan_sessions(const struct mqtt_served_space *served) {
+// Its timer ends the session, without its will.
+static void session_orphan(struct mqtt_session *session) {
+    session->is_orphan = true;
+    rt_timer_after(&session->timer, 0);
+}
+
+// A session that was loaded is judged by the time of its connection. From then on no clock counts:
+// each further removal of the name ends it.
+void mqtt_session_review_owner(struct mqtt_session *session) {
+    const struct mqtt_server *server = session->space->served->engine->server;
+    struct broker_removal removal;
+    if (!server->config->authenticates || session->is_orphan ||
+        broker_removal_find(broker_service_tables(server->service),
+                            mqtt_session_actor(session).role, &removal))
+        return;
+    const uint64_t since_ms =
+        session->owner_since_ms ? session->owner_since_ms : session->connected_ms;
+    session->owner_since_ms = (uint64_t)removal.ms + 1;
+    if (!removal.ms || since_ms > (uint64_t)removal.ms) return;
+    mqtt_session_warn(session, "session was ended: its user was removed");
+    session_orphan(session);
+}
+
+static void sessions_visit(const struct mqtt_served_space *served,
+                           void (*visit)(struct mqtt_session *session)) {
     const struct mqtt_sessions *sessions = &served->engine->sessions;
     if (!served->space->counts.sessions) return;
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
         struct mqtt_session *session = sessions->slots[slot];
-        if (!session || session->space != served->space) continue;
-        session->is_orphan = true;
-        rt_timer_after(&session->timer, 0);
+        if (session && session->space == served->space) visit(session);
     }
 }
 
 static void rules_changed(struct mqtt_rules_watch *watch) {
     struct mqtt_served_space *served = rt_container_of(watch, struct mqtt_served_space, watch);
     served->allows_all = mqtt_rules_allow_all(watch->rules);
-    if (!mqtt_rules_space_exists(watch->rules)) orphan_sessions(served);
+    // A namespace that is created again must not inherit sessions.
+    if (!mqtt_rules_space_exists(watch->rules)) sessions_visit(served, session_orphan);
     mqtt_space_wake(served);
     if (served->allows_all) return;
     rt_list_each (node, &served->attachments) {
@@ -86,8 +108,14 @@ static void rules_changed(struct mqtt_rules_watch *watch) {
 // Only waiting devices are woken. The others meet the change with their next message.
 static void tables_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
                            struct rt_bytes space, struct rt_bytes key) {
-    (void)kind, (void)space, (void)key;
-    mqtt_space_wake(rt_container_of(watch, struct mqtt_served_space, tables));
+    struct mqtt_served_space *served = rt_container_of(watch, struct mqtt_served_space, tables);
+    const uint64_t generation = broker_rules_generation(served->engine->server->service);
+    (void)space, (void)key;
+    if (kind == BROKER_TABLE_ENDS && served->reviewed_generation != generation) {
+        served->reviewed_generation = generation;
+        sessions_visit(served, mqtt_session_review_owner);
+    }
+    mqtt_space_wake(served);
 }
 
 static void publisher_has_room(void *served) {
@@ -103,6 +131,10 @@ static void intent_refused(void *context, struct rt_bytes client, uint16_t packe
         mqtt_record_remove_id(sessions, session, packet_id);
 }
 
+static bool uses_tables(const struct mqtt_server *server) {
+    return server->config->authenticates || server->config->authorizes;
+}
+
 void mqtt_space_follow(struct mqtt_served_space *served) {
     const struct mqtt_engine *engine = served->engine;
     const struct mqtt_space *space = served->space;
@@ -112,14 +144,14 @@ void mqtt_space_follow(struct mqtt_served_space *served) {
     mqtt_publisher_on_refusal(served->publisher, intent_refused, served);
     mqtt_rules_watch_start(&served->watch, engine->server->service, space->name, rules_changed);
     served->tables.changed = tables_changed;
-    if (engine->server->config->authorizes)
+    if (uses_tables(engine->server))
         broker_tables_watch(broker_service_tables(engine->server->service), &served->tables);
 }
 
 bool mqtt_space_has_rules(const struct mqtt_served_space *served) {
     const struct mqtt_server *server = served->engine->server;
     return served->watch.rules &&
-           (!server->config->authorizes || broker_rules_generation(server->service));
+           (!uses_tables(server) || broker_rules_generation(server->service));
 }
 
 // REPORTING

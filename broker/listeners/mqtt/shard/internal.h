@@ -73,6 +73,7 @@ struct mqtt_served_space {
     struct mqtt_feed *feed;
     struct mqtt_rules_watch watch;
     struct broker_tables_watch tables;
+    uint64_t reviewed_generation;  // of the tables, when the owners of sessions were last reviewed
     bool allows_all;
     struct broker_region_watch regions;
     enum mqtt_access access;
@@ -184,6 +185,8 @@ void mqtt_space_follow(struct mqtt_served_space *served);  // its feed, publishe
 // Whether the mapping, the grants and the stored rules have been loaded.
 bool mqtt_space_has_rules(const struct mqtt_served_space *served);
 void mqtt_space_wake(struct mqtt_served_space *served);
+// Makes the session an orphan if its user has been removed.
+void mqtt_session_review_owner(struct mqtt_session *session);
 void mqtt_session_note_full(const struct mqtt_session *session);
 void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason);
 void mqtt_session_warn(const struct mqtt_session *session, const char *event);

@@ -80,6 +80,7 @@ static void part_start(void *state) {
         if (engine->shard->is_rolled_back) mqtt_session_recover_ids(engine, session);
         mqtt_session_init_timer(engine, session);
         mqtt_session_schedule(engine, session);
+        mqtt_session_review_owner(session);
         if (inbox_is_full(engine->settings, &session->inbox)) mqtt_session_note_full(session);
         if (!engine->settings->drops_when_full) mqtt_delivering_watch(engine, session);
     }

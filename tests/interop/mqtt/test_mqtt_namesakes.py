@@ -1,0 +1,161 @@
+"""The sessions of a removed user end, and a new user with its name gets nothing of them."""
+
+import contextlib
+import itertools
+import json
+import unittest
+
+from kazoo.client import KazooClient
+
+from tests.interop.mqtt.test_mqtt_acls import LASTING, topics_of
+from tests.interop.support.mosquitto_files import WITH_USERS, password_login
+from tests.interop.support.mqtt_admin import Operator, login
+from tests.interop.support.mqtt_servers import MqttStandalone, connect_patiently
+from tests.interop.support.mqtt_wire import Will
+from tests.interop.support.servers import wait_until
+
+
+def crc_step(byte):
+    for _ in range(8):
+        byte = byte >> 1 ^ (0x82F63B78 if byte & 1 else 0)
+    return byte
+
+
+CRC_STEPS = [crc_step(byte) for byte in range(256)]
+
+
+def crc32c(data):
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc = crc >> 8 ^ CRC_STEPS[(crc ^ byte) & 0xFF]
+    return crc ^ 0xFFFFFFFF
+
+
+class Namesakes(unittest.TestCase):
+    config = WITH_USERS
+
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(MqttStandalone([*cls.config, "geminga.mqttShards=2"]))
+        cls.root = Operator(cls.server.http_port, "public/default")
+
+    def add(self, name):
+        self.root.pulsar("PUT", f"users/{name}", {"password": password_login(name)["password"], "superuser": True})
+
+    def connect(self, name, **options):
+        credentials = login(name) if name == "admin" else password_login(name)
+        return self.enterContext(connect_patiently(self.server.mqtt_port, name, **credentials, **options))
+
+    def leave_session(self, name):
+        """It has a subscription, a waiting message and a will."""
+        device = self.connect(name, will=Will(f"wills/{name}", qos=1, will_delay=3600), **LASTING)
+        device.subscribe(name, 1)
+        device.close()
+        wait_until("it has left", lambda: not self.root.mqtt("GET", "session", clientId=name)["connected"])
+        self.connect("admin").publish(name, qos=1)
+        wait_until("the message waits", lambda: self.root.mqtt("GET", "session", clientId=name)["waiting"])
+
+    def expect_fresh_session(self, name):
+        device, watcher = self.connect(name, **LASTING), self.connect("admin")
+        self.assertFalse(device.connack.session_present)
+        watcher.subscribe("#", 1)
+        watcher.publish(name, qos=1)
+        self.assertEqual(watcher.receive().topic, name)
+        self.assertEqual(topics_of(device), [])
+        device.disconnect()
+
+    def expect_kept_session(self, name):
+        device = self.connect(name, **LASTING)
+        self.assertTrue(device.connack.session_present)
+        self.assertEqual(device.receive().topic, name)
+
+    @contextlib.contextmanager
+    def bucket_of(self, name):
+        """The notes of removals beside that of this user. They are stored again."""
+        meta = KazooClient(self.server.meta)
+        meta.start()
+        try:
+            path = f"/admin/access/ends.{crc32c(f'user {name}'.encode()) % 256:03x}"
+            notes = json.loads(meta.get(path)[0])
+            yield notes
+            meta.set(path, json.dumps(notes).encode())
+        finally:
+            meta.stop()
+            meta.close()
+
+    def shift_removal(self, name, ms):
+        """As if a broker with another clock had removed the user."""
+        with self.bucket_of(name) as notes:
+            notes[f"user {name}"]["ms"] += ms
+
+    def test_a_crowded_bucket_forgets_only_old_removals(self):
+        def remove():
+            self.add("fay")
+            self.root.pulsar("DELETE", "users/fay")
+
+        remove()
+        keys = (f"user {number}" for number in itertools.count())
+        bucket = crc32c(b"user fay") % 256
+        crowd = list(itertools.islice((key for key in keys if crc32c(key.encode()) % 256 == bucket), 1100))
+        with self.bucket_of("fay") as notes:
+            notes |= dict.fromkeys(crowd, notes["user fay"])
+        remove()
+        with self.bucket_of("fay") as notes:
+            self.assertLessEqual(set(crowd), set(notes))
+            notes |= {key: {"ms": 1, "generation": 1} for key in crowd}
+        remove()
+        with self.bucket_of("fay") as notes:
+            self.assertTrue(set(crowd) - set(notes))
+            self.assertEqual(notes["user fay"]["generation"], 3)
+
+    def test_a_removal_by_a_clock_that_is_behind_ends_the_session(self):
+        self.add("eve")
+        self.root.pulsar("DELETE", "users/eve")
+        self.add("eve")
+        self.leave_session("eve")
+        self.shift_removal("eve", 1)
+        wait_until("it has ended", lambda: self.root.attempt("GET", "session", clientId="eve")[0] == 404)
+
+    def test_the_session_ends_with_its_user_and_without_its_will(self):
+        for name in ("ann", "bob"):
+            self.add(name)
+            self.leave_session(name)
+        watcher = self.enterContext(connect_patiently(self.server.mqtt_port, "watcher", **login("admin")))
+        watcher.subscribe("wills/#", 1)
+        self.root.pulsar("PUT", "users/bob", {"password": "another one for a while"})
+        self.add("bob")
+        self.root.pulsar("DELETE", "users/ann")
+        self.add("ann")
+        wait_until("it has ended", lambda: self.root.attempt("GET", "session", clientId="ann")[0] == 404)
+        self.expect_fresh_session("ann")
+        self.expect_kept_session("bob")
+        watcher.publish("wills/last", qos=1)
+        self.assertEqual(watcher.receive().topic, "wills/last")
+
+    def test_a_shard_that_was_not_loaded_tells_the_removed_user_from_a_namesake(self):
+        for name in ("cat", "dan"):
+            self.add(name)
+        self.root.pulsar("DELETE", "users/dan")
+        self.shift_removal("dan", 3600_000)
+        self.add("dan")
+        for name in ("cat", "dan"):
+            self.leave_session(name)
+        self.server.listens = False
+        self.server.restart()
+        self.root.pulsar("DELETE", "users/cat")
+        self.add("cat")
+        self.server.listens = True
+        self.server.restart()
+        self.expect_fresh_session("cat")
+        self.expect_kept_session("dan")
+
+
+class WithoutAuthorization(Namesakes):
+    config = tuple(line.replace("authorizationEnabled=true", "authorizationEnabled=false") for line in WITH_USERS)
+    # These take seconds, and do not depend on authorization.
+    test_a_shard_that_was_not_loaded_tells_the_removed_user_from_a_namesake = None
+    test_a_crowded_bucket_forgets_only_old_removals = None
+
+
+if __name__ == "__main__":
+    unittest.main()
