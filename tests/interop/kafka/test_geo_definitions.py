@@ -1,10 +1,12 @@
 """Definitions travel between two regions. Kills, clocks and a third region are in tests/sim/test_definitions.c."""
 
 import contextlib
+import http.server
 import json
 import shutil
 import signal
 import subprocess
+import threading
 import urllib.error
 
 import pika
@@ -382,18 +384,28 @@ class Definitions(TopicCase):
 
     @contextlib.contextmanager
     def cut_off(self, space):
-        records = {region: region.ask("GET", f"clusters/{other.name}")
-                   for region, other in (self.regions, self.regions[::-1])}
-        line = f"definitions are not replicated namespace={space} "
-        for region, other in (self.regions, self.regions[::-1]):
-            region.ask("POST", f"clusters/{other.name}", records[region] | {"serviceUrl": None})
-        try:
-            for region in self.regions:
-                wait_until("the regions are cut off", lambda region=region: line in region.whole_log())
-            yield
-        finally:
+        """Each region takes a server that refuses everything for the other one."""
+        paths = set()
+
+        class Refusing(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                paths.add(self.path)
+                self.send_error(503)
+
+            def log_message(self, *_):
+                pass
+
+        with contextlib.ExitStack() as stack:
+            server = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Refusing))
+            threading.Thread(target=server.serve_forever, args=(0.02,)).start()
+            stack.callback(server.shutdown)
             for region, other in (self.regions, self.regions[::-1]):
-                region.ask("POST", f"clusters/{other.name}", records[region])
+                record = region.ask("GET", path := f"clusters/{other.name}")
+                stack.callback(region.ask, "POST", path, record)
+                region.ask("POST", path, record | {"serviceUrl": f"http://127.0.0.1:{server.server_port}"})
+            wait_until("the regions are cut off", lambda: all(
+                f"/admin/v2/namespaces/{space}/definitions/{region.name}" in paths for region in self.regions))
+            yield
 
     def grant_and_rule(self, region, space, name, action):
         rule = {"rabbitmq": [dict.fromkeys(("configure", "write", "read"), ".*")]}
