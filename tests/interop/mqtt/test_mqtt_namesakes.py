@@ -1,7 +1,6 @@
 """The sessions of a removed user end, and a new user with its name gets nothing of them."""
 
 import contextlib
-import itertools
 import json
 import unittest
 
@@ -11,7 +10,7 @@ from tests.interop.mqtt.test_mqtt_acls import LASTING, topics_of
 from tests.interop.support.mosquitto_files import WITH_USERS, password_login
 from tests.interop.support.mqtt_admin import Operator, login
 from tests.interop.support.mqtt_servers import MqttStandalone, connect_patiently
-from tests.interop.support.mqtt_wire import Will
+from tests.interop.support.mqtt_wire import Client, Refused, Will
 from tests.interop.support.servers import wait_until
 
 
@@ -29,6 +28,13 @@ def crc32c(data):
     for byte in data:
         crc = crc >> 8 ^ CRC_STEPS[(crc ^ byte) & 0xFF]
     return crc ^ 0xFFFFFFFF
+
+
+def neighbours_of(key, count):
+    """Keys of the same bucket. A CRC is linear, so an ending changes that of each key in the same way."""
+    endings = {(crc32c(b"%04d" % number) ^ crc32c(b"0000")) % 256: number for number in range(10000)}
+    return [f"user {number}.{endings[(crc32c(b'user %d.0000' % number) ^ crc32c(key)) % 256]:04}"
+            for number in range(count)]
 
 
 class Namesakes(unittest.TestCase):
@@ -94,9 +100,7 @@ class Namesakes(unittest.TestCase):
             self.root.pulsar("DELETE", "users/fay")
 
         remove()
-        keys = (f"user {number}" for number in itertools.count())
-        bucket = crc32c(b"user fay") % 256
-        crowd = list(itertools.islice((key for key in keys if crc32c(key.encode()) % 256 == bucket), 1100))
+        crowd = neighbours_of(b"user fay", 1100)
         with self.bucket_of("fay") as notes:
             notes |= dict.fromkeys(crowd, notes["user fay"])
         remove()
@@ -107,6 +111,21 @@ class Namesakes(unittest.TestCase):
         with self.bucket_of("fay") as notes:
             self.assertTrue(set(crowd) - set(notes))
             self.assertEqual(notes["user fay"]["generation"], 3)
+
+    def test_a_damaged_removal_ends_no_session_and_refuses_only_its_name(self):
+        self.add("gus")
+        self.root.pulsar("DELETE", "users/gus")
+        self.add("gus")
+        self.leave_session("gus")
+        with self.bucket_of("gus") as notes:
+            note, notes["user gus"] = notes["user gus"], "damaged"
+        self.add("hal")  # which waits for the broker's copy
+        with self.assertRaisesRegex(Refused, "CONNACK 0x88"):
+            Client(self.server.mqtt_port, "gus", **password_login("gus"), **LASTING)
+        self.connect("hal")
+        with self.bucket_of("gus") as notes:
+            notes["user gus"] = note
+        self.expect_kept_session("gus")
 
     def test_a_removal_by_a_clock_that_is_behind_ends_the_session(self):
         self.add("eve")
@@ -143,10 +162,15 @@ class Namesakes(unittest.TestCase):
         self.server.listens = False
         self.server.restart()
         self.root.pulsar("DELETE", "users/cat")
+        self.shift_removal("cat", -3600_000)
         self.add("cat")
+        self.shift_removal("dan", -7200_000)  # as in a copy that lacks the last removal
         self.server.listens = True
         self.server.restart()
         self.expect_fresh_session("cat")
+        wait_until("it is loaded", lambda: self.root.attempt("GET", "session", clientId="dan")[0] == 200)
+        self.shift_removal("dan", 7200_000)
+        self.add("dan")  # which waits for the broker's copy
         self.expect_kept_session("dan")
 
 
@@ -155,6 +179,7 @@ class WithoutAuthorization(Namesakes):
     # These take seconds, and do not depend on authorization.
     test_a_shard_that_was_not_loaded_tells_the_removed_user_from_a_namesake = None
     test_a_crowded_bucket_forgets_only_old_removals = None
+    test_a_damaged_removal_ends_no_session_and_refuses_only_its_name = None
 
 
 if __name__ == "__main__":

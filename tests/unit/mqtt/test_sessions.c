@@ -1,4 +1,6 @@
 // The records and images of sessions, and the packet ids of an inbox.
+#include <string.h>
+
 #include "tests/unit/mqtt/session_log.h"
 #include "tests/unit/mqtt/spelling.h"
 
@@ -93,6 +95,30 @@ Test(mqtt_sessions, records_and_images_have_their_golden_bytes) {
     cr_assert(is_spelled(rt_buf_bytes(&stored.bytes), golden_removals));
     cr_assert_null(find("t/n", "c"));
     log_close(&stored);
+}
+
+Test(mqtt_sessions, the_last_removal_of_the_role_follows_the_list_of_roles) {
+    static const struct {
+        const char *role, *list, *stored;
+        uint64_t since_ms;
+    } cases[] = {{"r", "", "\4r\n70", 70},
+                 {"7", "7\n8\n", "\0067\n8\n70", 70},
+                 {"r", "8\n", "\0048\n70", 70},
+                 {"r\n8", "", "\3r\n8", 0}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        log_open(&stored);
+        struct mqtt_session *session = create("t/n", "c");
+        const struct mqtt_session_connect connect = {.owner_since_ms = 70,
+                                                     .role = rt_bytes_of(cases[i].role),
+                                                     .role_list = rt_bytes_of(cases[i].list)};
+        mqtt_record_connect(sessions, session, &connect);
+        cr_assert_eq(session->owner_since_ms, cases[i].since_ms);
+        cr_assert(rt_bytes_equal(mqtt_session_actor(session).role_list, connect.role_list));
+        const struct rt_bytes images = log_images(&stored), text = rt_bytes_of(cases[i].stored);
+        cr_assert_not_null(memmem(images.data, images.size, text.data, text.size), "case %zu", i);
+        cr_assert(log_replays_to_its_state(&stored));
+        log_close(&stored);
+    }
 }
 
 static void assert_truncations_are_refused(struct rt_bytes records) {

@@ -69,6 +69,19 @@ static void mark_ids_earlier(struct mqtt_received_ids *received) {
         received->ids[i] &= ~((uint64_t)MQTT_DIGEST_CURRENT << 16);
 }
 
+// Removes the number behind the last newline, and a list that only repeats the role. Returns the
+// number, or 0.
+static uint64_t owner_since_take(struct rt_bytes role, struct rt_bytes *list) {
+    size_t start = list->size;
+    uint64_t number = 0;
+    while (start && list->data[start - 1] >= '0' && list->data[start - 1] <= '9') start--;
+    if (!start || start == list->size || list->data[start - 1] != '\n') return 0;
+    for (size_t i = start; i < list->size; i++)
+        number = number * 10 + (uint64_t)(list->data[i] - '0');
+    list->size = rt_bytes_equal(role, RT_BYTES(list->data, start - 1)) ? 0 : start;
+    return number;
+}
+
 static void apply_connect(struct record *record) {
     struct mqtt_session *session = record->session;
     const struct mqtt_connection_id former = session->connection;
@@ -84,6 +97,7 @@ static void apply_connect(struct record *record) {
     if (!require(record, !will.size || will_is_valid(will))) return;
     if (former.front != session->connection.front || former.number != session->connection.number)
         mark_ids_earlier(session->received);
+    session->owner_since_ms = owner_since_take(role, &role_list);
     mqtt_session_set_roles(session, role, role_list);
     mqtt_session_set_will(session, will, will_delay_s);
     mqtt_session_set_connected(session, true);

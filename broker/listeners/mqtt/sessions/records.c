@@ -1,4 +1,8 @@
 // Writes records and images. apply.c reads their fields in the same order.
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
 #include "broker/listeners/mqtt/sessions/internal.h"
 #include "broker/service/rpc/remote_wire.h"
 
@@ -37,6 +41,7 @@ static struct mqtt_session_connect connect_of(const struct mqtt_session *session
     struct mqtt_actor actor = mqtt_session_actor(session);
     struct mqtt_session_connect connect = {.id = session->connection,
                                            .time_ms = session->connected_ms,
+                                           .owner_since_ms = session->owner_since_ms,
                                            .expiry_s = session->expiry_s,
                                            .was_present = session->was_present,
                                            .role = actor.role,
@@ -48,6 +53,20 @@ static struct mqtt_session_connect connect_of(const struct mqtt_session *session
     return connect;
 }
 
+// Release 0.4 ignores what follows the last newline of the list, but then takes the roles only from
+// the list. So a single role is repeated there, unless a newline would split it.
+static void write_role_list(struct rt_writer *w, const struct mqtt_session_connect *connect) {
+    const struct rt_bytes role = connect->role, list = connect->role_list;
+    if (!connect->owner_since_ms || !role.size || memchr(role.data, '\n', role.size))
+        return broker_sized_write(w, list);
+    char tail[sizeof("\n18446744073709551615")];
+    snprintf(tail, sizeof(tail), "%s%" PRIu64, list.size ? "" : "\n", connect->owner_since_ms);
+    const struct rt_bytes names = list.size ? list : role;
+    rt_write_varint(w, names.size + strlen(tail));
+    rt_write_bytes(w, names);
+    rt_write_bytes(w, rt_bytes_of(tail));
+}
+
 static void write_connect(struct rt_writer *w, const struct mqtt_session_connect *connect) {
     rt_write_be64(w, connect->id.front);
     rt_write_varint(w, connect->id.number);
@@ -55,7 +74,7 @@ static void write_connect(struct rt_writer *w, const struct mqtt_session_connect
     rt_write_varint(w, connect->expiry_s);
     rt_write_varint(w, connect->was_present);
     broker_sized_write(w, connect->role);
-    broker_sized_write(w, connect->role_list);
+    write_role_list(w, connect);
     broker_sized_write(w, connect->will);
     if (connect->will.size) rt_write_varint(w, connect->will_delay_s);
 }

@@ -14,6 +14,7 @@ rt_err mqtt_sessions_apply(struct mqtt_sessions *sessions, uint8_t type, struct 
 struct mqtt_session_connect {
     struct mqtt_connection_id id;
     uint64_t time_ms;
+    uint64_t owner_since_ms;  // as in struct mqtt_session
     uint32_t expiry_s, will_delay_s;
     bool was_present;
     struct rt_bytes role, role_list;

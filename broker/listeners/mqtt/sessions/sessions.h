@@ -120,9 +120,11 @@ struct mqtt_session {
     struct mqtt_session_roles *roles;
     struct mqtt_connection_id connection;    // the latest
     uint64_t connected_ms, disconnected_ms;  // wall clock
+    // The time of the last removal of its role's name that a connection has followed, plus 1.
+    // 0: unknown.
+    uint64_t owner_since_ms;
 
-    struct rt_timer timer;             // not stored, like the next four
-    uint64_t owner_since_ms;           // follows the last removal of its role's name; 0: unknown
+    struct rt_timer timer;             // not stored, like the next three
     struct broker_standing *standing;  // NULL: no permission has been checked
     uint64_t unclaimed_ns;             // since when the connection has no attachment
     uint32_t *dropped;                 // counts by enum mqtt_drop

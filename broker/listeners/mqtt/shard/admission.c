@@ -252,13 +252,14 @@ static void admit(struct mqtt_attachment *conn, struct mqtt_session *session) {
     struct mqtt_sessions *sessions = &conn->engine->sessions;
     if (session && take_over(conn, session)) {
         admission->connect.was_present = !is_still_new(conn, session);
+        // The shard's former owner may have known a later removal than this broker does.
+        admission->connect.owner_since_ms =
+            mqtt_greater(admission->connect.owner_since_ms, session->owner_since_ms);
     } else {
         session = mqtt_record_create(sessions, conn->served->space, admission->client);
         mqtt_session_init_timer(conn->engine, session);
     }
     mqtt_record_connect(sessions, session, &admission->connect);
-    session->owner_since_ms = 0;
-    mqtt_session_review_owner(session);
     attach(conn, session, MQTT_PHASE_ACCEPTING);
 }
 
@@ -291,8 +292,7 @@ static uint8_t permission_refusal(struct mqtt_attachment *conn) {
 }
 
 // Whether this broker knows the device's password and the last removal of its name, so that a
-// namesake finds the former user's session ended. The connection is dated behind that removal,
-// whatever the clocks say.
+// namesake finds the former user's session ended. The connection stores which removal it follows.
 static bool login_confirm(struct mqtt_admission *admission) {
     const struct mqtt_server *server = admission->conn->engine->server;
     struct mqtt_session_connect *connect = &admission->connect;
@@ -302,7 +302,7 @@ static bool login_confirm(struct mqtt_admission *admission) {
     if (broker_standing_check_login(server->service, &standing, connect->role) ||
         broker_removal_find(broker_service_tables(server->service), connect->role, &removal))
         return false;
-    connect->time_ms = mqtt_greater(connect->time_ms, (uint64_t)removal.ms + 1);
+    connect->owner_since_ms = (uint64_t)removal.ms + 1;
     return true;
 }
 

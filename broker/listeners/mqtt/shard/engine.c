@@ -64,8 +64,8 @@ static void session_orphan(struct mqtt_session *session) {
     rt_timer_after(&session->timer, 0);
 }
 
-// A session that was loaded is judged by the time of its connection. From then on no clock counts:
-// each further removal of the name ends it.
+// The times of a name's removals only grow, so they serve as serial numbers. A session without
+// one, which release 0.4 or a standby's copy has stored, is judged by the time of its connection.
 void mqtt_session_review_owner(struct mqtt_session *session) {
     const struct mqtt_server *server = session->space->served->engine->server;
     struct broker_removal removal;
@@ -75,27 +75,35 @@ void mqtt_session_review_owner(struct mqtt_session *session) {
         return;
     const uint64_t since_ms =
         session->owner_since_ms ? session->owner_since_ms : session->connected_ms;
-    session->owner_since_ms = (uint64_t)removal.ms + 1;
     if (!removal.ms || since_ms > (uint64_t)removal.ms) return;
     mqtt_session_warn(session, "session was ended: its user was removed");
     session_orphan(session);
 }
 
-static void sessions_visit(const struct mqtt_served_space *served,
-                           void (*visit)(struct mqtt_session *session)) {
+// Runs once for a change, although the watch of each namespace reports it.
+static void owners_review(struct mqtt_engine *engine) {
+    const uint64_t generation = broker_rules_generation(engine->server->service);
+    if (engine->reviewed_generation == generation) return;
+    engine->reviewed_generation = generation;
+    for (uint32_t slot = 0; slot < engine->sessions.slot_count; slot++) {
+        if (engine->sessions.slots[slot]) mqtt_session_review_owner(engine->sessions.slots[slot]);
+    }
+}
+
+// A namespace that is created again must not inherit sessions.
+static void orphan_sessions(const struct mqtt_served_space *served) {
     const struct mqtt_sessions *sessions = &served->engine->sessions;
     if (!served->space->counts.sessions) return;
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
         struct mqtt_session *session = sessions->slots[slot];
-        if (session && session->space == served->space) visit(session);
+        if (session && session->space == served->space) session_orphan(session);
     }
 }
 
 static void rules_changed(struct mqtt_rules_watch *watch) {
     struct mqtt_served_space *served = rt_container_of(watch, struct mqtt_served_space, watch);
     served->allows_all = mqtt_rules_allow_all(watch->rules);
-    // A namespace that is created again must not inherit sessions.
-    if (!mqtt_rules_space_exists(watch->rules)) sessions_visit(served, session_orphan);
+    if (!mqtt_rules_space_exists(watch->rules)) orphan_sessions(served);
     mqtt_space_wake(served);
     if (served->allows_all) return;
     rt_list_each (node, &served->attachments) {
@@ -109,12 +117,8 @@ static void rules_changed(struct mqtt_rules_watch *watch) {
 static void tables_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
                            struct rt_bytes space, struct rt_bytes key) {
     struct mqtt_served_space *served = rt_container_of(watch, struct mqtt_served_space, tables);
-    const uint64_t generation = broker_rules_generation(served->engine->server->service);
     (void)space, (void)key;
-    if (kind == BROKER_TABLE_ENDS && served->reviewed_generation != generation) {
-        served->reviewed_generation = generation;
-        sessions_visit(served, mqtt_session_review_owner);
-    }
+    if (kind == BROKER_TABLE_ENDS) owners_review(served->engine);
     mqtt_space_wake(served);
 }
 

@@ -37,6 +37,8 @@ struct mqtt_engine {
     uint64_t last_key;    // of a message that is not in the log
     uint64_t loan_count;  // makes the tags of shared subscriptions
 
+    uint64_t reviewed_generation;  // of the tables, when the owners of sessions were last reviewed
+
     uint64_t wall_turn_ns, wall_ms;
     uint64_t timer_turn_ns, postponed_until_ns;
     uint32_t timers_in_turn;
@@ -73,7 +75,6 @@ struct mqtt_served_space {
     struct mqtt_feed *feed;
     struct mqtt_rules_watch watch;
     struct broker_tables_watch tables;
-    uint64_t reviewed_generation;  // of the tables, when the owners of sessions were last reviewed
     bool allows_all;
     struct broker_region_watch regions;
     enum mqtt_access access;
