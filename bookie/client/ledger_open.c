@@ -4,6 +4,7 @@
 
 #include "bookie/client/ledger_internal.h"
 #include "bookie/client/racks.h"
+#include "bookie/client/space.h"
 
 // COMPLETION
 
@@ -91,14 +92,18 @@ bool ledger_ensemble_choose(struct ledger_client *client, struct proto_ledger_me
     return false;
 }
 
+static bool knows_bookies(const struct ledger_client *client) {
+    struct ledger_topology *topology = client->options.topology;
+    return bookie_registry_is_ready(client->options.registry) &&
+           (!topology || topology->is_ready(topology));
+}
+
 // Creates the ledger once registry and topology are ready.
 static void creation_go_on(struct ledger_open *open) {
     struct ledger_client *client = open->client;
     struct proto_ledger_metadata *metadata = open->metadata;
     struct rt_bytes bookies[LEDGER_ENSEMBLE_MAX];
-    struct ledger_topology *topology = client->options.topology;
-    if (!bookie_registry_is_ready(client->options.registry)) return;
-    if (topology && !topology->is_ready(topology)) return;
+    if (!knows_bookies(client)) return;
     rt_list_remove(&open->link);
     if (!ledger_ensemble_choose(client, metadata, open->wish, bookies, &open->why)) {
         open_finish(open, RT_EUNREACHABLE);
@@ -126,6 +131,23 @@ static const struct proto_ledger_custom *custom_copy(struct rt_arena *arena,
             (struct proto_ledger_custom){RT_BYTES_LITERAL(BOOKIE_ISOLATION_KEY),
                                          rt_arena_copy(arena, rt_bytes_of(recipe->isolation))};
     return custom;
+}
+
+bool ledger_client_has_bookies(struct ledger_client *client, const struct ledger_recipe *recipe) {
+    struct rt_bytes bookies[LEDGER_ENSEMBLE_MAX];
+    struct rt_arena arena = {0};
+    struct rt_why why = {{0}};
+    if (ledger_shape_check(&recipe->shape, &why)) return false;
+    if (!knows_bookies(client)) return true;
+    struct proto_ledger_metadata metadata = {
+        .ensemble_size = recipe->shape.ensemble_size,
+        .write_quorum = recipe->shape.write_quorum,
+        .ack_quorum = recipe->shape.ack_quorum,
+        .custom = custom_copy(&arena, recipe),
+        .custom_count = recipe->custom_count + (recipe->isolation != NULL)};
+    const bool has_bookies = ledger_ensemble_choose(client, &metadata, recipe->wish, bookies, &why);
+    rt_arena_fini(&arena);
+    return has_bookies;
 }
 
 void ledger_create(struct ledger_client *client, struct ledger_open *open,

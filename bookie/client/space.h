@@ -24,4 +24,7 @@ struct ledger_disks {
 // Returns the sums of the last answers of the registered bookies.
 struct ledger_disks ledger_client_disks(struct ledger_client *client);
 
+// Whether ledger_create would find bookies for the recipe now. True while they are not known.
+bool ledger_client_has_bookies(struct ledger_client *client, const struct ledger_recipe *recipe);
+
 #endif

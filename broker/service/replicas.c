@@ -21,7 +21,9 @@ size_t broker_service_writable_bookies(const struct broker_service *service) {
 bool service_producer_prepare_acks(struct service_producer *producer, size_t count) {
     const struct broker_topic *topic = producer->core.topic;
     if (writable_count(topic->topics) < count) return false;
-    if (topic->log) managed_ledger_demand_acks(topic->log, (unsigned)count);
+    if (!topic->log) return true;
+    if (!managed_ledger_can_have_acks(topic->log, (unsigned)count)) return false;
+    managed_ledger_demand_acks(topic->log, (unsigned)count);
     return true;
 }
 

@@ -12,9 +12,9 @@ struct service_producer;
 // By the last known registrations.
 size_t broker_service_writable_bookies(const struct broker_service *service);
 
-// Returns false if there are fewer than `count` writable bookies. Otherwise the topic's next
-// entries get at least this ack quorum, or fail.
-// The producer is ready.
+// Returns false if there are fewer than `count` writable bookies that the topic may use, by its
+// isolation groups and the rules for racks. Otherwise the topic's next entry gets at least this ack
+// quorum, or fails. The producer is ready.
 bool service_producer_prepare_acks(struct service_producer *producer, size_t count);
 // Whether the topic writes to a ledger whose ack quorum is below `count`.
 bool service_producer_lacks_acks(const struct service_producer *producer, size_t count);

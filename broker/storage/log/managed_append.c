@@ -17,6 +17,8 @@ static size_t window_bytes(const struct managed_add *add) {
 static void add_end(struct managed_ledger *ledger, struct managed_add *add, rt_err err) {
     rt_list_remove(&add->link);
     ledger->pending_bytes -= add->payload.size;
+    ledger->demanding_bytes -=
+        add->payload.size < ledger->demanding_bytes ? add->payload.size : ledger->demanding_bytes;
     ledger->progress_ns = rt_loop_now(ledger->context->loop);
     rt_slice_drop(&add->payload);
     add->done(add, err);

@@ -196,6 +196,7 @@ struct managed_ledger {
         exceeds_limits;  // the next ledger was not created in time, so the current one accepts more
     bool is_roll_wanted;  // managed_rollover.h
     unsigned acks_min;    // managed_ledger_demand_acks
+    size_t demanding_bytes;  // of `pending_bytes`, up to the first of the last append that needs it
     void (*appends_ended)(
         struct managed_ledger *ledger);  // called once all sent appends have completed
 

@@ -17,6 +17,8 @@
 // wait for the next one.
 #include "broker/storage/log/managed_rollover.h"
 
+#include "bookie/client/registry.h"
+#include "bookie/client/space.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/log/managed_internal.h"
 #include "broker/storage/log/origin.h"
@@ -206,10 +208,6 @@ void managed_ledger_roll(struct managed_ledger *ledger) {
     managed_run_later(ledger);
 }
 
-void managed_ledger_demand_acks(struct managed_ledger *ledger, unsigned count) {
-    ledger->acks_min = count;
-}
-
 void managed_ledger_replicate_by(struct managed_ledger *ledger,
                                  const struct ledger_recipe *wanted) {
     struct ledger_recipe *recipe = &ledger->options.recipe;
@@ -222,13 +220,40 @@ void managed_ledger_replicate_by(struct managed_ledger *ledger,
     if (has_changed && ledger->current) managed_ledger_roll(ledger);
 }
 
-static struct ledger_recipe next_recipe(const struct managed_ledger *ledger) {
+static struct ledger_recipe recipe_with_acks(const struct managed_ledger *ledger, unsigned count) {
     struct ledger_recipe recipe = ledger->options.recipe;
     struct ledger_shape *shape = &recipe.shape;
-    if (shape->ensemble_size < ledger->acks_min) shape->ensemble_size = ledger->acks_min;
-    if (shape->write_quorum < ledger->acks_min) shape->write_quorum = ledger->acks_min;
-    if (shape->ack_quorum < ledger->acks_min) shape->ack_quorum = ledger->acks_min;
+    if (shape->ensemble_size < count) shape->ensemble_size = count;
+    if (shape->write_quorum < count) shape->write_quorum = count;
+    if (shape->ack_quorum < count) shape->ack_quorum = count;
     return recipe;
+}
+
+static bool next_can_have_acks(const struct managed_ledger *ledger, unsigned count) {
+    const struct ledger_recipe recipe = recipe_with_acks(ledger, count);
+    return ledger_client_has_bookies(ledger->context->ledgers, &recipe);
+}
+
+static bool current_has_acks(const struct managed_ledger *ledger, unsigned count) {
+    if (!managed_is_writable(ledger)) return false;
+    const struct proto_ledger_metadata *metadata = ledger_metadata(ledger->current->writer);
+    const struct rt_bytes *members = metadata->segments[metadata->segment_count - 1].bookies;
+    const struct bookie_registry *registry = ledger->context->registry;
+    unsigned writable = 0;
+    for (unsigned i = 0; registry && i < metadata->ensemble_size; i++) {
+        const struct bookie_registration *found = bookie_registry_find(registry, members[i]);
+        writable += found && !found->read_only;
+    }
+    return metadata->ack_quorum >= count && writable >= count;
+}
+
+bool managed_ledger_can_have_acks(const struct managed_ledger *ledger, unsigned count) {
+    return current_has_acks(ledger, count) || next_can_have_acks(ledger, count);
+}
+
+void managed_ledger_demand_acks(struct managed_ledger *ledger, unsigned count) {
+    ledger->acks_min = count;
+    ledger->demanding_bytes = ledger->pending_bytes + 1;
 }
 
 void managed_rollover(struct managed_ledger *ledger) {
@@ -237,7 +262,11 @@ void managed_rollover(struct managed_ledger *ledger) {
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL("managed-ledger")},
         {RT_BYTES_LITERAL("pulsar/managed-ledger"), rt_bytes_of(ledger->name)}};
     ledger->job = MANAGED_JOB_ROLLOVER;
+    if (ledger->acks_min && !ledger->demanding_bytes &&
+        !next_can_have_acks(ledger, ledger->acks_min))
+        ledger->acks_min = 0;
     managed_origin_create(ledger->context->ledgers, &managed_job_state(ledger)->open,
-                          next_recipe(ledger), custom, sizeof(custom) / sizeof(custom[0]),
+                          recipe_with_acks(ledger, ledger->acks_min), custom,
+                          sizeof(custom) / sizeof(custom[0]),
                           (struct managed_origin){ledger->path, ledger->version}, on_created);
 }

@@ -7,8 +7,11 @@
 // The current ledger counts as full. Later appends go to the next one, unless the metadata service
 // is slow.
 void managed_ledger_roll(struct managed_ledger *ledger);
-// Appends go only to a ledger with at least this ack quorum, so another one is replaced. If no such
-// ledger can be created, the pending appends fail, and the demand ends.
+// Whether the current ledger has this ack quorum and as many writable bookies, or a new one would.
+bool managed_ledger_can_have_acks(const struct managed_ledger *ledger, unsigned count);
+// The next append goes only to a ledger with at least this ack quorum, so another one is replaced.
+// If no such ledger can be created, the pending appends fail. Later ledgers have the quorum too,
+// until there are too few bookies for it.
 void managed_ledger_demand_acks(struct managed_ledger *ledger, unsigned count);
 // Takes shape, wish and isolation for later ledgers. If one of the last two has changed, the
 // current ledger counts as full.

@@ -389,3 +389,50 @@ Test(sim_kafka_configs, a_batch_that_has_waited_still_gets_min_insync_replicas) 
     cr_expect_str_eq(quorums(), "3/3");
     end();
 }
+
+// Leaves the namespace two of the three bookies.
+static void bookies_isolate(void) {
+    const struct bookie_registry *registry =
+        cluster_service(0, 0)->topics->storage->context.registry;
+    for (size_t i = 0; i < CLUSTER_BOOKIES; i++) {
+        const struct rt_bytes id = bookie_registry_at(registry, i)->id;
+        const char *path =
+            rt_arena_print(&reading.arena, "/admin/v2/bookies/racks-info/%.*s?group=%s",
+                           (int)id.size, (const char *)id.data, i ? "ours" : "others");
+        cr_assert_eq(cluster_admin(0, "POST", path, "{\"rack\":\"/r\"}"), 204);
+    }
+    cr_assert_eq(cluster_admin(0, "POST",
+                               "/admin/v2/namespaces/public/default/persistence/bookieAffinity",
+                               "{\"bookkeeperAffinityGroupPrimary\":\"ours\"}"),
+                 204);
+    cluster_pass_ms(10 * SECOND);  // the first record of racks has no watch
+}
+
+Test(sim_kafka_configs, too_few_isolated_bookies_refuse_only_the_batches_that_need_more) {
+    begin();
+    bookies_isolate();
+    cr_assert_eq(create(3, &(struct pair){"min.insync.replicas", "3"}, NULL), 0);
+    sim_kafka_find_leader(&reading, partition);
+    for (int64_t producer_id = -1; producer_id <= 0; producer_id++) {
+        batch_send(producer_id, -1);
+        batch_send(-1, 1);
+        cr_expect_eq(batch_error(), PROTO_KAFKA_NOT_ENOUGH_REPLICAS);
+        cr_expect_eq(batch_error(), 0);
+    }
+    end();
+}
+
+Test(sim_kafka_configs, an_earlier_demand_for_replicas_fails_no_later_batch) {
+    begin();
+    cr_assert_eq(create(3, &(struct pair){"min.insync.replicas", "3"}, NULL), 0);
+    sim_kafka_find_leader(&reading, partition);
+    batch_send(-1, -1);
+    cr_assert_eq(batch_error(), 0);
+    rt_sim_crash(cluster.world.bookies[0].sim_node, RT_SIM_KILL);
+    cluster_pass_ms(60 * SECOND);
+    batch_send(-1, 1);
+    cr_expect_eq(batch_error(), 0);
+    cr_expect_str_eq(quorums(), "2/2");
+    rt_sim_start(cluster.world.bookies[0].sim_node);
+    end();
+}

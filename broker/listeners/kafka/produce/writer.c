@@ -216,7 +216,7 @@ static void batch_publish(struct kafka_writer *self, struct kafka_batch *batch) 
     if (batch->acks_min > 1 && !service_producer_prepare_acks(self->producer, batch->acks_min))
         return batch_end(batch, (struct kafka_outcome){
                                     PROTO_KAFKA_NOT_ENOUGH_REPLICAS,
-                                    "There are fewer writable bookies than min.insync.replicas"});
+                                    "The topic has fewer usable bookies than min.insync.replicas"});
     batch->sequenced.acks_min = (unsigned)batch->acks_min;
     if (batch->sequenced.has_txn) batch->sequenced.txn = self->txn->check.txn;
     struct service_publish publish = {.entry = entry_make(self, batch),
