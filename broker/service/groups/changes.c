@@ -166,6 +166,8 @@ void coord_changes_release_name(struct coord_changes *changes) {
 
 void coord_changes_remove_group(struct coord_changes *changes) {
     coord_changes_release_name(changes);
+    if (coord_group_config(changes->group, COORD_PROBES_CONFIG).size)
+        coord_changes_remove(changes, COORD_SECTION_CONFIGS, RT_BYTES_LITERAL(COORD_PROBES_CONFIG));
     group_remove(changes, UINT64_MAX);
 }
 

@@ -13,6 +13,8 @@
 //                                               offset -1: other clusters keep theirs
 //   configs      of the config                  its text, without a version byte
 //                "retention_time_ms"            that of OffsetCommit, likewise
+//                "geminga.probes"               for each partition that is probed: text topic, be32
+//                                               partition, be32 id and host of the client, evidence
 //   emptiness    none                           be64 time at which the last member went
 //   a kind's     the kind's                     the kind's
 #ifndef GEMINGA_BROKER_SERVICE_GROUPS_FORMATS_H
@@ -20,6 +22,8 @@
 
 #include "broker/messaging.h"
 #include "broker/service/groups/group.h"
+
+#define COORD_PROBES_CONFIG "geminga.probes"  // clients do not see it, and it ends with its group
 
 struct coord_record_key {
     struct rt_bytes space, group;

@@ -1,6 +1,9 @@
 #include "broker/service/groups/probing.h"
 
+#include <jansson.h>
+
 #include "broker/mirror_names.h"
+#include "broker/service/groups/changes.h"
 #include "broker/service/groups/topics.h"
 #include "broker/service/offsets/uncommitted.h"
 #include "broker/service/rpc/fan_out.h"
@@ -9,12 +12,15 @@ enum {
     PAUSE_MS = 10000,
     GRACE_S = 30,  // a lag outlasts two rounds and this time, such as for a move of the coordinator
     TARGETS_MAX = 10000,
-    CONCURRENCY = 4
+    CONCURRENCY = 4,
+    STORED_STALL_S = 60,  // a stored stall is a multiple of this, so that it seldom changes
+    RECORD_PARTS = 2      // the record takes at most this part of the largest message
 };
 
 struct target {
     uint32_t topic, partition;  // the first is an index of `keys`
     struct broker_client_key client;
+    struct broker_probe_evidence evidence;
     enum broker_probe_result result;
 };
 
@@ -46,8 +52,7 @@ static uint32_t key_count(const struct coord_probing *self) {
     return (uint32_t)(self->keys.size / sizeof(struct coord_topic_key));
 }
 
-void coord_probing_end(struct coord_group *group) {
-    struct coord_probing *self = group->probing;
+static void probing_free(struct coord_probing *self) {
     if (!self) return;
     coord_lookup_abandon(&self->lookup);
     broker_fan_out_abandon(&self->fan_out);
@@ -56,6 +61,10 @@ void coord_probing_end(struct coord_group *group) {
     rt_arena_fini(&self->names);
     rt_arena_fini(&self->round_arena);
     rt_free(self);
+}
+
+void coord_probing_end(struct coord_group *group) {
+    probing_free(group->probing);
     group->probing = NULL;
 }
 
@@ -76,6 +85,7 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
         return false;
     }
     self->probe.client = target->client;
+    self->probe.evidence = target->evidence;
     call->topic = coord_topic_partition_name(topic, target->partition, scratch);
     broker_probe_prepare(&self->probe, call, scratch);
     return true;
@@ -84,8 +94,10 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
 static bool on_answered(struct broker_fan_out *fan_out, size_t index,
                         const struct broker_refusal *refusal, struct rt_bytes answer) {
     const struct coord_probing *self = rt_container_of(fan_out, struct coord_probing, fan_out);
-    if (!refusal && answer.size && answer.data[0] <= BROKER_PROBE_ABANDONED)
-        targets_of(self)[index].result = (enum broker_probe_result)answer.data[0];
+    if (refusal || !answer.size || answer.data[0] > BROKER_PROBE_ABANDONED) return false;
+    struct rt_reader reader = rt_reader_over(rt_bytes_skip(answer, 1));
+    targets_of(self)[index].result = (enum broker_probe_result)answer.data[0];
+    targets_of(self)[index].evidence = broker_probe_evidence_read(&reader);
     return false;
 }
 
@@ -104,7 +116,8 @@ static void on_all_answered(struct broker_fan_out *fan_out) {
 }
 
 static void target_add(struct coord_probing *self, struct target target) {
-    target.result = BROKER_PROBE_FOLLOWED;
+    target.result = target.evidence.has_hung ? BROKER_PROBE_ABANDONED : BROKER_PROBE_FOLLOWED;
+    self->is_abandoned |= target.evidence.has_hung;
     rt_buf_append(&self->targets, RT_BYTES(&target, sizeof(target)));
 }
 
@@ -205,19 +218,108 @@ static void shared_topics_add(struct coord_probing *self) {
     rt_buf_fini(&list);
 }
 
+static void target_write(const struct coord_probing *self, const struct target *target,
+                         struct rt_writer *writer) {
+    coord_stored_text_write(writer, keys_of(self)[target->topic].name);
+    rt_write_be32(writer, target->partition);
+    rt_write_be32(writer, target->client.id);
+    rt_write_be32(writer, target->client.host);
+}
+
+// Returns the target's partition and client as a key, which is valid until the next call.
+static struct rt_bytes target_key(const struct coord_probing *self, size_t index) {
+    struct rt_buf *key = &self->group->coordinator->scratch;
+    rt_buf_clear(key);
+    struct rt_writer writer = rt_writer_into(key);
+    target_write(self, &targets_of(self)[index], &writer);
+    return rt_buf_bytes(key);
+}
+
+// A stall goes on while the same client has the partition.
+static void stalls_carry(struct coord_probing *self, const struct coord_probing *former) {
+    json_t *indexes = json_object();
+    for (size_t i = 0; i < target_count(former); i++) {
+        const struct broker_probe_evidence *evidence = &targets_of(former)[i].evidence;
+        if (!evidence->stalled_s || evidence->has_hung) continue;
+        const struct rt_bytes key = target_key(former, i);
+        json_object_setn_new_nocheck(indexes, (const char *)key.data, key.size,
+                                     json_integer((json_int_t)i));
+    }
+    for (size_t i = 0; json_object_size(indexes) && i < target_count(self); i++) {
+        const struct rt_bytes key = target_key(self, i);
+        const json_t *index = json_object_getn(indexes, (const char *)key.data, key.size);
+        if (index)
+            targets_of(self)[i].evidence = targets_of(former)[json_integer_value(index)].evidence;
+    }
+    json_decref(indexes);
+}
+
+static struct coord_probing *probing_begin(struct coord_group *group) {
+    group->probing = RT_NEW(struct coord_probing);
+    group->probing->group = group;
+    return group->probing;
+}
+
 // Returns the number of partitions or topics that it has looked at.
 static size_t targets_find(struct coord_group *group) {
-    coord_probing_end(group);
-    struct coord_probing *self = group->probing = RT_NEW(struct coord_probing);
-    self->group = group;
+    struct coord_probing *former = group->probing, *self = probing_begin(group);
     self->is_shared = !group->kind->has_offsets;
     if (self->is_shared)
         shared_topics_add(self);
     else
         group->kind->list_assigned(group, assigned_add, self);
+    if (former) stalls_carry(self, former);
+    probing_free(former);
     const size_t seen = self->seen;
     if (!key_count(self)) coord_probing_end(group);
     return seen;
+}
+
+// THE RECORD, for the next coordinator. It has the targets of members that have stalled or left.
+
+static void targets_load(struct coord_group *group) {
+    struct rt_reader reader = rt_reader_over(coord_group_config(group, COORD_PROBES_CONFIG));
+    while (!rt_reader_done(&reader)) {
+        const struct rt_bytes topic = coord_stored_text_read(&reader);
+        struct target target = {.partition = rt_read_be32(&reader)};
+        target.client.id = rt_read_be32(&reader);
+        target.client.host = rt_read_be32(&reader);
+        target.evidence = broker_probe_evidence_read(&reader);
+        if (rt_reader_failed(&reader)) return;
+        struct coord_probing *self = group->probing ? group->probing : probing_begin(group);
+        target.topic = key_need(self, topic);
+        target_add(self, target);
+    }
+}
+
+static void targets_encode(const struct coord_probing *self, struct rt_buf *out) {
+    const size_t size_max =
+        broker_service_message_size_max(self->group->groups->service) / RECORD_PARTS;
+    const bool has_members = coord_group_has_members(self->group);
+    struct rt_writer writer = rt_writer_into(out);
+    for (size_t i = 0; !self->is_shared && i < target_count(self) && out->size < size_max; i++) {
+        struct broker_probe_evidence evidence = targets_of(self)[i].evidence;
+        if (evidence.stalled_s > BROKER_HUNG_STALL_S) evidence.stalled_s = BROKER_HUNG_STALL_S;
+        evidence.stalled_s -= evidence.stalled_s % STORED_STALL_S;
+        if (has_members && !evidence.stalled_s) continue;
+        target_write(self, &targets_of(self)[i], &writer);
+        broker_probe_evidence_write(&writer, &evidence);
+    }
+}
+
+// The next review repeats a change that fails.
+static void targets_store(struct coord_group *group) {
+    const struct rt_bytes stored = coord_group_config(group, COORD_PROBES_CONFIG);
+    struct rt_buf value = {0};
+    if (group->probing) targets_encode(group->probing, &value);
+    if (!group->appends && !rt_bytes_equal(rt_buf_bytes(&value), stored) &&
+        (value.size <= stored.size || coord_group_has_room(group, value.size - stored.size))) {
+        struct coord_changes *changes = coord_changes_begin(group, COORD_CHANGES_EXCLUSIVE);
+        coord_changes_put(changes, COORD_SECTION_CONFIGS, RT_BYTES_LITERAL(COORD_PROBES_CONFIG),
+                          rt_buf_bytes(&value));
+        RT_IGNORE(coord_changes_store(changes, NULL));
+    }
+    rt_buf_fini(&value);
 }
 
 size_t coord_probing_review(struct coord_group *group, uint64_t now_ms) {
@@ -227,13 +329,17 @@ size_t coord_probing_review(struct coord_group *group, uint64_t now_ms) {
              ? !group->groups->protocol.has_mirrors || !group->kind->list_assigned
              : has_members)) {
         coord_probing_end(group);
+        targets_store(group);
         if (now_ms >= group->probe_ms) group->has_probe_turn = false;
         return 0;
     }
     // The groups of a coordinator that has just started do not all begin at once.
-    if (!group->probe_ms)
+    if (!group->probe_ms) {
         group->probe_ms =
             coord_turn_reserve(&group->coordinator->probed_ms, now_ms, 1, 0) - COORD_CALL_MS;
+        targets_load(group);
+    }
+    targets_store(group);
     if (now_ms < group->probe_ms || (group->probing && group->probing->is_busy)) return 0;
     group->probe_ms = now_ms + PAUSE_MS;
     const size_t seen = has_members || !group->kind->has_offsets ? targets_find(group) : 0;

@@ -1,5 +1,6 @@
-// A probe travels as the be32 id and host of the client, be32 `valid_s`, a byte that is 1 for
-// `is_idle`, and the subscription's name.
+// A probe travels as the be32 id and host of the client, be32 `valid_s`, a byte of flags, the
+// evidence if there is any, and the subscription's name. Evidence is be64 `first_offset`, be64
+// `offset`, be32 `stalled_s` and a byte for `has_hung`.
 #include "broker/service/offsets/uncommitted.h"
 
 #include "broker/mirror_names.h"
@@ -12,7 +13,7 @@
 enum {
     // A member has hung if it has left after a stall of this time, which is well above the session
     // timeout of a killed one.
-    HUNG_STALL_S = 120,
+    HUNG_STALL_S = BROKER_HUNG_STALL_S,
     // It has also hung if it stays connected, and has not fetched for this time. A library leaves
     // so when the application has stopped polling, and may have fetched all records ahead.
     HUNG_SILENCE_S = 20,
@@ -20,10 +21,32 @@ enum {
     VALID_MAX_S = 86400,
     SWEEP_S = 60
 };
+enum { FLAG_IDLE = 1, FLAG_EVIDENCE = 2 };
 
 struct broker_client_key broker_client_key_of(struct rt_bytes id, struct rt_bytes host) {
     return (struct broker_client_key){id.size ? rt_hash(id.data, id.size) | 1 : 1,
                                       host.size ? rt_hash(host.data, host.size) : 0};
+}
+
+void broker_probe_evidence_write(struct rt_writer *writer,
+                                 const struct broker_probe_evidence *evidence) {
+    rt_write_be64(writer, (uint64_t)evidence->first_offset);
+    rt_write_be64(writer, (uint64_t)evidence->offset);
+    rt_write_be32(writer, evidence->stalled_s);
+    rt_write_u8(writer, evidence->has_hung);
+}
+
+struct broker_probe_evidence broker_probe_evidence_read(struct rt_reader *reader) {
+    struct broker_probe_evidence evidence = {0};
+    evidence.first_offset = (int64_t)rt_read_be64(reader);
+    evidence.offset = (int64_t)rt_read_be64(reader);
+    evidence.stalled_s = rt_read_be32(reader);
+    evidence.has_hung = rt_read_u8(reader) & 1;
+    return rt_reader_failed(reader) ? (struct broker_probe_evidence){0} : evidence;
+}
+
+static bool has_evidence(const struct broker_probe *probe) {
+    return probe->evidence.stalled_s || probe->evidence.has_hung;
 }
 
 void broker_probe_prepare(const struct broker_probe *probe, struct broker_remote_call *call,
@@ -33,7 +56,9 @@ void broker_probe_prepare(const struct broker_probe *probe, struct broker_remote
     rt_write_be32(&writer, probe->client.id);
     rt_write_be32(&writer, probe->client.host);
     rt_write_be32(&writer, probe->valid_s);
-    rt_write_u8(&writer, probe->is_idle);
+    rt_write_u8(&writer,
+                (probe->is_idle ? FLAG_IDLE : 0) | (has_evidence(probe) ? FLAG_EVIDENCE : 0));
+    if (has_evidence(probe)) broker_probe_evidence_write(&writer, &probe->evidence);
     rt_write_bytes(&writer, probe->subscription);
     call->handler = HANDLER;
     call->bytes = rt_arena_copy(arena, rt_buf_bytes(&bytes));
@@ -50,6 +75,8 @@ struct group {
     uint64_t progress;
     uint64_t expires_ns;
     uint64_t stalled_since_ns, idle_since_ns;  // 0: no record waits; it has members
+    uint64_t inherited_s;                      // of the stall, at former owners
+    bool has_first_offset;  // from a former owner, where the client has fetched before
     bool has_own_host;                         // the client has fetched from the member's host
     char subscription[];
 };
@@ -124,7 +151,8 @@ static struct partition *partition_add(const struct broker_topic *topic) {
     return partition;
 }
 
-// Only a group with members is added. Returns NULL otherwise, and if the topic has too many.
+// Only a group with members or evidence is added. Returns NULL otherwise, and if the topic has too
+// many.
 static struct group *group_need(const struct broker_topic *topic,
                                 const struct broker_probe *probe) {
     const struct rt_bytes name = probe->subscription;
@@ -132,7 +160,8 @@ static struct group *group_need(const struct broker_topic *topic,
     struct group *group = NULL;
     if (!partition) partition = partition_add(topic);
     HASH_FIND(hh, partition->groups, name.data, name.size, group);
-    if (group || probe->is_idle || HASH_COUNT(partition->groups) >= BROKER_MIRRORS_MAX)
+    if (group || (probe->is_idle && !has_evidence(probe)) ||
+        HASH_COUNT(partition->groups) >= BROKER_MIRRORS_MAX)
         return group;
     group = rt_alloc_zero(1, sizeof(*group) + name.size + 1);
     memcpy(group->subscription, name.data, name.size);
@@ -186,7 +215,7 @@ static struct fetches fetches_find(const struct broker_topic *topic,
 static struct fetches fetches_of(struct group *group, const struct broker_topic *topic,
                                  struct broker_client_key client) {
     if (client.id != group->client.id || client.host != group->client.host)
-        group->has_own_host = false;
+        group->has_own_host = group->has_first_offset = false;
     group->client = client;
     const struct fetches own = fetches_find(topic, client, false);
     group->has_own_host |= own.count > 0;
@@ -198,22 +227,24 @@ static void lag_update(struct group *group, const struct broker_topic *topic,
                        const struct broker_offset_bounds *bounds, uint64_t now_ns) {
     struct broker_uncommitted *shown = &group->shown;
     if (shown->offset < bounds->start) shown->offset = bounds->start;
-    if (shown->offset >= bounds->stable)
-        group->stalled_since_ns = 0;
-    else if (!group->stalled_since_ns)
+    if (shown->offset >= bounds->stable) group->stalled_since_ns = 0;
+    if (!group->stalled_since_ns) group->inherited_s = 0;
+    if (shown->offset < bounds->stable && !group->stalled_since_ns)
         group->stalled_since_ns = now_ns;
     shown->records = (uint64_t)broker_offsets_between(topic, shown->offset, bounds->end);
-    shown->stalled_s =
-        group->stalled_since_ns ? (now_ns - group->stalled_since_ns) / RT_NS_PER_S : 0;
+    shown->stalled_s = group->stalled_since_ns
+                           ? group->inherited_s + (now_ns - group->stalled_since_ns) / RT_NS_PER_S
+                           : 0;
 }
 
 static void member_follow(struct group *group, const struct fetches *fetches) {
+    if (group->shown.is_idle) group->has_first_offset = false;
     group->idle_since_ns = 0;
     group->shown.is_idle = false;
     if (!fetches->count) return;
     if (fetches->progress != group->progress) group->stalled_since_ns = 0;
     group->progress = fetches->progress;
-    group->first_offset = fetches->first_offset;
+    if (!group->has_first_offset) group->first_offset = fetches->first_offset;
     group->shown.offset = fetches->offset;
 }
 
@@ -222,9 +253,27 @@ static bool has_hung(const struct group *group, const struct fetches *fetches, u
            (fetches->count && now_ns - fetches->fetched_ns >= HUNG_SILENCE_S * RT_NS_PER_S);
 }
 
+// The partition has had another owner since this one was last asked.
+static void evidence_inherit(struct group *group, const struct broker_probe *probe,
+                             uint64_t now_ns) {
+    const struct broker_probe_evidence *evidence = &probe->evidence;
+    group->client = probe->client;
+    group->first_offset = evidence->first_offset;
+    group->has_first_offset = evidence->offset > 0;
+    group->progress = (uint64_t)evidence->offset;
+    group->stalled_since_ns = now_ns;
+    group->idle_since_ns = 0;
+    group->shown.offset = evidence->offset;
+    group->shown.stalled_s = group->inherited_s = evidence->stalled_s;
+    group->shown.is_idle = evidence->has_hung;
+}
+
 static enum broker_probe_result group_probe(struct group *group, struct broker_topic *topic,
                                             const struct broker_probe *probe) {
     const uint64_t now_ns = rt_loop_now(topic->loop);
+    if (has_evidence(probe) &&
+        (group->expires_ns <= now_ns || (probe->evidence.has_hung && !group->shown.is_idle)))
+        evidence_inherit(group, probe, now_ns);
     const struct fetches fetches = fetches_of(group, topic, probe->client);
     struct broker_uncommitted *shown = &group->shown;
     struct broker_offset_bounds bounds;
@@ -258,8 +307,12 @@ struct serving {
 
 static void serving_end(struct serving *self, rt_err err, enum broker_probe_result result) {
     const struct broker_refusal refusal = {BROKER_REASON_NOT_READY, rt_err_text(err)};
-    const uint8_t byte = (uint8_t)result;
-    broker_remote_answer(self->request, err ? &refusal : NULL, RT_BYTES(&byte, sizeof(byte)));
+    struct rt_buf answer = {0};
+    struct rt_writer writer = rt_writer_into(&answer);
+    rt_write_u8(&writer, (uint8_t)result);
+    broker_probe_evidence_write(&writer, &self->probe.evidence);
+    broker_remote_answer(self->request, err ? &refusal : NULL, rt_buf_bytes(&answer));
+    rt_buf_fini(&answer);
     rt_free(self);
 }
 
@@ -273,7 +326,12 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
                         broker_subscription_is_valid(probe->subscription) &&
                         !has_subscription(topic, probe->subscription);
     struct group *group = lacks_mirror ? group_need(topic, probe) : NULL;
-    serving_end(self, RT_OK, group ? group_probe(group, topic, probe) : BROKER_PROBE_FORGOTTEN);
+    if (!group) return serving_end(self, RT_OK, BROKER_PROBE_FORGOTTEN);
+    const enum broker_probe_result result = group_probe(group, topic, probe);
+    self->probe.evidence =
+        (struct broker_probe_evidence){group->first_offset, group->shown.offset,
+                                       (uint32_t)group->shown.stalled_s, group->shown.is_idle};
+    serving_end(self, RT_OK, result);
 }
 
 static void probe_run(struct broker_remote_request *request) {
@@ -284,7 +342,9 @@ static void probe_run(struct broker_remote_request *request) {
     self->probe.client.host = rt_read_be32(&reader);
     self->probe.valid_s = rt_read_be32(&reader);
     if (self->probe.valid_s > VALID_MAX_S) self->probe.valid_s = VALID_MAX_S;
-    self->probe.is_idle = rt_read_u8(&reader) & 1;
+    const uint8_t flags = rt_read_u8(&reader);
+    self->probe.is_idle = flags & FLAG_IDLE;
+    if (flags & FLAG_EVIDENCE) self->probe.evidence = broker_probe_evidence_read(&reader);
     self->probe.subscription = rt_read_rest(&reader);
     if (rt_reader_failed(&reader) || !request->topic->is_persistent ||
         broker_topic_is_internal(request->topic))

@@ -1,7 +1,8 @@
 // The lag of a Kafka group on a partition for which it has not committed, and so has no mirror
 // (broker/service/mirrors). A Fetch names no group. So the coordinator probes the partition again
 // and again, and names the client that has it. The owner then looks at the polls of that client.
-// Nothing is stored, and all figures are those of the last probe.
+// All figures are those of the last probe. The owner stores nothing: the coordinator keeps its
+// evidence for the next owner.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_UNCOMMITTED_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_UNCOMMITTED_H
 
@@ -19,9 +20,21 @@ struct broker_client_key broker_client_key_of(struct rt_bytes id, struct rt_byte
 
 // AT THE COORDINATOR. Loop: that of any service.
 
+// What an owner has seen of a member. Zeroed: nothing.
+struct broker_probe_evidence {
+    int64_t first_offset, offset;  // of its first and of its last Fetch
+    uint32_t stalled_s;
+    bool has_hung;  // and has left
+};
+enum { BROKER_HUNG_STALL_S = 120 };
+void broker_probe_evidence_write(struct rt_writer *writer,
+                                 const struct broker_probe_evidence *evidence);
+struct broker_probe_evidence broker_probe_evidence_read(struct rt_reader *reader);
+
 struct broker_probe {
     struct rt_bytes subscription;  // the name of the missing mirror; empty: only load the topic
     struct broker_client_key client;
+    struct broker_probe_evidence evidence;  // of the last answer
     uint32_t valid_s;  // for this time the lag is shown without another probe
     bool is_idle;      // the members have left; `client` had the partition last
 };
@@ -29,7 +42,7 @@ struct broker_probe {
 void broker_probe_prepare(const struct broker_probe *probe, struct broker_remote_call *call,
                           struct rt_arena *arena);
 
-// The byte of the answer.
+// The first byte of the answer. The evidence follows, except from a broker of release 0.4.
 enum broker_probe_result {
     BROKER_PROBE_FORGOTTEN,  // the members have left in order, or there is nothing to follow
     BROKER_PROBE_FOLLOWED,

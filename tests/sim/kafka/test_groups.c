@@ -316,6 +316,54 @@ Test(sim_kafka_groups, a_group_whose_member_has_hung_before_a_commit_stays_until
     end();
 }
 
+// Wherever the partition and the coordinator were, they lose what they had in memory.
+static void brokers_restart(void) {
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_kill(i);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_start(i);
+    cr_assert_geq(fetch(), -1);
+    cluster_pass_ms(MINUTE_MS / 2);
+    produce();
+    cluster_pass_ms(MINUTE_MS / 3);
+}
+
+Test(sim_kafka_groups, a_member_that_has_hung_and_left_is_reported_after_changes_of_brokers) {
+    struct sim_kafka_client reader = {0};
+    begin(11, NULL);
+    for (unsigned i = 0; i < 3; i++) produce();
+    join();
+    sim_kafka_find_leader(&reader, partition);
+    cr_assert_not_null(
+        SIM_KAFKA_CALL(&reader, fetch, 11, sim_kafka_fetch(&reader.arena, partition, 1)));
+    cluster_pass_ms(MINUTE_MS / 2);
+    leave();
+    cluster_pass_ms(MINUTE_MS / 2);
+    sim_kafka_close(&reader);
+    cr_assert(uncommitted()->is_idle && uncommitted()->records == 2);
+    brokers_restart();
+    cr_assert(uncommitted() && uncommitted()->is_idle);
+    cr_assert(uncommitted()->offset == 1 && uncommitted()->records == 3);
+    cluster_pass_ms(12 * MINUTE_MS);
+    cr_assert(uncommitted() && uncommitted()->stalled_s > 700);
+    member = RT_BYTES_LITERAL("");
+    generation = -1;
+    cr_assert_eq(commit("g", 4), 0);
+    brokers_restart();
+    cr_assert_null(uncommitted());
+    end();
+}
+
+Test(sim_kafka_groups, a_member_that_has_hung_and_leaves_after_changes_of_brokers_is_reported) {
+    begin(12, NULL);
+    produce();
+    join();
+    cluster_pass_ms(3 * MINUTE_MS);
+    brokers_restart();
+    leave();
+    cluster_pass_ms(2 * MINUTE_MS);
+    cr_assert(uncommitted() && uncommitted()->is_idle && uncommitted()->records == 2);
+    end();
+}
+
 Test(sim_kafka_groups, a_member_that_fetches_without_commits_has_no_stall_and_no_lag_once_it_left) {
     struct sim_kafka_client reader = {0};
     begin(9, NULL);

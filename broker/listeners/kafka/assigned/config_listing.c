@@ -14,7 +14,9 @@ static void question_serve(struct broker_remote_request *request) {
     const struct coord_group_space *space = coord_machine_space(request->state, request->bytes);
     struct rt_buf names = {0};
     for (struct coord_group *group = space ? space->groups : NULL; group; group = group->hh.next) {
-        if (group->records[COORD_SECTION_CONFIGS] && !coord_group_is_former(group))
+        const unsigned hidden = coord_group_config(group, COORD_PROBES_CONFIG).size > 0;
+        if (HASH_COUNT(group->records[COORD_SECTION_CONFIGS]) > hidden &&
+            !coord_group_is_former(group))
             rt_buf_append(&names, RT_BYTES(&group->name, sizeof(group->name)));
     }
     const struct kafka_name_set answer = {(void *)names.data, names.size / sizeof(struct rt_bytes)};
