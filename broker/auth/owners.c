@@ -1,7 +1,10 @@
 #include "broker/auth/owners.h"
 
+#include <string.h>
+
 #include "broker/auth/own_login.h"
 #include "broker/half_names.h"
+#include "broker/json.h"
 #include "broker/mirror_names.h"
 #include "broker/partitions.h"
 #include "broker/share_names.h"
@@ -25,7 +28,7 @@ static bool subscription_own(struct broker_owned *owned, struct rt_bytes name) {
         return false;
     owned->question = (struct broker_question){
         .resource = BROKER_ON_GROUP, .operation = BROKER_OP_READ, .name = name};
-    return name.size <= BROKER_OWNED_NAME_MAX && group_own(owned, is_of_rocketmq, name);
+    return group_own(owned, is_of_rocketmq, name) && name.size <= BROKER_OWNED_NAME_MAX;
 }
 
 // A group of producers is to RocketMQ what a transactional id is to Kafka.
@@ -60,6 +63,22 @@ bool broker_owned_of(const struct broker_access_request *wish, struct broker_own
     return question->resource == BROKER_ON_DEFAULT && subscription_own(owned, wish->subscription);
 }
 
+bool broker_group_description_wish(const struct broker_name *topic, struct rt_bytes subscription,
+                                   struct broker_access_request *wish) {
+    struct broker_owned owned = {0};
+    (void)subscription_own(&owned, subscription);  // a group that can have no owner counts too
+    if (owned.question.resource != BROKER_ON_GROUP) return false;
+    *wish = (struct broker_access_request){.action = BROKER_CONSUME,
+                                           .space = broker_name_namespace(topic),
+                                           .subscription = owned.name,
+                                           .accepts_any_topic = true,
+                                           .question = owned.question};
+    wish->question.operation = BROKER_OP_DESCRIBE;
+    if (owned.kind == BROKER_OWNED_ROCKETMQ_GROUP)
+        wish->question.client = RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ);
+    return true;
+}
+
 bool broker_wish_shows_groups(const struct broker_access_request *wish) {
     return wish->topic && wish->action == BROKER_CONSUME &&
            rt_bytes_equal(broker_partitions_local(wish->topic),
@@ -80,16 +99,26 @@ struct rt_bytes broker_owned_key(const struct broker_owned *owned,
 
 // OWNERS
 
+static uint64_t ms_of(const json_t *claim) {
+    return (uint64_t)json_integer_value(json_object_get(claim, "ms"));
+}
+
 static rt_err owner_parse(struct rt_bytes key, const json_t *json, struct rt_arena *arena,
                           void **value, struct rt_why *why) {
-    const char *role = json_string_value(json_object_get(json, "role"));
-    const char *cluster = json_string_value(json_object_get(json, "cluster"));
+    const json_t *others = json_object_get(json, "others");
+    const size_t count = 1 + json_array_size(others);
+    struct broker_name_owner *claims = *value = rt_arena_zero(arena, count, sizeof(*claims));
     (void)key;
-    if (!role || !cluster) return rt_why_set(why, RT_EINVAL, "An owner has a role and a cluster");
-    struct broker_name_owner *owner = *value = rt_arena_alloc(arena, sizeof(*owner));
-    *owner = (struct broker_name_owner){rt_arena_copy(arena, rt_bytes_of(role)),
-                                        rt_arena_copy(arena, rt_bytes_of(cluster)),
-                                        (uint64_t)json_integer_value(json_object_get(json, "ms"))};
+    for (size_t i = 0; i < count; i++) {
+        const json_t *claim = i ? json_array_get(others, i - 1) : json;
+        const char *role = json_string_value(json_object_get(claim, "role"));
+        const char *cluster = json_string_value(json_object_get(claim, "cluster"));
+        if (!role || !cluster)
+            return rt_why_set(why, RT_EINVAL, "An owner has a role and a cluster");
+        claims[i] = (struct broker_name_owner){rt_arena_copy(arena, rt_bytes_of(role)),
+                                               rt_arena_copy(arena, rt_bytes_of(cluster)),
+                                               ms_of(claim), i + 1 < count ? &claims[i + 1] : NULL};
+    }
     return RT_OK;
 }
 
@@ -126,4 +155,51 @@ void broker_owner_print(const struct broker_tables *tables, const struct broker_
     if (owned->question.operation == BROKER_OP_DESCRIBE)
         rt_buf_print(out,
                      ". A role that only monitors needs just an ACL for Describe on it, or on *");
+}
+
+// CLAIMS. Those with the same time go back to the same first use.
+
+const struct broker_name_owner *broker_owner_claim_of(const struct broker_name_owner *owner,
+                                                      const char *cluster) {
+    while (owner && !rt_bytes_equal(owner->cluster, rt_bytes_of(cluster))) owner = owner->next;
+    return owner;
+}
+
+// The claim of a removed user.
+static bool is_closed(const json_t *claim) {
+    return strcmp(broker_json_text_of(claim, "role"), BROKER_OWN_ROLE) == 0;
+}
+
+static bool precedes(const json_t *a, const json_t *b) {
+    if (ms_of(a) != ms_of(b)) return ms_of(a) < ms_of(b);
+    if (is_closed(a) != is_closed(b)) return is_closed(a);
+    return strcmp(broker_json_text_of(a, "cluster"), broker_json_text_of(b, "cluster")) < 0;
+}
+
+// A name that was closed stays so, whichever of its clusters keeps it longest.
+static void claim_insert(json_t *claims, const json_t *former, const char *cluster,
+                         const char *role, uint64_t ms) {
+    if (is_closed(former) && ms == ms_of(former)) role = BROKER_OWN_ROLE;
+    json_t *claim = json_pack("{so so sI}", "role", broker_json_text(rt_bytes_of(role)), "cluster",
+                              broker_json_text(rt_bytes_of(cluster)), "ms", (json_int_t)ms);
+    size_t at = 0;
+    while (at < json_array_size(claims) && precedes(json_array_get(claims, at), claim)) at++;
+    json_array_insert_new(claims, at, claim);
+}
+
+void broker_owner_claim_set(json_t **value, const char *cluster, const char *role, uint64_t ms) {
+    json_t *former = *value, *claims = json_array();
+    const json_t *others = json_object_get(former, "others");
+    for (size_t i = 0; former && i <= json_array_size(others); i++) {
+        const json_t *claim = i ? json_array_get(others, i - 1) : former;
+        const char *of = broker_json_text_of(claim, "cluster");
+        if (*of && strcmp(of, cluster) != 0)
+            claim_insert(claims, former, of, broker_json_text_of(claim, "role"), ms_of(claim));
+    }
+    if (role) claim_insert(claims, former, cluster, role, ms);
+    *value = json_incref(json_array_get(claims, 0));
+    json_array_remove(claims, 0);
+    if (json_array_size(claims)) json_object_set(*value, "others", claims);
+    json_decref(claims);
+    json_decref(former);
 }

@@ -2,7 +2,8 @@
 // of RocketMQ's producer groups. broker/service/identity/ownership.h stores and removes owners.
 //
 // They are the entries of BROKER_TABLE_OWNERS. The key is the letter of the kind and the name; the
-// value is {"role": …, "cluster": that has stored it, "ms": when}.
+// value is a claim, {"role": …, "cluster": that has state of the name, "ms": of the first use}. The
+// oldest claim gives the owner. Those of further clusters are the list "others" in it.
 //
 // Loop: any.
 #ifndef GEMINGA_BROKER_AUTH_OWNERS_H
@@ -32,11 +33,16 @@ struct broker_owned {
 struct broker_name_owner {
     struct rt_bytes role, cluster;
     uint64_t ms;  // since 1970
+    const struct broker_name_owner *next;  // the claim of another cluster; NULL: there is none
 };
 extern const struct broker_table_form broker_owners_form;
 
 // Finds the name that the wish reaches, also through the subscription of a group. `owned` borrows.
 bool broker_owned_of(const struct broker_access_request *wish, struct broker_owned *owned);
+// Makes the wish to describe the group behind a subscription. False: it stands for no group. `wish`
+// borrows.
+bool broker_group_description_wish(const struct broker_name *topic, struct rt_bytes subscription,
+                                   struct broker_access_request *wish);
 // Whether the wish is to read Kafka's __consumer_offsets, which shows the groups of all roles.
 bool broker_wish_shows_groups(const struct broker_access_request *wish);
 // Empty: the name is too long or no text, so it can have no owner.
@@ -49,5 +55,20 @@ rt_err broker_owner_find(const struct broker_tables *tables, const struct broker
 // Appends why other roles are refused, and the remedy. It names the owner, so it is not for them.
 void broker_owner_print(const struct broker_tables *tables, const struct broker_owned *owned,
                         struct rt_buf *out);
+
+// CLAIMS
+
+// Returns the cluster's claim among those of a name, or NULL. `owner` may be NULL.
+const struct broker_name_owner *broker_owner_claim_of(const struct broker_name_owner *owner,
+                                                      const char *cluster);
+// Replaces the cluster's claim in the value of an entry; `role` NULL: removes it. `*value` is NULL
+// without claims. The same claims give the same owner in any order.
+void broker_owner_claim_set(json_t **value, const char *cluster, const char *role, uint64_t ms);
+
+// The claims of one bucket of the table weigh at most this, so that they fit into a definition.
+enum { BROKER_OWNERS_BUCKET_BYTES = 300 << 10 };
+static inline size_t broker_owner_claim_bytes(struct rt_bytes key, struct rt_bytes role) {
+    return key.size + role.size + sizeof("\"\":[\"\",1000000000000],");
+}
 
 #endif

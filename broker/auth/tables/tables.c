@@ -94,10 +94,19 @@ rt_err broker_table_next(const struct broker_table *table, struct rt_bytes after
     return RT_ENOTFOUND;
 }
 
-const struct broker_entry *broker_table_neighbour(const struct broker_table *table,
-                                                  struct rt_bytes key, size_t number) {
-    const struct bucket *bucket = table ? table->buckets[bucket_number(table->kind, key)] : NULL;
-    return bucket && number < bucket->count ? &bucket->entries[number].entry : NULL;
+static_assert((int)BROKER_SPACE_TABLE_BUCKETS == (int)BUCKETS_OF_OTHERS);
+
+unsigned broker_table_bucket_of(enum broker_table_kind kind, struct rt_bytes key) {
+    return bucket_number(kind, key);
+}
+
+rt_err broker_table_neighbour(const struct broker_table *table, unsigned bucket, size_t number,
+                              const struct broker_entry **entry) {
+    const struct bucket *found = table ? table->buckets[bucket] : NULL;
+    *entry = NULL;
+    if ((table && table->is_damaged) || (found && found->is_damaged)) return RT_ECORRUPT;
+    return found && number < found->count ? entry_give(&found->entries[number], entry)
+                                          : RT_ENOTFOUND;
 }
 
 size_t broker_table_count(const struct broker_table *table) {

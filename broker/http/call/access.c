@@ -2,6 +2,7 @@
 // whether it may use the route. operations.h has the permission that each route needs.
 #include <string.h>
 
+#include "broker/auth/owners.h"
 #include "broker/http/call/call_limits.h"
 #include "broker/http/call/forward.h"
 #include "broker/http/call/http_server.h"
@@ -129,6 +130,28 @@ bool admin_is_denied(const struct admin_call *call, enum broker_action action,
     return broker_topic_is_denied(&by, client, action, topic);
 }
 
+// Rules that cannot be read hide the group.
+bool admin_sees_subscription(const struct admin_call *call, const struct broker_name *topic,
+                             struct rt_bytes subscription) {
+    struct broker_access_request wish;
+    if (!broker_group_description_wish(topic, subscription, &wish)) return true;
+    const struct broker_authority by = broker_auth_authority(call->site->auth);
+    const struct broker_asking asking = {
+        {call->role, call->proxy}, call->lists, call->tenant_record, call->space_record, &wish};
+    return admin_is_superuser(call) || !broker_decide(&by, &asking).err;
+}
+
+void admin_subscriptions_filter(const struct admin_call *call, const struct broker_name *topic,
+                                json_t *subscriptions) {
+    const char *name;
+    json_t *value;
+    void *next;
+    json_object_foreach_safe(subscriptions, next, name, value) {
+        if (!admin_sees_subscription(call, topic, rt_bytes_of(name)))
+            json_object_del(subscriptions, name);
+    }
+}
+
 bool admin_rules_are_known(struct admin_call *call, struct rt_bytes topic) {
     const struct broker_authority by = broker_auth_authority(call->site->auth);
     struct broker_name name;
@@ -158,6 +181,13 @@ static bool changes_all(struct admin_call *call) {
            !(rt_http_param(call->http, "subscription") && admin_subscription(call).size);
 }
 
+// The right to consume a subscription includes that on its group; the right to look up does not.
+static bool looks_up_hidden(const struct admin_call *call) {
+    const struct broker_access_request *wish = &call->permit->wish;
+    return wish->action == BROKER_LOOKUP && wish->topic &&
+           !admin_sees_subscription(call, wish->topic, wish->subscription);
+}
+
 static void permit_answered(struct admin_call *call, rt_err err) {
     const struct broker_ruling *ruling = &call->steps.decision.ruling;
     if (err == RT_EACCESS && ruling->rule) {
@@ -172,6 +202,9 @@ static void permit_answered(struct admin_call *call, rt_err err) {
                             "subscription, or ask an administrator of the tenant");
     if (err == RT_EACCESS) return admin_deny(call, call->route->need);
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
+    call->tenant_record = json_incref(call->permit->tenant_record);
+    call->space_record = json_incref(call->permit->space_record);
+    if (looks_up_hidden(call)) return admin_deny(call, call->route->need);
     call->route->run(call);
 }
 
@@ -189,6 +222,7 @@ static void permit_ask(struct admin_call *call) {
     if (rt_http_param(call->http, "subscription")) request.subscription = admin_subscription(call);
     request.changes_all = changes_all(call);
     admin_permit(call, rt_bytes_of(tenant), rt_bytes_of(space), &request, permit_answered);
+    call->permit = call->steps.permit;
 }
 
 // A page can send a token or a password only if it knows them. It needs no such knowledge if the

@@ -357,6 +357,8 @@ struct rt_http_request *admin_take_request(struct admin_call *call) {
     json_decref(call->body);
     json_decref(call->result);
     json_decref(call->put);
+    json_decref(call->tenant_record);
+    json_decref(call->space_record);
     admin_call_ended(call->admin);
     return request;
 }

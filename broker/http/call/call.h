@@ -77,6 +77,8 @@ struct admin_call {
     unsigned shard;                    // index of the loop that the call is on, see OTHER LOOPS
     struct rt_list link;               // private from here
     struct broker_login_check *login;  // NULL: none is under way
+    const struct broker_permit *permit;    // the check of the route, until it is answered
+    json_t *tenant_record, *space_record;  // that have permitted the route; held
     struct rt_task travel;
     admin_handler *arrived, *each, *then;
     // Request to another broker that is under way (forward.h); NULL: none.
@@ -230,6 +232,14 @@ bool admin_is_superuser(const struct admin_call *call);
 // what it may not look up. Any loop.
 bool admin_is_denied(const struct admin_call *call, enum broker_action action,
                      struct rt_bytes topic);
+// Whether the client may know of a subscription of the topic: it stands for no group, or for one
+// that the client may describe. Every answer that names subscriptions or cursors asks this. Any
+// loop.
+bool admin_sees_subscription(const struct admin_call *call, const struct broker_name *topic,
+                             struct rt_bytes subscription);
+// Removes the other members from an object whose keys are subscriptions.
+void admin_subscriptions_filter(const struct admin_call *call, const struct broker_name *topic,
+                                json_t *subscriptions);
 // Refuses with 401 or 403, as Pulsar does.
 void admin_deny(struct admin_call *call, enum admin_need need);
 

@@ -17,6 +17,16 @@ static struct topic_stats_options options_of(struct admin_call *call) {
         .without_sizes = !admin_query_is_true(call, "subscriptionBacklogSize", true)};
 }
 
+// Returns `answer`, whose `member` has lost the subscriptions that the client may not see.
+static json_t *visible_part(const struct topic_call *self, json_t *answer, const char *member) {
+    admin_subscriptions_filter(&self->call, &self->topic->name, json_object_get(answer, member));
+    return answer;
+}
+
+static json_t *internals_of(const struct topic_call *self) {
+    return visible_part(self, topic_internals_json(self->topic, self->call.arena), "cursors");
+}
+
 // SIZE. Statistics are made in one turn, and clients decide how many consumers a topic has.
 
 enum { PARTY_VALUES = 20, SUBSCRIPTION_VALUES = 40, BYTES_PER_VALUE = 32 };
@@ -140,7 +150,7 @@ static void stats_gather(struct topic_call *self,
                             "The statistics have more than %d values: ask with "
                             "excludeConsumers=true and excludePublishers=true, or as a superuser",
                             BROKER_JSON_VALUES_MAX);
-    json_t *stats = topic_stats_json(self->topic, &options);
+    json_t *stats = visible_part(self, topic_stats_json(self->topic, &options), "subscriptions");
     if (!self->topic->name.is_persistent ||
         !admin_query_is_true(&self->call, "getEarliestTimeInBacklog", false))
         return done(self, stats);
@@ -149,7 +159,8 @@ static void stats_gather(struct topic_call *self,
     own->names = json_array();
     own->earliest_ms = 0;
     for (; item; item = item->hh.next) {
-        if (item->cursor) json_array_append_new(own->names, json_string(item->name));
+        if (item->cursor && json_object_get(json_object_get(stats, "subscriptions"), item->name))
+            json_array_append_new(own->names, json_string(item->name));
     }
     ages_next(own);
 }
@@ -173,7 +184,7 @@ static void internals_take(struct topic_call *self, json_t *internals) {
 }
 
 static void each_internals(struct topic_call *self) {
-    json_t *internals = topic_internals_json(self->topic, self->call.arena);
+    json_t *internals = internals_of(self);
     if (self->topic->name.is_persistent && admin_query_is_true(&self->call, "metadata", false))
         return topic_ledgers_read(self, internals, internals_take);
     internals_take(self, internals);
@@ -184,7 +195,7 @@ static void get_internals(struct admin_call *call) {
 }
 
 static void each_info(struct topic_call *self) {
-    self->call.result = topic_info_json(self->topic);
+    self->call.result = visible_part(self, topic_info_json(self->topic), "cursors");
     topic_next(self);
 }
 
@@ -210,7 +221,7 @@ static void each_part_stats(struct topic_call *self) {
 }
 
 static void each_part_internals(struct topic_call *self) {
-    each_part(self, topic_internals_json(self->topic, self->call.arena));
+    each_part(self, internals_of(self));
 }
 
 static void parts_reply(struct topic_call *self) {

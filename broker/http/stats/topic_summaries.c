@@ -149,9 +149,14 @@ static bool is_chosen(const struct summaries *self, const struct broker_topic *t
                                   !admin_is_denied(&self->call, BROKER_LOOKUP, topic->name.full));
 }
 
+static bool is_seen(const struct summaries *self, const struct broker_topic *topic,
+                    const char *subscription) {
+    return admin_sees_subscription(&self->call, &topic->name, rt_bytes_of(subscription));
+}
+
 static bool counts_for_row(const struct summaries *self, const struct broker_subscription *item) {
     const enum broker_audience audience = broker_audience_of(item);
-    return item->cursor &&
+    return item->cursor && is_seen(self, item->topic, item->name) &&
            (self->groups ? audience == BROKER_AUDIENCE_PULSAR : audience != BROKER_AUDIENCE_BROKER);
 }
 
@@ -164,9 +169,10 @@ static void group_offer(struct summaries *self, json_t *row) {
 
 static void groups_add(struct summaries *self, const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next)
-        group_offer(self, admin_lag_json(at));
+        if (is_seen(self, topic, at->name)) group_offer(self, admin_lag_json(at));
     for (const struct broker_uncommitted *at = NULL; (at = broker_uncommitted_next(topic, at));)
-        group_offer(self, admin_uncommitted_json(topic, at));
+        if (is_seen(self, topic, at->subscription))
+            group_offer(self, admin_uncommitted_json(topic, at));
 }
 
 static void values_fill(const struct summaries *self, const struct broker_topic *topic,
@@ -180,6 +186,7 @@ static void values_fill(const struct summaries *self, const struct broker_topic 
     values[COLUMN_STORED] = (double)managed_ledger_bytes_behind(topic->log, 0);
     values[COLUMN_PRODUCERS] = topic->admission.count;
     for (; item; item = item->hh.next) {
+        if (!is_seen(self, topic, item->name)) continue;
         values[COLUMN_SUBSCRIPTIONS]++;
         values[COLUMN_CONSUMERS] += item->consumer_count;
         if (counts_for_row(self, item))

@@ -103,12 +103,16 @@ static void group_reason_add(json_t *reasons, const struct broker_subscription *
 }
 
 // Returns NULL unless a Kafka group of this name has the partition, and has not committed for it.
-static json_t *uncommitted_reasons_of(const struct broker_topic *topic, struct rt_bytes name) {
+static json_t *uncommitted_reasons_of(struct topic_call *self) {
+    const struct broker_topic *topic = self->topic;
+    const struct rt_bytes name = admin_subscription(&self->call);
     const struct broker_uncommitted *group = broker_uncommitted_next(topic, NULL);
     while (group && !rt_bytes_equal(admin_uncommitted_name(group), name) &&
            !rt_bytes_equal(rt_bytes_of(group->subscription), name))
         group = broker_uncommitted_next(topic, group);
-    if (!group) return NULL;
+    if (!group ||
+        !admin_sees_subscription(&self->call, &topic->name, rt_bytes_of(group->subscription)))
+        return NULL;
     const struct admin_lag lag = admin_lag_of_uncommitted(group);
     json_t *reasons = json_array();
     if (lag.messages)
@@ -342,7 +346,9 @@ static const struct broker_subscription *subscription_find(struct topic_call *to
          at = at->hh.next) {
         rt_buf_clear(&name);
         broker_audience_name(at, &name);
-        if (rt_bytes_equal(rt_buf_bytes(&name), wanted)) found = at;
+        if (rt_bytes_equal(rt_buf_bytes(&name), wanted) &&
+            admin_sees_subscription(&topic->call, &topic->name, rt_bytes_of(at->name)))
+            found = at;
     }
     rt_buf_fini(&name);
     return found;
@@ -353,7 +359,7 @@ static void each_why(struct topic_call *topic) {
     const struct broker_subscription *subscription = subscription_find(topic);
     // A Kafka group has a subscription only on the partitions for which it has committed.
     if (!subscription && topic->topic->state == BROKER_TOPIC_READY) {
-        json_t *own = uncommitted_reasons_of(topic->topic, admin_subscription(&topic->call));
+        json_t *own = uncommitted_reasons_of(topic);
         const bool goes_on = own || topic->partitions;
         if (own) reasons_merge(topic, own);
         json_decref(own);

@@ -63,6 +63,7 @@ static void names_merge(struct topic_call *self, json_t *answer) {
 static void names_reply(struct topic_call *self) {
     json_t *names = json_array(), *value;
     const char *name;
+    admin_subscriptions_filter(&self->call, &self->name, self->call.result);
     json_object_foreach(self->call.result, name, value)
         json_array_append_new(names, json_string(name));
     admin_reply_json(&self->call, names);

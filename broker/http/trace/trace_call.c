@@ -119,8 +119,8 @@ static json_t *message_add(struct trace_call *own, struct proto_ml_position posi
 
 static void states_add(struct trace_call *own, json_t *message,
                        const struct trace_subject *subject) {
-    size_t omitted = trace_states_add(own->topic.topic, subject, own->subscription,
-                                      json_object_get(message, "subscriptions"));
+    size_t omitted = trace_states_add(&own->topic.call, own->topic.topic, subject,
+                                      own->subscription, json_object_get(message, "subscriptions"));
     if (omitted)
         note_add(message,
                  rt_arena_print(own->topic.call.arena,
@@ -257,6 +257,9 @@ static json_t *found_message(struct trace_call *own, size_t index) {
 static void on_event(struct trace_history_search *search, size_t index,
                      const struct trace_event *event) {
     struct trace_call *own = rt_container_of(search, struct trace_call, history_search);
+    if (!admin_sees_subscription(&own->topic.call, &own->topic.name,
+                                 event->texts[TRACE_SUBSCRIPTION]))
+        return;
     trace_history_add(json_object_get(found_message(own, index), "history"), event,
                       own->subscription);
 }

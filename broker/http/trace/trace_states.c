@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "broker/http/call/call.h"
 #include "broker/http/call/fields.h"
 #include "broker/parts/queues/expiry/expiry.h"
 #include "broker/parts/queues/filters/filters.h"
@@ -266,14 +267,15 @@ static json_t *state_json(const struct broker_subscription *subscription,
     return view.out;
 }
 
-size_t trace_states_add(const struct broker_topic *topic, const struct trace_subject *subject,
-                        const char *only, json_t *states) {
+size_t trace_states_add(const struct admin_call *call, const struct broker_topic *topic,
+                        const struct trace_subject *subject, const char *only, json_t *states) {
     size_t omitted = 0;
     for (int of_cursors = 0; of_cursors <= 1; of_cursors++) {
         const struct broker_subscription *one = of_cursors ? topic->cursors : topic->subscriptions;
         for (; one; one = one->hh.next) {
             if (one->is_system || (only && strcmp(one->name, only) != 0) ||
-                (of_cursors && !broker_replication_cluster(one)))
+                (of_cursors && !broker_replication_cluster(one)) ||
+                !admin_sees_subscription(call, &topic->name, rt_bytes_of(one->name)))
                 continue;
             if (json_array_size(states) == STATES_MAX)
                 omitted++;

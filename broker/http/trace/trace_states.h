@@ -8,6 +8,8 @@
 #include "broker/json.h"
 #include "broker/topic/topic.h"
 
+struct admin_call;
+
 struct trace_subject {
     uint64_t ordinal;
     int32_t index;                           // of the message in its batch; -1: the whole entry
@@ -17,9 +19,9 @@ struct trace_subject {
     size_t *opened_bytes;                    // what filters have examined for this call
 };
 
-// Appends an object for each subscription and replicator to `states`, up to a limit. `only`: for
-// the one with this name; NULL: for all. Returns how many were left out.
-size_t trace_states_add(const struct broker_topic *topic, const struct trace_subject *subject,
-                        const char *only, json_t *states);
+// Appends an object for each subscription and replicator that the client sees to `states`, up to a
+// limit. `only`: for the one with this name; NULL: for all. Returns how many exceed the limit.
+size_t trace_states_add(const struct admin_call *call, const struct broker_topic *topic,
+                        const struct trace_subject *subject, const char *only, json_t *states);
 
 #endif

@@ -165,7 +165,7 @@ void broker_definitions_open(struct broker_service *first) {
     static const struct broker_definition_kind *const kinds[] = {
         &definitions_of_topics,     &definitions_of_deletions, &definitions_of_subscriptions,
         &definitions_of_namespaces, &definitions_of_grants,    &definitions_of_users,
-        &definitions_of_rules};
+        &definitions_of_rules,      &definitions_of_owners};
     struct broker_definitions *self = RT_NEW(struct broker_definitions);
     self->service = first;
     self->clusters = json_object();

@@ -11,5 +11,6 @@ extern const struct broker_definition_kind definitions_of_namespaces,
     definitions_of_grants;  // namespace_kinds.c
 extern const struct broker_definition_kind definitions_of_users,
     definitions_of_rules;  // access_kinds.c
+extern const struct broker_definition_kind definitions_of_owners;  // owner_kind.c
 
 #endif

@@ -164,7 +164,8 @@ static size_t group_review(struct coord_group *group, uint64_t now_ms) {
     return seen + HASH_COUNT(group->records[COORD_SECTION_OFFSETS]);
 }
 
-static bool group_has_ended(void *context, const char *space, struct rt_bytes name) {
+static enum broker_name_state group_state_of(void *context, const char *space,
+                                             struct rt_bytes name) {
     const struct coord_machine *coordinator = context;
     const struct coord_group_space *tenancy = coord_machine_space(coordinator, rt_bytes_of(space));
     const struct coord_group *group = NULL;
@@ -173,7 +174,8 @@ static bool group_has_ended(void *context, const char *space, struct rt_bytes na
     const bool is_here = broker_machine_has_key(coordinator->machine, key);
     if (is_here && tenancy) HASH_FIND(hh, tenancy->groups, key.data, key.size, group);
     rt_arena_fini(&arena);
-    return is_here && !group;
+    if (!is_here) return BROKER_NAME_ELSEWHERE;
+    return group ? BROKER_NAME_LIVES : BROKER_NAME_HAS_ENDED;
 }
 
 static void review_fire(struct rt_timer *timer) {
@@ -200,7 +202,7 @@ void coord_upkeep_init(struct coord_machine *coordinator) {
     coordinator->frees = coord_probing_end;
     coordinator->owners = (struct broker_owner_sweep){.kind = coord_owned_kind(coordinator->groups),
                                                       .grace_ms = BROKER_OWNER_GRACE_MS,
-                                                      .has_ended = group_has_ended,
+                                                      .state_of = group_state_of,
                                                       .context = coordinator};
     rt_list_init(&coordinator->reviews);
     rt_list_init(&coordinator->unsettled);

@@ -1,6 +1,6 @@
 #include "broker/service/identity/ownership.h"
 
-#include <stdlib.h>
+#include <string.h>
 
 #include "broker/auth/auth.h"
 #include "broker/auth/rule_index.h"
@@ -11,13 +11,7 @@
 #include "runtime/log.h"
 #include "runtime/machine.h"
 
-enum {
-    // The names in each of a namespace's 256 buckets, and those of one role and kind among them.
-    BUCKET_NAMES_MAX = 400,
-    HOLDING_NAMES_MAX = 64,
-    EVICTIONS_MAX = 2,  // of a claim; more than it adds, since concurrent claims pick the same ones
-    STEP_OWNERS_MAX = 2000
-};
+enum { STEP_OWNERS_MAX = 2000 };
 
 // An edit of the table. It goes to the first loop and back, and holds the service meanwhile.
 struct errand {
@@ -27,8 +21,9 @@ struct errand {
     struct rt_arena arena;
     rt_err err;
 
-    const char *role;      // claims the first item; all other items are released
-    uint64_t ms;           // A release spares the claims after this time.
+    const char *role;      // claims the only item; NULL: none does
+    bool keeps;            // the items are claimed for their owners; otherwise they are released
+    uint64_t ms;           // A release spares the names that were first used after this time.
     bool needs_ownership;  // the client has no other right to the name
     broker_claim_fn *done;
     void *context;
@@ -40,73 +35,47 @@ static uint64_t wall_ms(const struct broker_service *service) {
 
 // ON THE FIRST LOOP
 
+// The names of one role and kind get a quarter of the room that is left in a bucket, so a role that
+// takes ever new names leaves room for other roles.
+static rt_err room_check(const struct errand *self, struct rt_why *why) {
+    const struct rt_bytes key = self->edit.items->key, role = rt_bytes_of(self->role);
+    const unsigned bucket = broker_table_bucket_of(BROKER_TABLE_OWNERS, key);
+    const struct broker_table *table = NULL;
+    const struct broker_entry *entry;
+    size_t all = 0, own = broker_owner_claim_bytes(key, role);
+    rt_err err = broker_tables_get(broker_auth_tables(self->service->auth), BROKER_TABLE_OWNERS,
+                                   self->edit.space, &table);
+    for (size_t i = 0; !err && !(err = broker_table_neighbour(table, bucket, i, &entry)); i++) {
+        const struct broker_name_owner *owner = entry->value;
+        const size_t bytes = broker_owner_claim_bytes(entry->key, owner->role);
+        all += bytes;
+        if (entry->key.data[0] == key.data[0] && rt_bytes_equal(owner->role, role)) own += bytes;
+    }
+    if (all + 4 * own <= BROKER_OWNERS_BUCKET_BYTES) return RT_OK;
+    return rt_why_set(why, RT_ETOOBIG, "The role owns too many names that are still in use");
+}
+
 static rt_err owner_merge(struct broker_table_edit *edit, size_t item, json_t **value,
                           struct rt_why *why) {
     const struct errand *self = rt_container_of(edit, struct errand, edit);
+    const char *cluster = broker_service_cluster(self->service);
     const char *role = json_string_value(json_object_get(*value, "role"));
-    const bool is_claim = self->role && !item;
-    if (is_claim && role)
-        return strcmp(role, self->role) ? rt_why_set(why, RT_EAGAIN, "It has an owner") : RT_OK;
-    if (!is_claim && (uint64_t)json_integer_value(json_object_get(*value, "ms")) > self->ms)
+    const uint64_t ms = (uint64_t)json_integer_value(json_object_get(*value, "ms"));
+    (void)item;
+    if (!self->role) {
+        if (self->keeps ? role != NULL : ms <= self->ms)
+            broker_owner_claim_set(value, cluster, self->keeps ? role : NULL, ms);
         return RT_OK;
-    json_decref(*value);
-    *value = NULL;
-    if (!is_claim) return RT_OK;
-    *value =
-        json_pack("{so ss sI}", "role", broker_json_text(rt_bytes_of(self->role)), "cluster",
-                  broker_service_cluster(self->service), "ms", (json_int_t)wall_ms(self->service));
-    return RT_OK;
+    }
+    if (role)
+        return strcmp(role, self->role) ? rt_why_set(why, RT_EAGAIN, "It has an owner") : RT_OK;
+    const rt_err err = room_check(self, why);
+    if (!err) broker_owner_claim_set(value, cluster, self->role, wall_ms(self->service));
+    return err;
 }
 
 static void errand_add(struct errand *self, struct rt_bytes key) {
     self->edit.items[self->edit.count++].key = rt_arena_copy(&self->arena, key);
-}
-
-struct held_name {
-    struct rt_bytes key;
-    const struct broker_name_owner *owner;
-};
-
-// A holding is the names of one role and kind.
-static int holding_compare(const struct held_name *a, const struct held_name *b) {
-    const int order = a->key.data[0] - b->key.data[0];
-    return order ? order : rt_bytes_compare(a->owner->role, b->owner->role);
-}
-
-static int held_name_compare(const void *left, const void *right) {
-    const struct held_name *a = left, *b = right;
-    const int order = holding_compare(a, b);
-    return order ? order : (a->owner->ms > b->owner->ms) - (a->owner->ms < b->owner->ms);
-}
-
-// No claim is refused for lack of room, since some applications take new names all the time. The
-// largest holding in the bucket loses its oldest names instead. One that is in use is claimed
-// again.
-static void evictions_add(struct errand *self, const struct broker_table *table) {
-    struct rt_buf list = {0};
-    size_t count = 0, largest = 0, largest_count = 0;
-    for (const struct broker_entry *entry;
-         (entry = broker_table_neighbour(table, self->edit.items->key, count)); count++) {
-        const struct held_name name = {entry->key, entry->value};
-        if (!name.owner) return rt_buf_fini(&list);  // the edit reports the damage
-        rt_buf_append(&list, RT_BYTES(&name, sizeof(name)));
-    }
-    struct held_name *names = (void *)list.data;
-    if (count) qsort(names, count, sizeof(*names), held_name_compare);
-    for (size_t first = 0, end = 0; first < count; first = end) {
-        while (end < count && !holding_compare(&names[first], &names[end])) end++;
-        if (end - first <= largest_count) continue;
-        largest = first;
-        largest_count = end - first;
-    }
-    const bool is_full = count >= BUCKET_NAMES_MAX || largest_count >= HOLDING_NAMES_MAX;
-    for (size_t i = 0; is_full && i < EVICTIONS_MAX && i + 1 < largest_count; i++) {
-        const struct held_name *name = &names[largest + i];
-        if (rt_bytes_equal(name->key, self->edit.items->key)) continue;
-        errand_add(self, name->key);
-        self->ms = name->owner->ms;
-    }
-    rt_buf_fini(&list);
 }
 
 static void errand_end(struct rt_task *task);
@@ -120,11 +89,7 @@ static void on_edited(struct broker_table_edit *edit, rt_err err) {
 
 static void errand_run(struct rt_task *task) {
     struct errand *self = rt_container_of(task, struct errand, task);
-    struct broker_tables *tables = broker_auth_tables(self->service->auth);
-    const struct broker_table *table = NULL;
-    if (self->role && !broker_tables_get(tables, BROKER_TABLE_OWNERS, self->edit.space, &table))
-        evictions_add(self, table);
-    broker_table_edit_start(&self->edit, tables);
+    broker_table_edit_start(&self->edit, broker_auth_tables(self->service->auth));
 }
 
 // ERRANDS
@@ -136,11 +101,11 @@ static void errand_end(struct rt_task *task) {
         rt_log_allows(&service->log_limit, "broker"))
         rt_log_warn("broker",
                     "could not store the owner of a group or transactional id; names that an ACL "
-                    "gives to a role, also by prefix, need none namespace=%.*s why=\"%s\"",
-                    (int)self->edit.space.size, (const char *)self->edit.space.data,
-                    self->err == RT_ETOOBIG ? "The tenant has no more memory"
-                                            : rt_err_text(self->err));
-    if (self->done) self->done(self->context, self->needs_ownership ? self->err : RT_OK);
+                    "gives to a role, also by prefix, need none namespace=%.*s role=%s why=\"%s\"",
+                    (int)self->edit.space.size, (const char *)self->edit.space.data, self->role,
+                    self->edit.items->why ? self->edit.items->why : rt_err_text(self->err));
+    const bool refuses = self->needs_ownership || self->err == RT_ETOOBIG;
+    if (self->done) self->done(self->context, refuses ? self->err : RT_OK);
     rt_arena_fini(&self->arena);
     rt_free(self);
     broker_service_unref(service);
@@ -168,7 +133,7 @@ static void errand_start(struct errand *self) {
 
 static struct errand *errand_for(struct broker_service *service, const struct broker_owned *owned) {
     uint8_t room[BROKER_OWNED_KEY_MAX];
-    struct errand *self = errand_new(service, owned->space, 1 + EVICTIONS_MAX);
+    struct errand *self = errand_new(service, owned->space, 1);
     errand_add(self, broker_owned_key(owned, room));
     return self;
 }
@@ -220,19 +185,14 @@ bool broker_owner_claim(const struct broker_permission *permission,
     return true;
 }
 
-// RELEASING. Clusters that share a configuration store share owners, but not the state of names.
-
-static bool is_of_cluster(const struct broker_service *service,
-                          const struct broker_name_owner *owner) {
-    return rt_bytes_equal(owner->cluster, rt_bytes_of(broker_service_cluster(service)));
-}
+// RELEASING. Each cluster removes only its own claims, since only it knows its state of a name.
 
 void broker_owner_release(struct broker_service *service, enum broker_owned_kind kind,
                           struct rt_bytes space, struct rt_bytes name) {
     const struct broker_owned owned = {.kind = kind, .space = space, .name = name};
     const struct broker_name_owner *owner = NULL;
     if (broker_owner_find(broker_auth_tables(service->auth), &owned, &owner) ||
-        !is_of_cluster(service, owner) || !can_store(service))
+        !broker_owner_claim_of(owner, broker_service_cluster(service)) || !can_store(service))
         return;
     struct errand *self = errand_for(service, &owned);
     self->ms = owner->ms;
@@ -245,23 +205,33 @@ static size_t table_sweep(struct broker_owner_sweep *sweep, struct broker_servic
     const uint64_t now_ms = wall_ms(service);
     const uint64_t until_ms = now_ms > sweep->grace_ms ? now_ms - sweep->grace_ms : 0;
     struct rt_bytes key = RT_BYTES(sweep->key, sweep->key_size);
-    struct errand *errand = NULL;
+    struct errand *errands[2] = {NULL, NULL};  // by `keeps`
     size_t count = 0;
     for (const struct broker_entry *entry;
          count < count_max && !broker_table_next(table, key, &entry); count++) {
         const struct broker_name_owner *owner = entry->value;
         key = entry->key;
-        if (!owner || key.data[0] != sweep->kind || owner->ms > until_ms ||
-            !is_of_cluster(service, owner) ||
-            !sweep->has_ended(sweep->context, space, rt_bytes_skip(key, 1)))
-            continue;
-        if (!errand) errand = errand_new(service, rt_bytes_of(space), count_max - count);
-        errand->ms = until_ms;
-        errand_add(errand, key);
+        if (!owner || key.data[0] != sweep->kind) continue;
+        const struct broker_name_owner *own =
+            broker_owner_claim_of(owner, broker_service_cluster(service));
+        const bool may_end = own && owner->ms <= until_ms;
+        const bool is_kept = own && own->ms == owner->ms && rt_bytes_equal(own->role, owner->role);
+        if (is_kept && !may_end) continue;
+        const enum broker_name_state state =
+            sweep->state_of(sweep->context, space, rt_bytes_skip(key, 1));
+        const bool keeps = state == BROKER_NAME_LIVES;
+        if (keeps ? is_kept : state != BROKER_NAME_HAS_ENDED || !may_end) continue;
+        if (!errands[keeps])
+            errands[keeps] = errand_new(service, rt_bytes_of(space), count_max - count);
+        errands[keeps]->keeps = keeps;
+        errands[keeps]->ms = until_ms;
+        errand_add(errands[keeps], key);
     }
     sweep->key_size = count == count_max && key.size <= sizeof(sweep->key) ? key.size : 0;
     memmove(sweep->key, key.data, sweep->key_size);
-    if (errand) errand_start(errand);
+    for (size_t i = 0; i < 2; i++) {
+        if (errands[i]) errand_start(errands[i]);
+    }
     return count;
 }
 

@@ -23,7 +23,8 @@
 bool broker_access_lacks_owner(const struct broker_principal *principal,
                                const struct broker_access *access);
 
-// After an error the client may try again. RT_EAGAIN: another role was faster.
+// After an error the client may try again. RT_EAGAIN: another role was faster. RT_ETOOBIG: the role
+// owns too many names.
 typedef void broker_claim_fn(void *context, rt_err err);
 // Called within the `done` of a check that has permitted such an access. Unless the client `joins`,
 // as a member or producer does, only the holder of a grant becomes the owner: an operator may set
@@ -34,7 +35,8 @@ bool broker_owner_claim(const struct broker_permission *permission,
                         const struct broker_access *access, bool joins, broker_claim_fn *done,
                         void *context);
 
-// RELEASING. A failure is made up for by a sweep.
+// RELEASING. A name loses its owner when no cluster has state of it. A failure is made up for by a
+// sweep.
 
 void broker_owner_release(struct broker_service *service, enum broker_owned_kind kind,
                           struct rt_bytes space, struct rt_bytes name);
@@ -42,16 +44,22 @@ void broker_owner_release(struct broker_service *service, enum broker_owned_kind
 // The state of a name follows its claim within this time.
 enum { BROKER_OWNER_GRACE_MS = 10 * 60 * 1000 };
 
+enum broker_name_state {
+    BROKER_NAME_ELSEWHERE,  // its state would not be with the caller
+    BROKER_NAME_LIVES,
+    BROKER_NAME_HAS_ENDED
+};
+
 struct broker_owner_sweep {
     enum broker_owned_kind kind;
     uint64_t grace_ms;  // younger claims stay
-    // Whether the caller would have the state of this name, and has none.
-    bool (*has_ended)(void *context, const char *space, struct rt_bytes name);
+    enum broker_name_state (*state_of)(void *context, const char *space, struct rt_bytes name);
     void *context;
     size_t space_number, key_size;  // private from here; zeroed at first
     uint8_t key[BROKER_OWNED_KEY_MAX];
 };
-// Looks at some owners behind those of the last step, and releases the names that have ended.
+// Looks at some owners behind those of the last step. It releases the names that have ended, and
+// claims for their owners those that live here and that only other clusters have claimed.
 void broker_owner_sweep_step(struct broker_owner_sweep *sweep, struct broker_service *service);
 
 #endif

@@ -1,27 +1,42 @@
 """Groups and transactional ids belong to the role that used them first."""
 
 import itertools
+import json
 import unittest
 import urllib.error
 import urllib.request
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, Producer, TopicPartition, admin
+from confluent_kafka import (
+    Consumer,
+    ConsumerGroupTopicPartitions,
+    KafkaError,
+    KafkaException,
+    Producer,
+    TopicPartition,
+    admin,
+)
 
 from tests.interop.kafka.test_kafka_security import ADMIN, GROUP, GUARDED, READ, GuardedCase, acl, results
 from tests.interop.listeners.test_pulsar_access import token
 from tests.interop.support.brokers import Redirects
-from tests.interop.support.kafka_servers import KafkaBrokers
+from tests.interop.support.kafka_servers import KafkaBrokers, KafkaStandalone
 from tests.interop.support.servers import START_TIMEOUT_S, wait_until
 
 NO_GROUP, NO_ID = KafkaError.GROUP_AUTHORIZATION_FAILED, KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+LOGINS = (
+    *GUARDED,
+    "authenticationProviders=AuthenticationProviderToken",
+    "brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
+    f"brokerClientAuthenticationParameters=token:{ADMIN}",
+)
 
 
 def start_brokers(count, *config):
-    servers = KafkaBrokers(count, (
-        *GUARDED, "authenticationProviders=AuthenticationProviderToken", "metadataStoreSessionTimeoutMillis=4000",
-        "brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
-        f"brokerClientAuthenticationParameters=token:{ADMIN}", *config), protocol="SASL_PLAINTEXT")
+    servers = KafkaBrokers(
+        count, (*LOGINS, "metadataStoreSessionTimeoutMillis=4000", *config), protocol="SASL_PLAINTEXT"
+    )
     servers.http = servers.brokers[0].address.http
     return servers
 
@@ -48,8 +63,16 @@ class OwnersCase(GuardedCase):
 
     def consume(self, role, **settings):
         """Joins, commits and leaves. Returns the code of the error, or None."""
-        consumer = Consumer(self.as_role(role) | {"group.id": self.topic, "auto.offset.reset": "earliest",
-                                                  "enable.auto.commit": False, "fetch.wait.max.ms": 20} | settings)
+        consumer = Consumer(
+            self.as_role(role)
+            | {
+                "group.id": self.topic,
+                "auto.offset.reset": "earliest",
+                "enable.auto.commit": False,
+                "fetch.wait.max.ms": 20,
+            }
+            | settings
+        )
         consumer.subscribe([self.topic])
         error = consumer.poll(START_TIMEOUT_S).error()
         if not error:
@@ -74,8 +97,9 @@ class OwnersTest(OwnersCase):
         cls.server = cls.enterClassContext(start_brokers(1, "kafkaTransactionalIdExpirationMs=3000"))
 
     def status_of_post(self, role, path):
-        request = urllib.request.Request(f"{self.server.http}/admin/v2/{path}", b"",
-                                         {"Authorization": f"Bearer {token({'sub': role})}"})
+        request = urllib.request.Request(
+            f"{self.server.http}/admin/v2/{path}", b"", {"Authorization": f"Bearer {token({'sub': role})}"}
+        )
         try:
             with urllib.request.build_opener(Redirects).open(request, timeout=START_TIMEOUT_S) as answer:
                 return answer.status
@@ -91,8 +115,11 @@ class OwnersTest(OwnersCase):
             self.ask("POST", f"namespaces/{space}/permissions/{role}", ["produce", "consume"])
         wait_until("the grant has arrived", lambda: self.send(Producer(self.as_role(self.rival, space))) is None)
         self.assertIsNone(self.consume(self.role, **self.as_role(self.role, space)))
-        paths = (f"namespaces/{space}/clearBacklog", f"namespaces/{space}/clearBacklog/kafka.{self.topic}",
-                 f"persistent/{space}/{self.topic}/all_subscription/expireMessages/1000")
+        paths = (
+            f"namespaces/{space}/clearBacklog",
+            f"namespaces/{space}/clearBacklog/kafka.{self.topic}",
+            f"persistent/{space}/{self.topic}/all_subscription/expireMessages/1000",
+        )
         self.assertEqual([self.status_of_post(self.rival, path) for path in paths], [403] * 3)
         self.assertEqual(self.status_of_post(self.rival, f"namespaces/{space}/clearBacklog/own"), 204)
         self.assertEqual([self.status_of_post(role, paths[0]) for role in (self.role, "admin")], [204] * 2)
@@ -104,15 +131,23 @@ class OwnersTest(OwnersCase):
         self.assertIsNone(self.consume(self.role))
         own, rival = (admin.AdminClient(self.as_role(role)) for role in (self.role, self.rival))
         offsets = [ConsumerGroupTopicPartitions(self.topic, [TopicPartition(self.topic, 0, 0)])]
-        self.assertEqual([self.consume(self.rival, **{"group.protocol": each}) for each in ("classic", "consumer")],
-                         [NO_GROUP] * 2)
-        for ask, question in ((rival.describe_consumer_groups, [self.topic]),
-                              (rival.delete_consumer_groups, [self.topic]),
-                              (rival.list_consumer_group_offsets, [ConsumerGroupTopicPartitions(self.topic)]),
-                              (rival.alter_consumer_group_offsets, offsets)):
+        self.assertEqual(
+            [self.consume(self.rival, **{"group.protocol": each}) for each in ("classic", "consumer")], [NO_GROUP] * 2
+        )
+        for ask, question in (
+            (rival.describe_consumer_groups, [self.topic]),
+            (rival.delete_consumer_groups, [self.topic]),
+            (rival.list_consumer_group_offsets, [ConsumerGroupTopicPartitions(self.topic)]),
+            (rival.alter_consumer_group_offsets, offsets),
+        ):
             self.assert_fails(NO_GROUP, lambda ask=ask, question=question: results(ask(question)))
-        self.assertEqual([self.topic in [group.group_id for group in client.list_consumer_groups().result().valid]
-                          for client in (own, self.admin, rival)], [True, True, False])
+        self.assertEqual(
+            [
+                self.topic in [group.group_id for group in client.list_consumer_groups().result().valid]
+                for client in (own, self.admin, rival)
+            ],
+            [True, True, False],
+        )
         self.assertIn(f"belongs to the role {self.role}", self.server.brokers[0].whole_log())
         skip = f"persistent/public/default/{self.topic}-partition-0/subscription/kafka.{self.topic}/skip_all"
         self.assertIn(self.status_of_post(self.rival, skip), (401, 403))
@@ -174,21 +209,79 @@ class FailuresTest(OwnersCase):
     def setUpClass(cls):
         cls.server = cls.enterClassContext(start_brokers(2))
 
-    def test_a_role_with_ever_new_ids_loses_only_its_own_oldest(self):
-        candidates = (f"checkpoint-{number}" for number in itertools.count())
-        in_one_bucket = (name for name in candidates if bucket_of(f"t{name}") == bucket_of(f"k{self.topic}"))
-        of_rival, oldest, *later, newest = itertools.islice(in_one_bucket, 66)
-        self.assertIsNone(self.consume(self.role))
-        self.begin(self.rival, of_rival)
+    def test_a_role_with_too_many_ids_keeps_them_and_is_refused_a_new_one(self):
+        # Among names of one length, the CRC of their ends alone tells which share a bucket.
+        ends = (f"{number:08}" for number in itertools.count())
+        names = ["c" * 490 + end for end in itertools.islice((end for end in ends if not bucket_of(end)), 116)]
+        of_rival, oldest, *later, surplus = names
+
+        def try_begin(name):
+            try:
+                self.begin(self.role, name)
+            except KafkaException as refusal:
+                return refusal.args[0].code()
+            return None
+
         self.begin(self.role, oldest)
         with ThreadPoolExecutor(16) as pool:
-            list(pool.map(lambda name: self.begin(self.role, name) and None, later))
+            self.assertEqual(set(pool.map(try_begin, later[:90])), {None})
+            list(pool.map(try_begin, later[90:]))
         self.assertFalse(self.may_use(self.rival, "transactional-id", "write", oldest))
-        self.begin(self.role, newest)
-        wait_until("the oldest is free", lambda: self.may_use(self.rival, "transactional-id", "write", oldest))
-        self.assertFalse(self.may_use(self.rival, "transactional-id", "write", newest))
-        self.assertFalse(self.may_use(self.rival, "group", "read"))
-        self.assertFalse(self.may_use(self.role, "transactional-id", "write", of_rival))
+        self.assertEqual([try_begin(surplus), try_begin(oldest)], [NO_ID, None])
+        self.assertIn("owns too many names", "".join(each.whole_log() for each in self.server.brokers))
+        self.begin(self.rival, of_rival)
+
+    def answer_to(self, role, path, broker, method="GET"):
+        """Returns the text of the answer, or the status of a refusal."""
+        request = urllib.request.Request(
+            f"{broker.address.http}/admin/v2/{path}",
+            method=method,
+            headers={"Authorization": f"Bearer {token({'sub': role})}"},
+        )
+        try:
+            with urllib.request.build_opener(Redirects).open(request, timeout=START_TIMEOUT_S) as answer:
+                return answer.read().decode()
+        except urllib.error.HTTPError as refusal:
+            refusal.close()
+            return refusal.code
+
+    def test_answers_about_a_topic_name_only_the_groups_that_a_role_may_describe(self):
+        group, whole = f"secret-{uuid.uuid4()}", f"persistent/public/default/{self.topic}"
+        part, chief = f"{whole}-partition-0", f"chief-{self.role}"
+        self.ask("POST", "tenants/public", self.ask("GET", "tenants/public") | {"adminRoles": [chief]})
+        self.ask("POST", f"namespaces/public/default/permissions/{self.rival}", ["consume"])
+        self.ask("POST", f"namespaces/public/default/permissions/{self.role}", ["consume"])
+        self.assertEqual(self.answer_to("admin", f"{part}/subscription/plain", self.server.brokers[0], "PUT"), "")
+        self.assertIsNone(self.consume(self.role, **{"group.id": group}))
+        wait_until("the group has a mirror", lambda: f"kafka.{group}" in self.ask("GET", f"{whole}/subscriptions"))
+        last = json.loads(self.answer_to("admin", f"{part}/lastMessageId", self.server.brokers[0]))
+        paths = (
+            f"{whole}/subscriptions",
+            f"{whole}/partitioned-stats",
+            f"{whole}/partitioned-internalStats",
+            f"{part}/subscriptions",
+            f"{part}/stats?getEarliestTimeInBacklog=true",
+            f"{part}/internalStats",
+            f"{part}/internal-info",
+            f"{part}/trace?id={last['ledgerId']}:{last['entryId']}",
+            f"{whole}/subscription/{group}/why-blocked",
+            "namespaces/public/default/topicSummaries?groups=true",
+        )
+
+        def naming(role):
+            return [
+                path
+                for path in paths
+                if any(group in str(self.answer_to(role, path, each)) for each in self.server.brokers)
+            ]
+
+        for role in ("admin", chief, self.role):
+            self.assertEqual(naming(role), list(paths), role)
+        self.assertEqual(naming(self.rival), [])
+        for path in paths[:8]:
+            self.assertIn('"plain"', self.answer_to(self.rival, path, self.server.brokers[0]))
+        results(self.admin.create_acls([acl(self.rival, admin.AclOperation.DESCRIBE, group, GROUP)]))
+        wait_until("the ACL has arrived", lambda: naming(self.rival) == list(paths))
 
     def test_a_namesake_of_a_removed_user_gets_neither_its_group_nor_its_id(self):
         self.ask("PUT", f"users/{self.role}", {"password": "old"})
@@ -214,6 +307,59 @@ class FailuresTest(OwnersCase):
         self.assertEqual(self.consume(self.rival), NO_GROUP)
         self.assert_fails(NO_ID, lambda: self.begin(self.rival))
         self.begin(self.role)
+
+
+class RegionsTest(OwnersCase):
+    """Each region has its own configuration store. The helpers of the case act in `server`."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.regions = [
+            cls.enterClassContext(KafkaStandalone((*LOGINS, "kafkaTransactionalIdExpirationMs=3000"), name))
+            for name in ("east", "west")
+        ]
+        cls.server = cls.regions[0]
+
+    def each_region(self):
+        for region in self.regions:
+            self.server = region
+            yield region
+
+    def test_regions_agree_on_the_first_user_and_free_a_name_that_none_has(self):
+        east, west = self.regions
+        self.server = west
+        self.ask("PUT", f"persistent/public/default/{self.topic}/partitions", 1)
+        for role in (self.role, self.rival):
+            self.grant(role, "produce", "consume")
+        wait_until("the grant has arrived", lambda: self.send(Producer(self.as_role(self.rival))) is None)
+        self.assertIsNone(self.consume(self.rival, **{"group.id": "both"}))
+        self.server = east
+        self.assertIsNone(self.consume(self.role, **{"group.id": "both"}))
+        for region in self.each_region():
+            other = west if region is east else east
+            self.ask("PUT", f"clusters/{other.name}", other.addresses())
+            self.ask("POST", "tenants/public", {"adminRoles": [], "allowedClusters": ["east", "west"]})
+            self.ask("POST", "namespaces/public/default/replication", ["east", "west"])
+        for _ in self.each_region():
+            wait_until("the later claim has lost", lambda: not self.may_use(self.role, "group", "read", "both"))
+            self.assertTrue(self.may_use(self.rival, "group", "read", "both"))
+
+        self.server = east
+        self.assertIsNone(self.consume(self.role))
+        producer = self.begin(self.role)
+        self.assertIsNone(self.send(producer))
+        self.server = west
+        wait_until("the owner has arrived", lambda: not self.may_use(self.rival, "transactional-id", "write"))
+        wait_until("the owner has arrived", lambda: not self.may_use(self.rival, "group", "read"))
+        self.assertEqual([self.consume(role) for role in (self.rival, self.role)], [NO_GROUP, None])
+        producer.commit_transaction(START_TIMEOUT_S)
+        wait_until("the expired id is free", lambda: self.may_use(self.rival, "transactional-id", "write"))
+        for _ in self.each_region():
+            client = admin.AdminClient(self.as_role("admin"))
+            self.assertFalse(self.may_use(self.rival, "group", "read"))
+            results(client.delete_consumer_groups([self.topic]))
+        for _ in self.each_region():
+            wait_until("the deleted group is free", lambda: self.may_use(self.rival, "group", "read"))
 
 
 if __name__ == "__main__":

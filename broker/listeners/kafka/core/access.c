@@ -141,7 +141,7 @@ static bool next_lacks_owner(const struct access_check *check) {
 
 static void on_claimed(void *context, rt_err err) {
     struct access_check *check = context;
-    if (err) check->verdicts[check->at] = KAFKA_UNDECIDED;
+    if (err) check->verdicts[check->at] = err == RT_ETOOBIG ? KAFKA_DENIED : KAFKA_UNDECIDED;
     check->at++;
     check_continue(check);
 }

@@ -108,14 +108,15 @@ static void former_expire(struct kafka_txn_ids *ids, struct kafka_txn_space *spa
     if (!count) space->outlived_ms = end_ms;
 }
 
-static bool id_has_ended(void *context, const char *space, struct rt_bytes name) {
+static enum broker_name_state id_state_of(void *context, const char *space, struct rt_bytes name) {
     const struct kafka_txn_ids *ids = context;
     struct rt_arena arena = {0};
     const struct rt_bytes key = kafka_txn_key(space, name, &arena);
-    const bool has_ended =
-        broker_machine_has_key(ids->machine, key) && !kafka_txn_id_find(ids, key);
+    enum broker_name_state state = BROKER_NAME_ELSEWHERE;
+    if (broker_machine_has_key(ids->machine, key))
+        state = kafka_txn_id_find(ids, key) ? BROKER_NAME_LIVES : BROKER_NAME_HAS_ENDED;
     rt_arena_fini(&arena);
-    return has_ended;
+    return state;
 }
 
 static void sweep_fire(struct rt_timer *timer) {
@@ -152,7 +153,7 @@ static void machine_start(void *state) {
     ids->owners = (struct broker_owner_sweep){
         .kind = BROKER_OWNED_TRANSACTIONAL_ID,
         .grace_ms = expiry_ms < BROKER_OWNER_GRACE_MS ? expiry_ms : BROKER_OWNER_GRACE_MS,
-        .has_ended = id_has_ended,
+        .state_of = id_state_of,
         .context = ids};
     rt_timer_after(&ids->sweep, 0);
 }

@@ -80,7 +80,7 @@ static void first_check_end(struct rocketmq_conn *conn, rt_err err) {
     const bool is_of_group = access->question.resource == BROKER_ON_GROUP ||
                              (access->topic && broker_name_is_companion(access->topic));
     request->access = NULL;
-    if (err && !is_denied) conn->doubted_ns = rt_loop_now(conn->server->loop);
+    if (err && !is_denied && err != RT_ETOOBIG) conn->doubted_ns = rt_loop_now(conn->server->loop);
     if (!err)
         request_admit(request, request->permitted);
     else if (is_denied)
@@ -89,6 +89,10 @@ static void first_check_end(struct rocketmq_conn *conn, rt_err err) {
                         broker_action_name(access->action), (int)name.size,
                         name.size ? (const char *)name.data : "", conn->space,
                         is_of_group ? ". " BROKER_OWNERSHIP_RULE : "");
+    else if (err == RT_ETOOBIG)
+        rocketmq_refuse(request, PROTO_ROCKETMQ_NOT_PERMITTED,
+                        "The role owns too many groups in %s. Give it an ACL for their prefix",
+                        conn->space);
     else
         rocketmq_fail_for_now(request, "Permissions cannot be checked now");
     if (!request->access) rt_list_remove(&request->check_link);
@@ -114,7 +118,8 @@ static void on_decided(void *context, rt_err err) {
     struct rocketmq_conn *conn = context;
     if (!err) broker_access_remember(&conn->permitted, &conn->principal, first_check(conn)->access);
     first_check_end(conn, err);
-    checks_continue(conn, err == RT_EACCESS || err == RT_ENOTFOUND ? RT_OK : err);
+    const bool is_refused = err == RT_EACCESS || err == RT_ENOTFOUND || err == RT_ETOOBIG;
+    checks_continue(conn, is_refused ? RT_OK : err);
     rocketmq_conn_advance_later(conn);  // a step may have begun a wait that has to be hurried
 }
 

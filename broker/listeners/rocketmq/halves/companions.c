@@ -100,12 +100,14 @@ static void on_found(struct broker_companion_list *list, const struct broker_nam
     rocketmq_companion_note(rt_container_of(list, struct rocketmq_halves, list), name);
 }
 
-static bool companion_has_ended(void *context, const char *space, struct rt_bytes name) {
+static enum broker_name_state companion_state_of(void *context, const char *space,
+                                                 struct rt_bytes name) {
     struct rt_arena arena = {0};
     const struct rt_bytes group = proto_text_take(&name, '.');
     const uint64_t tag = rocketmq_half_tag(broker_kafka_name_of(name, &arena));
     rt_arena_fini(&arena);
-    return !rocketmq_companion_find(context, rt_bytes_of(space), group, tag);
+    return rocketmq_companion_find(context, rt_bytes_of(space), group, tag) ? BROKER_NAME_LIVES
+                                                                            : BROKER_NAME_HAS_ENDED;
 }
 
 // A companion may miss in one list because it is new.
@@ -152,7 +154,7 @@ void rocketmq_companions_open(struct rocketmq_server *server) {
     self->list = (struct broker_companion_list){.found = on_found, .done = on_listed};
     self->owners = (struct broker_owner_sweep){.kind = BROKER_OWNED_COMPANION,
                                                .grace_ms = BROKER_OWNER_GRACE_MS,
-                                               .has_ended = companion_has_ended,
+                                               .state_of = companion_state_of,
                                                .context = self};
     rt_list_init(&self->waits);
     rt_list_init(&self->served_waits);
