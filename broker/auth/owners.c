@@ -63,15 +63,15 @@ bool broker_owned_of(const struct broker_access_request *wish, struct broker_own
     return question->resource == BROKER_ON_DEFAULT && subscription_own(owned, wish->subscription);
 }
 
+// Of the grants on topics only that on `topic` counts, so the cost does not grow with their number.
 bool broker_group_description_wish(const struct broker_name *topic, struct rt_bytes subscription,
                                    struct broker_access_request *wish) {
     struct broker_owned owned = {0};
     (void)subscription_own(&owned, subscription);  // a group that can have no owner counts too
     if (owned.question.resource != BROKER_ON_GROUP) return false;
     *wish = (struct broker_access_request){.action = BROKER_CONSUME,
-                                           .space = broker_name_namespace(topic),
+                                           .topic = topic,
                                            .subscription = owned.name,
-                                           .accepts_any_topic = true,
                                            .question = owned.question};
     wish->question.operation = BROKER_OP_DESCRIBE;
     if (owned.kind == BROKER_OWNED_ROCKETMQ_GROUP)
@@ -147,8 +147,10 @@ void broker_owner_print(const struct broker_tables *tables, const struct broker_
                      "It belonged to a removed user, and is closed until it is deleted or "
                      "expires");
     else
-        rt_buf_print(out, "It belongs to the role %.*s, which used it first", (int)owner->role.size,
-                     (const char *)owner->role.data);
+        rt_buf_print(
+            out, "It belongs to the role %.*s, which used it first, and has it in the cluster %.*s",
+            (int)owner->role.size, (const char *)owner->role.data, (int)owner->cluster.size,
+            (const char *)owner->cluster.data);
     rt_buf_print(out, ". Choose another name, or give each role that uses it an ACL for %s",
                  owned->question.resource == BROKER_ON_GROUP ? "Read on the Group"
                                                              : "Write on the TransactionalId");

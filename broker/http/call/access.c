@@ -3,6 +3,9 @@
 #include <string.h>
 
 #include "broker/auth/owners.h"
+#include "broker/kafka_names.h"
+#include "broker/mirror_names.h"
+#include "broker/partitions.h"
 #include "broker/http/call/call_limits.h"
 #include "broker/http/call/forward.h"
 #include "broker/http/call/http_server.h"
@@ -123,11 +126,30 @@ bool admin_is_superuser(const struct admin_call *call) {
            (!call->proxy || broker_auth_is_superuser(auth, call->proxy, call->lists.proxy));
 }
 
+// The retries and dead letters of a RocketMQ group are in topics that have its name.
+static bool names_hidden_group(const struct admin_call *call, struct rt_bytes topic) {
+    struct broker_name name;
+    if (broker_name_parse(topic, &name)) return false;
+    struct rt_bytes group = broker_partitions_local(&name);
+    if (!rt_bytes_strip(&group, BROKER_GROUP_RETRIES_PREFIX) &&
+        !rt_bytes_strip(&group, BROKER_GROUP_LETTERS_PREFIX))
+        return false;
+    struct rt_arena arena = {0};
+    struct rt_buf mirror = {0};
+    rt_buf_append(&mirror, rt_bytes_of(broker_mirror_traits(BROKER_MIRRORS_OF_ROCKETMQ)->prefix));
+    rt_buf_append(&mirror, broker_kafka_name_of(group, &arena));
+    const bool is_hidden = !admin_sees_subscription(call, &name, rt_buf_bytes(&mirror));
+    rt_buf_fini(&mirror);
+    rt_arena_fini(&arena);
+    return is_hidden;
+}
+
 bool admin_is_denied(const struct admin_call *call, enum broker_action action,
                      struct rt_bytes topic) {
     const struct broker_authority by = broker_auth_authority(call->site->auth);
     const struct broker_asking client = {.roles = {call->role, call->proxy}, .lists = call->lists};
-    return broker_topic_is_denied(&by, client, action, topic);
+    return broker_topic_is_denied(&by, client, action, topic) ||
+           (action == BROKER_LOOKUP && names_hidden_group(call, topic));
 }
 
 // Rules that cannot be read hide the group.

@@ -33,25 +33,57 @@ static uint64_t wall_ms(const struct broker_service *service) {
     return rt_machine_wall_ns(rt_loop_machine(service->loop)) / RT_NS_PER_MS;
 }
 
+// ROOM. The names of one role and kind get a quarter of the room that is left in a bucket, so a
+// role that takes ever new names leaves room for other roles.
+
+// The names of one role and kind in a bucket.
+struct holding {
+    size_t bytes, bucket_bytes;
+    uint64_t mean_ms;  // of their first uses
+};
+
+static struct holding holding_of(const struct broker_table *table, struct rt_bytes key,
+                                 struct rt_bytes role) {
+    const unsigned bucket = broker_table_bucket_of(BROKER_TABLE_OWNERS, key);
+    const struct broker_entry *entry;
+    uint64_t sum_ms = 0;
+    size_t bytes = 0, bucket_bytes = 0, count = 0;
+    for (size_t i = 0; !broker_table_neighbour(table, bucket, i, &entry); i++) {
+        const struct broker_name_owner *owner = entry->value;
+        const size_t size = broker_owner_claim_bytes(entry->key, owner->role);
+        bucket_bytes += size;
+        if (entry->key.data[0] != key.data[0] || !rt_bytes_equal(owner->role, role)) continue;
+        bytes += size;
+        sum_ms += owner->ms;
+        count++;
+    }
+    return (struct holding){bytes, bucket_bytes, count ? sum_ms / count : 0};
+}
+
+static bool has_room(const struct holding *holding, size_t more_bytes) {
+    return holding->bucket_bytes + 4 * (holding->bytes + more_bytes) <= BROKER_OWNERS_BUCKET_BYTES;
+}
+
+// Some applications take a new name for each checkpoint or run, and its state stays for days. Such
+// names make room before their role is refused a new one.
+static bool makes_room(const struct broker_table *table, const struct broker_entry *entry,
+                       uint64_t idle_since_ms, uint64_t now_ms) {
+    const struct broker_name_owner *owner = entry->value;
+    if (!idle_since_ms || 2 * idle_since_ms >= owner->ms + now_ms) return false;
+    const struct holding holding = holding_of(table, entry->key, owner->role);
+    return !has_room(&holding, holding.bytes) && owner->ms <= holding.mean_ms;
+}
+
 // ON THE FIRST LOOP
 
-// The names of one role and kind get a quarter of the room that is left in a bucket, so a role that
-// takes ever new names leaves room for other roles.
+// The edit reports a table that cannot be read.
 static rt_err room_check(const struct errand *self, struct rt_why *why) {
     const struct rt_bytes key = self->edit.items->key, role = rt_bytes_of(self->role);
-    const unsigned bucket = broker_table_bucket_of(BROKER_TABLE_OWNERS, key);
     const struct broker_table *table = NULL;
-    const struct broker_entry *entry;
-    size_t all = 0, own = broker_owner_claim_bytes(key, role);
-    rt_err err = broker_tables_get(broker_auth_tables(self->service->auth), BROKER_TABLE_OWNERS,
-                                   self->edit.space, &table);
-    for (size_t i = 0; !err && !(err = broker_table_neighbour(table, bucket, i, &entry)); i++) {
-        const struct broker_name_owner *owner = entry->value;
-        const size_t bytes = broker_owner_claim_bytes(entry->key, owner->role);
-        all += bytes;
-        if (entry->key.data[0] == key.data[0] && rt_bytes_equal(owner->role, role)) own += bytes;
-    }
-    if (all + 4 * own <= BROKER_OWNERS_BUCKET_BYTES) return RT_OK;
+    RT_IGNORE(broker_tables_get(broker_auth_tables(self->service->auth), BROKER_TABLE_OWNERS,
+                                self->edit.space, &table));
+    const struct holding holding = holding_of(table, key, role);
+    if (has_room(&holding, broker_owner_claim_bytes(key, role))) return RT_OK;
     return rt_why_set(why, RT_ETOOBIG, "The role owns too many names that are still in use");
 }
 
@@ -214,17 +246,18 @@ static size_t table_sweep(struct broker_owner_sweep *sweep, struct broker_servic
         if (!owner || key.data[0] != sweep->kind) continue;
         const struct broker_name_owner *own =
             broker_owner_claim_of(owner, broker_service_cluster(service));
-        const bool may_end = own && owner->ms <= until_ms;
-        const bool is_kept = own && own->ms == owner->ms && rt_bytes_equal(own->role, owner->role);
-        if (is_kept && !may_end) continue;
+        uint64_t idle_since_ms = 0;
         const enum broker_name_state state =
-            sweep->state_of(sweep->context, space, rt_bytes_skip(key, 1));
-        const bool keeps = state == BROKER_NAME_LIVES;
-        if (keeps ? is_kept : state != BROKER_NAME_HAS_ENDED || !may_end) continue;
+            sweep->state_of(sweep->context, space, rt_bytes_skip(key, 1), &idle_since_ms);
+        const bool keeps =
+            state == BROKER_NAME_LIVES && !makes_room(table, entry, idle_since_ms, now_ms);
+        const bool is_kept = own && own->ms == owner->ms && rt_bytes_equal(own->role, owner->role);
+        const bool is_young = state == BROKER_NAME_HAS_ENDED && owner->ms > until_ms;
+        if (state == BROKER_NAME_ELSEWHERE || (keeps ? is_kept : !own || is_young)) continue;
         if (!errands[keeps])
             errands[keeps] = errand_new(service, rt_bytes_of(space), count_max - count);
         errands[keeps]->keeps = keeps;
-        errands[keeps]->ms = until_ms;
+        if (errands[keeps]->ms < owner->ms) errands[keeps]->ms = owner->ms;
         errand_add(errands[keeps], key);
     }
     sweep->key_size = count == count_max && key.size <= sizeof(sweep->key) ? key.size : 0;

@@ -53,13 +53,17 @@ enum broker_name_state {
 struct broker_owner_sweep {
     enum broker_owned_kind kind;
     uint64_t grace_ms;  // younger claims stay
-    enum broker_name_state (*state_of)(void *context, const char *space, struct rt_bytes name);
+    // For a name that lives without members or an open transaction, it may set `idle_since_ms`.
+    enum broker_name_state (*state_of)(void *context, const char *space, struct rt_bytes name,
+                                       uint64_t *idle_since_ms);
     void *context;
     size_t space_number, key_size;  // private from here; zeroed at first
     uint8_t key[BROKER_OWNED_KEY_MAX];
 };
 // Looks at some owners behind those of the last step. It releases the names that have ended, and
-// claims for their owners those that live here and that only other clusters have claimed.
+// claims for their owners those that live here and that only other clusters have claimed. A role
+// that has used half of its room also loses its older names that are idle for longer than they were
+// in use.
 void broker_owner_sweep_step(struct broker_owner_sweep *sweep, struct broker_service *service);
 
 #endif

@@ -51,6 +51,12 @@ def bucket_of(key):
     return ~crc & 0xFF
 
 
+def names_of_one_bucket(letter, count):
+    """Among names of one length, the CRC of their ends alone tells which share a bucket."""
+    ends = (f"{number:08}" for number in itertools.count())
+    return [letter * 490 + end for end in itertools.islice((end for end in ends if not bucket_of(end)), count)]
+
+
 class OwnersCase(GuardedCase):
     """The test's role and `rival` have the same grants. Groups and ids have the name of the topic."""
 
@@ -81,7 +87,9 @@ class OwnersCase(GuardedCase):
         return error and error.code()
 
     def begin(self, role, name=None):
-        producer = Producer(self.as_role(role) | {"transactional.id": name or self.topic})
+        producer = Producer(
+            self.as_role(role) | {"transactional.id": name or self.topic, "transaction.timeout.ms": 900000}
+        )
         producer.init_transactions(START_TIMEOUT_S)
         producer.begin_transaction()
         return producer
@@ -209,20 +217,16 @@ class FailuresTest(OwnersCase):
     def setUpClass(cls):
         cls.server = cls.enterClassContext(start_brokers(2))
 
-    def test_a_role_with_too_many_ids_keeps_them_and_is_refused_a_new_one(self):
-        # Among names of one length, the CRC of their ends alone tells which share a bucket.
-        ends = (f"{number:08}" for number in itertools.count())
-        names = ["c" * 490 + end for end in itertools.islice((end for end in ends if not bucket_of(end)), 116)]
-        of_rival, oldest, *later, surplus = names
+    def test_a_role_with_too_many_ids_keeps_those_in_use_and_idle_ones_make_room(self):
+        of_rival, oldest, *later, surplus = names_of_one_bucket("c", 116)
 
         def try_begin(name):
             try:
-                self.begin(self.role, name)
+                return self.send(self.begin(self.role, name))
             except KafkaException as refusal:
                 return refusal.args[0].code()
-            return None
 
-        self.begin(self.role, oldest)
+        self.assertIsNone(try_begin(oldest))
         with ThreadPoolExecutor(16) as pool:
             self.assertEqual(set(pool.map(try_begin, later[:90])), {None})
             list(pool.map(try_begin, later[90:]))
@@ -230,6 +234,47 @@ class FailuresTest(OwnersCase):
         self.assertEqual([try_begin(surplus), try_begin(oldest)], [NO_ID, None])
         self.assertIn("owns too many names", "".join(each.whole_log() for each in self.server.brokers))
         self.begin(self.rival, of_rival)
+        self.begin(self.role, later[0])  # aborts its transaction
+        wait_until("an idle id has made room", lambda: self.may_use(self.rival, "transactional-id", "write", later[0]))
+        self.assertIsNone(try_begin(surplus))
+        self.assertFalse(self.may_use(self.rival, "transactional-id", "write", oldest))
+
+    def test_short_lived_groups_make_room_and_one_with_a_member_keeps_its_owner(self):
+        lasting, *brief = names_of_one_bucket("g", 80)
+        member = self.consumer(self.as_role(self.role), lasting)
+        self.assertIsNone(member.poll(START_TIMEOUT_S).error())
+        member.commit(asynchronous=False)
+        client = admin.AdminClient(self.as_role(self.role))
+        for name in brief:
+            offsets = ConsumerGroupTopicPartitions(name, [TopicPartition(self.topic, 0, 1)])
+            results(client.alter_consumer_group_offsets([offsets]))
+
+        def free(names):
+            return [name for name in names if self.may_use(self.rival, "group", "read", name)]
+
+        wait_until("old groups have made room", lambda: len(free(brief[:40])) >= 10)
+        self.assertEqual(free([lasting, brief[-1]]), [])
+
+    def test_topic_lists_name_only_the_rocketmq_groups_that_a_role_may_describe(self):
+        chief = f"chief-{self.role}"
+        self.ask("POST", "tenants/public", self.ask("GET", "tenants/public") | {"adminRoles": [chief]})
+        for role in (self.role, self.rival):
+            self.ask("POST", f"namespaces/public/default/permissions/{role}", ["consume"])
+        for prefix in ("RETRY", "DLQ"):
+            self.ask("PUT", f"persistent/public/default/%25{prefix}%25secret/partitions", 1)
+        results(self.admin.create_acls([acl(self.role, READ, "secret", GROUP)]))
+        paths = (
+            "persistent/public/default",
+            "persistent/public/default/partitioned",
+            "namespaces/public/default/topics",
+        )
+
+        def counts(role):
+            answers = [str(self.answer_to(role, path, self.server.brokers[0])) for path in paths]
+            return {(answer.count("secret"), self.topic in answer) for answer in answers}
+
+        wait_until("the ACL has arrived", lambda: counts(self.rival) == {(0, True)})
+        self.assertEqual([counts(role) for role in ("admin", chief, self.role)], [{(2, True)}] * 3)
 
     def answer_to(self, role, path, broker, method="GET"):
         """Returns the text of the answer, or the status of a refusal."""

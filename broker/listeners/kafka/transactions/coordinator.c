@@ -108,15 +108,18 @@ static void former_expire(struct kafka_txn_ids *ids, struct kafka_txn_space *spa
     if (!count) space->outlived_ms = end_ms;
 }
 
-static enum broker_name_state id_state_of(void *context, const char *space, struct rt_bytes name) {
+static enum broker_name_state id_state_of(void *context, const char *space, struct rt_bytes name,
+                                          uint64_t *idle_since_ms) {
     const struct kafka_txn_ids *ids = context;
     struct rt_arena arena = {0};
     const struct rt_bytes key = kafka_txn_key(space, name, &arena);
-    enum broker_name_state state = BROKER_NAME_ELSEWHERE;
-    if (broker_machine_has_key(ids->machine, key))
-        state = kafka_txn_id_find(ids, key) ? BROKER_NAME_LIVES : BROKER_NAME_HAS_ENDED;
+    const bool is_here = broker_machine_has_key(ids->machine, key);
+    const struct kafka_txn_id *id = is_here ? kafka_txn_id_find(ids, key) : NULL;
     rt_arena_fini(&arena);
-    return state;
+    if (!id) return is_here ? BROKER_NAME_HAS_ENDED : BROKER_NAME_ELSEWHERE;
+    if (!id->work && !kafka_txn_lacks_outcome(&id->state.record))
+        *idle_since_ms = id->state.record.changed_ms;
+    return BROKER_NAME_LIVES;
 }
 
 static void sweep_fire(struct rt_timer *timer) {

@@ -101,8 +101,9 @@ static void on_found(struct broker_companion_list *list, const struct broker_nam
 }
 
 static enum broker_name_state companion_state_of(void *context, const char *space,
-                                                 struct rt_bytes name) {
+                                                 struct rt_bytes name, uint64_t *idle_since_ms) {
     struct rt_arena arena = {0};
+    *idle_since_ms = 0;  // half messages may be waiting
     const struct rt_bytes group = proto_text_take(&name, '.');
     const uint64_t tag = rocketmq_half_tag(broker_kafka_name_of(name, &arena));
     rt_arena_fini(&arena);
