@@ -164,20 +164,6 @@ static size_t group_review(struct coord_group *group, uint64_t now_ms) {
     return seen + HASH_COUNT(group->records[COORD_SECTION_OFFSETS]);
 }
 
-// The time of the last commit or member. 0: the group is in use, or the time is unknown.
-static uint64_t idle_since_ms_of(const struct coord_group *group) {
-    if (coord_group_has_members(group) || group->records[COORD_SECTION_PENDING] ||
-        emptiness_is_wrong(group))
-        return 0;
-    uint64_t since_ms = empty_since_ms(group);
-    for (struct coord_stored *each = group->records[COORD_SECTION_OFFSETS]; each;
-         each = each->hh.next) {
-        const uint64_t committed_ms = coord_stored_offset(each, COORD_SECTION_OFFSETS).committed_ms;
-        if (committed_ms > since_ms) since_ms = committed_ms;
-    }
-    return since_ms;
-}
-
 static enum broker_name_state group_state_of(void *context, const char *space, struct rt_bytes name,
                                              uint64_t *idle_since_ms) {
     const struct coord_machine *coordinator = context;
@@ -189,7 +175,7 @@ static enum broker_name_state group_state_of(void *context, const char *space, s
     if (is_here && tenancy) HASH_FIND(hh, tenancy->groups, key.data, key.size, group);
     rt_arena_fini(&arena);
     if (!is_here) return BROKER_NAME_ELSEWHERE;
-    if (group) *idle_since_ms = idle_since_ms_of(group);
+    *idle_since_ms = 0;  // its offsets need an owner for as long as they are kept
     return group ? BROKER_NAME_LIVES : BROKER_NAME_HAS_ENDED;
 }
 

@@ -64,8 +64,8 @@ static bool has_room(const struct holding *holding, size_t more_bytes) {
     return holding->bucket_bytes + 4 * (holding->bytes + more_bytes) <= BROKER_OWNERS_BUCKET_BYTES;
 }
 
-// Some applications take a new name for each checkpoint or run, and its state stays for days. Such
-// names make room before their role is refused a new one.
+// Some applications take a new transactional id for each checkpoint, and it stays for days. Such
+// ids make room before their role is refused a new one.
 static bool makes_room(const struct broker_table *table, const struct broker_entry *entry,
                        uint64_t idle_since_ms, uint64_t now_ms) {
     const struct broker_name_owner *owner = entry->value;

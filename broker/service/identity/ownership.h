@@ -53,7 +53,7 @@ enum broker_name_state {
 struct broker_owner_sweep {
     enum broker_owned_kind kind;
     uint64_t grace_ms;  // younger claims stay
-    // For a name that lives without members or an open transaction, it may set `idle_since_ms`.
+    // For a name that lives without data, such as an id between transactions, sets `idle_since_ms`.
     enum broker_name_state (*state_of)(void *context, const char *space, struct rt_bytes name,
                                        uint64_t *idle_since_ms);
     void *context;

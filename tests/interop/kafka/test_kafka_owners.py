@@ -239,21 +239,23 @@ class FailuresTest(OwnersCase):
         self.assertIsNone(try_begin(surplus))
         self.assertFalse(self.may_use(self.rival, "transactional-id", "write", oldest))
 
-    def test_short_lived_groups_make_room_and_one_with_a_member_keeps_its_owner(self):
-        lasting, *brief = names_of_one_bucket("g", 80)
-        member = self.consumer(self.as_role(self.role), lasting)
-        self.assertIsNone(member.poll(START_TIMEOUT_S).error())
-        member.commit(asynchronous=False)
+    def test_a_role_with_too_many_groups_keeps_them_and_is_refused_a_new_one(self):
+        *names, surplus = names_of_one_bucket("g", 116)
         client = admin.AdminClient(self.as_role(self.role))
-        for name in brief:
+
+        def commit(name):
             offsets = ConsumerGroupTopicPartitions(name, [TopicPartition(self.topic, 0, 1)])
-            results(client.alter_consumer_group_offsets([offsets]))
+            try:
+                answer = client.alter_consumer_group_offsets([offsets])[name].result()
+            except KafkaException as refusal:
+                return refusal.args[0].code()
+            error = answer.topic_partitions[0].error
+            return error and error.code()
 
-        def free(names):
-            return [name for name in names if self.may_use(self.rival, "group", "read", name)]
-
-        wait_until("old groups have made room", lambda: len(free(brief[:40])) >= 10)
-        self.assertEqual(free([lasting, brief[-1]]), [])
+        stored = [name for name in names if commit(name) is None]
+        self.assertGreaterEqual(len(stored), 60)
+        self.assertEqual(commit(surplus), NO_GROUP)
+        self.assertEqual([name for name in stored if self.may_use(self.rival, "group", "read", name)], [])
 
     def test_topic_lists_name_only_the_rocketmq_groups_that_a_role_may_describe(self):
         chief = f"chief-{self.role}"
