@@ -5,6 +5,12 @@
 // The growth creates the subscriptions too (broker/service/manage/growth.c), but it may fail, miss
 // a new subscription, or pass over a cluster. They are read from the metadata here, so that the
 // owner of the first partition is not needed.
+//
+// LATE SUBSCRIPTIONS. A consumer may read the number of partitions before the growth, and subscribe
+// after that first message. So a grace period follows, in which nothing is trimmed. A subscription
+// that the first partition gets in this period starts here no later than it did there. At the end
+// of the period the partition takes those that it still lacks.
+#include <inttypes.h>
 #include <string.h>
 
 #include "broker/own_names.h"
@@ -15,16 +21,36 @@
 #include "broker/topic/mirror.h"
 #include "broker/topic/properties.h"
 #include "broker/topic/topic.h"
+#include "broker/topic/unclaimed.h"
+#include "proto/decimal.h"
 #include "runtime/log.h"
 
-// A property of the log. Once it is set, the partition's subscriptions are its own.
+// A property of the log: `END_MS.ZXID` during the grace period (struct grace), then FOR_GOOD.
 #define TAKEN "geminga.subscriptionsTaken"
+#define FOR_GOOD "true"
 
-enum { RETRY_MS = 1000 };
+// The grace period is far longer than the time in which clients give up subscribing.
+enum { RETRY_MS = 1000, GRACE_MS = 10 * 60 * 1000, ARRIVALS_STEP_MS = 250, SKEW_MAX_MS = 5000 };
+enum { PROMPT_MS = 1000 };  // in which a consumer subscribes to all partitions that it knows
+
+enum stage { STAGE_EMPTY, STAGE_GRACE, STAGE_DONE };
+
+struct grace {
+    int64_t end_ms;
+    int64_t zxid;  // the creation of the newest cursor that the partition has seen before it
+};
+
+// The entries up to this ordinal had been stored by that time, by the broker's clock.
+struct arrival {
+    int64_t ms;
+    uint64_t ordinal;
+};
 
 struct added {
     struct broker_part part;
-    bool is_done;
+    enum stage stage;
+    struct grace grace;
+    struct rt_buf arrivals;  // struct arrival; one for each ARRIVALS_STEP_MS of the grace period
     struct taking *taking;  // NULL: none is under way
 };
 
@@ -34,6 +60,7 @@ struct taking {
     struct broker_topic *topic;
     struct rt_timer retry;
     bool has_failed;
+    struct grace grace;  // that begins after this taking
     struct rt_arena arena;
     const char *first_path;  // of the first partition's log
     const struct rt_bytes *encoded_names;
@@ -49,8 +76,64 @@ static struct added *added_of(struct broker_part *part) {
     return rt_container_of(part, struct added, part);
 }
 
-static struct meta_records *records_of(const struct taking *self) {
-    return self->topic->topics->storage->context.records;
+static struct meta_records *records_of(const struct broker_topic *topic) {
+    return topic->topics->storage->context.records;
+}
+
+static int64_t now_ms(const struct broker_topic *topic) {
+    return (int64_t)broker_stats_now_ms(topic->topics);
+}
+
+// Returns the path of the first partition's log.
+static const char *first_path_of(const struct broker_topic *topic, struct rt_arena *arena) {
+    struct rt_buf managed = {0};
+    broker_name_managed(&topic->name, &managed);
+    const char *own = rt_arena_text(arena, rt_buf_bytes(&managed));
+    rt_buf_fini(&managed);
+    return rt_arena_print(arena, "/managed-ledgers/%.*s-0", (int)(strrchr(own, '-') - own), own);
+}
+
+// The holders of a hold create its dependents themselves.
+static bool is_taken(const struct broker_topic *topic, struct rt_bytes name) {
+    return !broker_subscription_is_reserved(topic->topics, name) &&
+           (!broker_label_is_own(name) || broker_label_is_hold(name));
+}
+
+// `cursor` has read the record of a cursor of the first partition.
+static bool is_late(const struct added *self, const struct meta_record_op *cursor) {
+    return cursor->made_zxid > self->grace.zxid && cursor->made_ms <= self->grace.end_ms;
+}
+
+// ARRIVALS. The publish times of messages do not serve, since they come from producers' clocks.
+
+static void arrival_note(struct added *self, uint64_t ordinal) {
+    const struct arrival now = {now_ms(self->part.topic), ordinal};
+    const size_t count = self->arrivals.size / sizeof(now);
+    struct arrival *newest = count ? (struct arrival *)self->arrivals.data + count - 1 : NULL;
+    if (now.ms > self->grace.end_ms) return;
+    if (count > 1 && newest->ms / ARRIVALS_STEP_MS >= now.ms / ARRIVALS_STEP_MS)
+        *newest = now;
+    else
+        rt_buf_append(&self->arrivals, RT_BYTES(&now, sizeof(now)));
+}
+
+// Returns an ordinal up to which all entries were stored before a time of the metadata service. A
+// prompt consumer gets no allowance for that clock, since it does not want earlier messages.
+static uint64_t stored_before(const struct added *self, int64_t ms) {
+    const struct arrival *arrivals = (const struct arrival *)self->arrivals.data;
+    const int64_t delay_ms = now_ms(self->part.topic) - ms - PROMPT_MS;
+    uint64_t last = broker_ledger_list_first(managed_ledger_spans(self->part.topic->log));
+    if (delay_ms > 0) ms -= delay_ms < SKEW_MAX_MS ? delay_ms : SKEW_MAX_MS;
+    for (size_t i = 0; i < self->arrivals.size / sizeof(*arrivals) && arrivals[i].ms < ms; i++) {
+        if (arrivals[i].ordinal > last) last = arrivals[i].ordinal;
+    }
+    return last;
+}
+
+static void grace_begin(struct added *self, struct grace grace) {
+    self->stage = STAGE_GRACE;
+    self->grace = grace;
+    arrival_note(self, broker_ledger_list_last(managed_ledger_spans(self->part.topic->log)));
 }
 
 // ENDING
@@ -74,8 +157,9 @@ static bool goes_on(struct taking *self, rt_err err) {
     if (!err) return true;
     if (!self->has_failed)
         rt_log_warn("broker",
-                    "publishing waits until the added partition has the subscriptions of the first "
-                    "one topic=%s err=%s",
+                    "%s waits until the added partition has the subscriptions of the first one "
+                    "topic=%s err=%s",
+                    self->added->stage == STAGE_EMPTY ? "publishing" : "trimming",
                     self->topic->full, rt_err_name(err));
     self->has_failed = true;
     rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
@@ -86,8 +170,23 @@ static bool goes_on(struct taking *self, rt_err err) {
 static void on_marked(struct managed_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, op);
     if (!goes_on(self, err)) return;
-    self->added->is_done = true;
+    if (self->added->stage == STAGE_EMPTY) {
+        grace_begin(self->added, self->grace);
+    } else {
+        self->added->stage = STAGE_DONE;
+        rt_buf_fini(&self->added->arrivals);
+    }
     taking_end(self);
+}
+
+static void taking_mark(struct taking *self) {
+    const char *value = FOR_GOOD;
+    self->grace.end_ms = now_ms(self->topic) + GRACE_MS;
+    if (self->added->stage == STAGE_EMPTY)
+        value = rt_arena_print(&self->arena, "%" PRId64 ".%" PRId64, self->grace.end_ms,
+                               self->grace.zxid);
+    managed_ledger_set_property(self->topic->log, &self->op, RT_BYTES_LITERAL(TAKEN),
+                                rt_bytes_of(value), on_marked);
 }
 
 // ONE SUBSCRIPTION AFTER THE OTHER
@@ -120,12 +219,14 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     if (goes_on(self, err)) properties_copy(self, wait->subscription);
 }
 
+static bool is_mirror_name(struct rt_bytes name) {
+    return broker_mirror_traits_of(name) ||
+           rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR));
+}
+
 // The record of a cursor that has a ledger lacks the numbers, so the name has to decide then.
 static bool is_mirror(const struct taking *self) {
-    const struct rt_bytes name = rt_buf_bytes(&self->name);
-    if (self->cursor.cursor_ledger >= 0)
-        return broker_mirror_traits_of(name) ||
-               rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR));
+    if (self->cursor.cursor_ledger >= 0) return is_mirror_name(rt_buf_bytes(&self->name));
     for (size_t i = 0; i < self->cursor.property_count; i++) {
         if (rt_bytes_equal(self->cursor.properties[i].name, RT_BYTES_LITERAL(BROKER_MIRROR_OFFSET)))
             return true;
@@ -148,8 +249,11 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     const struct rt_bytes name = rt_buf_bytes(&self->name);
     if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
-    if (!err) cursor_decode(self, op->data);
-    if (err || is_mirror(self)) return subscription_next(self);
+    if (err || (self->added->stage == STAGE_GRACE && !is_late(self->added, op)))
+        return subscription_next(self);
+    if (op->made_zxid > self->grace.zxid) self->grace.zxid = op->made_zxid;
+    cursor_decode(self, op->data);
+    if (is_mirror(self)) return subscription_next(self);
     struct broker_subscription *found = broker_topic_subscription(self->topic, name);
     if (!found) {
         const uint64_t start = broker_ledger_list_first(managed_ledger_spans(self->topic->log));
@@ -163,25 +267,19 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
     properties_copy(self, found);
 }
 
-// The holders of a hold create its dependents themselves.
-static bool is_taken(const struct taking *self) {
-    const struct rt_bytes name = rt_buf_bytes(&self->name);
-    return !broker_subscription_is_reserved(self->topic->topics, name) &&
-           (!broker_label_is_own(name) || broker_label_is_hold(name));
-}
-
 static void subscription_next(struct taking *self) {
     while (self->left) {
         const struct rt_bytes encoded = self->encoded_names[--self->left];
         rt_buf_clear(&self->name);
-        if (broker_name_decode(encoded, &self->name) || !is_taken(self)) continue;
+        if (broker_name_decode(encoded, &self->name) ||
+            !is_taken(self->topic, rt_buf_bytes(&self->name)))
+            continue;
         const char *path = rt_arena_print(&self->arena, "%s/%.*s", self->first_path,
                                           (int)encoded.size, (const char *)encoded.data);
-        return meta_record_read(records_of(self), &self->record, rt_bytes_of(path), &self->arena,
-                                NULL, on_cursor);
+        return meta_record_read(records_of(self->topic), &self->record, rt_bytes_of(path),
+                                &self->arena, NULL, on_cursor);
     }
-    managed_ledger_set_property(self->topic->log, &self->op, RT_BYTES_LITERAL(TAKEN),
-                                RT_BYTES_LITERAL("true"), on_marked);
+    taking_mark(self);
 }
 
 // THE FIRST PARTITION
@@ -197,23 +295,69 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
 static void on_synced(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
-    meta_record_list(records_of(self), op, rt_bytes_of(self->first_path), &self->arena, NULL,
+    meta_record_list(records_of(self->topic), op, rt_bytes_of(self->first_path), &self->arena, NULL,
                      on_listed);
 }
 
 // A metadata server that lags would list too few cursors.
 static void attempt_begin(struct rt_timer *retry) {
     struct taking *self = rt_container_of(retry, struct taking, retry);
-    struct rt_buf managed = {0};
     if (!goes_on(self, RT_OK)) return;
     rt_arena_clear(&self->arena);
-    broker_name_managed(&self->topic->name, &managed);
-    const char *own = rt_arena_text(&self->arena, rt_buf_bytes(&managed));
-    rt_buf_fini(&managed);
-    self->first_path = rt_arena_print(&self->arena, "/managed-ledgers/%.*s-0",
-                                      (int)(strrchr(own, '-') - own), own);
-    meta_record_follow(records_of(self), &self->record, rt_bytes_of(self->first_path), &self->arena,
-                       NULL, on_synced);
+    self->first_path = first_path_of(self->topic, &self->arena);
+    meta_record_follow(records_of(self->topic), &self->record, rt_bytes_of(self->first_path),
+                       &self->arena, NULL, on_synced);
+}
+
+static void taking_begin(struct added *self) {
+    struct broker_topic *topic = self->part.topic;
+    if (self->taking) return;
+    self->taking = RT_NEW(struct taking);
+    self->taking->added = self;
+    self->taking->topic = topic;
+    rt_timer_init(&self->taking->retry, topic->loop, attempt_begin, "broker.added_partition");
+    broker_topic_hold(topic);
+    attempt_begin(&self->taking->retry);
+}
+
+// THE START OF A NEW SUBSCRIPTION
+
+struct starting {
+    struct added *added;
+    struct broker_cursor_change *change;  // holds the topic
+    struct rt_arena arena;
+    struct meta_record_op record;
+};
+
+static void on_namesake(struct meta_record_op *op, rt_err err) {
+    struct starting *self = rt_container_of(op, struct starting, record);
+    if (!err && self->added->part.topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
+    if (!err && is_late(self->added, op))
+        broker_cursor_creation_lower(self->change, stored_before(self->added, op->made_ms));
+    broker_cursor_creation_resume(self->change, err == RT_ENOTFOUND ? RT_OK : err);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+}
+
+// A stated position stays as it is, and so does the mirror of a group's offset.
+static void added_creates(struct broker_topic *topic, struct rt_bytes name,
+                          struct broker_cursor_change *change) {
+    struct broker_part *part = broker_part_of(topic, &broker_part_added_partition);
+    if (!part || added_of(part)->stage != STAGE_GRACE || !is_taken(topic, name) ||
+        is_mirror_name(name) ||
+        broker_cursor_creation_start(change) < broker_topic_last_readable(topic))
+        return;
+    struct starting *self = RT_NEW(struct starting);
+    struct rt_buf encoded = {0};
+    self->added = added_of(part);
+    self->change = change;
+    broker_name_encode(name, &encoded);
+    const char *path = rt_arena_print(&self->arena, "%s/%s", first_path_of(topic, &self->arena),
+                                      rt_arena_text(&self->arena, rt_buf_bytes(&encoded)));
+    rt_buf_fini(&encoded);
+    broker_cursor_creation_delay(change);
+    meta_record_follow(records_of(topic), &self->record, rt_bytes_of(path), &self->arena, NULL,
+                       on_namesake);
 }
 
 // THE TOPIC'S LIFE
@@ -224,28 +368,51 @@ static enum broker_turn added_publish(struct broker_part *part, struct broker_pu
     struct added *self = added_of(part);
     struct broker_topic *topic = part->topic;
     (void)entry;
-    if (self->is_done || publish->facts->is_marker || topic->state != BROKER_TOPIC_READY ||
-        publish->producer->state != BROKER_PRODUCER_IN)
+    if (self->stage != STAGE_EMPTY || publish->facts->is_marker ||
+        topic->state != BROKER_TOPIC_READY || publish->producer->state != BROKER_PRODUCER_IN)
         return BROKER_TURN_GOES_ON;
-    if (self->taking) return BROKER_TURN_WAITS;
-    self->taking = RT_NEW(struct taking);
-    self->taking->added = self;
-    self->taking->topic = topic;
-    rt_timer_init(&self->taking->retry, topic->loop, attempt_begin, "broker.added_partition");
-    broker_topic_hold(topic);
-    attempt_begin(&self->taking->retry);
+    taking_begin(self);
     return BROKER_TURN_WAITS;
+}
+
+static void added_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+    if (!err && added_of(part)->stage == STAGE_GRACE)
+        arrival_note(added_of(part), publish->add.ordinal);
+}
+
+static void added_look_after(struct broker_part *part) {
+    struct added *self = added_of(part);
+    if (self->stage == STAGE_GRACE && part->topic->state == BROKER_TOPIC_READY &&
+        now_ms(part->topic) > self->grace.end_ms)
+        taking_begin(self);
+}
+
+static bool added_trims(struct broker_part *part, uint64_t *consumed) {
+    added_look_after(part);
+    if (added_of(part)->stage == STAGE_GRACE) *consumed = 0;
+    return true;
+}
+
+static bool grace_read(struct rt_bytes value, struct grace *grace) {
+    const uint8_t *dot = value.size ? memchr(value.data, '.', value.size) : NULL;
+    if (!dot) return false;
+    const size_t size = (size_t)(dot - value.data);
+    return proto_decimal_read(RT_BYTES(value.data, size), &grace->end_ms) &&
+           proto_decimal_read(RT_BYTES(dot + 1, value.size - size - 1), &grace->zxid);
 }
 
 // In a standby namespace subscriptions need their kinship, which only the growth copies.
 static void added_configure(struct broker_topic *topic) {
     if (!broker_topic_is_added_partition(topic) || !topic->name.is_persistent || !topic->log ||
         topic->settings.standby || managed_ledger_is_shadow(topic->log) ||
-        managed_ledger_property(topic->log, TAKEN).size ||
         broker_part_of(topic, &broker_part_added_partition))
         return;
+    const struct rt_bytes taken = managed_ledger_property(topic->log, TAKEN);
+    struct grace grace = {0};
+    if (taken.size && !grace_read(taken, &grace)) return;
     struct added *self = RT_NEW(struct added);
     broker_part_add(topic, &self->part, &broker_part_added_partition);
+    if (taken.size) grace_begin(self, grace);
 }
 
 static void added_close(struct broker_part *part, bool deletes) {
@@ -255,13 +422,18 @@ static void added_close(struct broker_part *part, bool deletes) {
 }
 
 static void added_end(struct broker_part *part) {
+    rt_buf_fini(&added_of(part)->arrivals);
     rt_free(added_of(part));
 }
 
 const struct broker_part_kind broker_part_added_partition = {
     .name = "added_partition",
     .configure = added_configure,
+    .creates = added_creates,
     .close = added_close,
     .end = added_end,
+    .look_after = added_look_after,
+    .trims = added_trims,
     .publish = added_publish,
+    .stored = added_stored,
 };

@@ -123,6 +123,10 @@ uint64_t broker_cursor_creation_start(const struct broker_cursor_change *change)
     return change->start;
 }
 
+void broker_cursor_creation_lower(struct broker_cursor_change *change, uint64_t start) {
+    if (start < change->start) change->start = start;
+}
+
 void broker_cursor_creation_resume(struct broker_cursor_change *change, rt_err err) {
     struct broker_topic *topic = change->topic;
     struct managed_cursor_options options;

@@ -23,5 +23,7 @@ uint64_t broker_topic_next_unclaimed(const struct broker_topic *topic, uint64_t 
 
 // INTERNAL. Returns the ordinal up to which the new cursor counts entries as acknowledged.
 uint64_t broker_cursor_creation_start(const struct broker_cursor_change *change);
+// Lowers that ordinal to `start`, while the creation is delayed.
+void broker_cursor_creation_lower(struct broker_cursor_change *change, uint64_t start);
 
 #endif

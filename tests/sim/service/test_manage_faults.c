@@ -187,6 +187,77 @@ Test(manage, an_added_partition_takes_missing_subscriptions_before_its_first_mes
     cluster_close();
 }
 
+static unsigned second_owner(void) {
+    char name[MANAGING_NAME_SIZE];
+    return managing_load(managing_partition(name, "p", 1));
+}
+
+// Returns -1 if the second partition lacks the subscription.
+static int64_t second_backlog(const char *subscription) {
+    char name[MANAGING_NAME_SIZE];
+    const struct broker_subscription *found = broker_topic_subscription(
+        cluster_topic(second_owner(), managing_partition(name, "p", 1)), rt_bytes_of(subscription));
+    return found ? (int64_t)broker_subscription_backlog(found) : -1;
+}
+
+static void subscribe_at_end(unsigned partition, const char *subscription) {
+    char path[2 * MANAGING_NAME_SIZE];
+    snprintf(path, sizeof(path), P "-partition-%u/subscription/%s", partition, subscription);
+    cr_assert_eq(cluster_admin(partition ? second_owner() : first_owner(), "PUT", path, NULL), 204);
+}
+
+Test(manage, a_subscription_that_reaches_an_added_partition_late_misses_no_message) {
+    EXPECT_OK(GROWTH(.broker = topic_open()));
+    publish_to(1);
+    cluster_pass_ms(10000);
+    subscribe_at_end(0, "late");
+    subscribe_at_end(0, "moved");
+    publish_to(1);
+    publish_to(1);
+    cluster_pass_ms(60000);
+    subscribe_at_end(1, "late");
+    cr_expect_eq(second_backlog("late"), 2);
+    publish_to(1);
+    cluster_pass_ms(100);
+    subscribe_at_end(0, "prompt");
+    subscribe_at_end(1, "prompt");
+    cr_expect_eq(second_backlog("prompt"), 0);
+    subscribe_at_end(1, "alone");
+    cr_expect_eq(second_backlog("alone"), 0);
+    cr_assert_eq(cluster_admin(second_owner(), "PUT", P "-partition-1/unload", NULL), 204);
+    subscribe_at_end(1, "moved");
+    cr_expect_geq(second_backlog("moved"), 3);
+    cluster_close();
+}
+
+Test(manage, an_added_partition_keeps_messages_for_a_consumer_that_never_learns_of_it) {
+    char name[MANAGING_NAME_SIZE];
+    EXPECT_OK(GROWTH(.broker = topic_open()));
+    subscribe_at_end(0, "deleted");
+    publish_to(1);
+    cr_assert_eq(
+        cluster_admin(second_owner(), "DELETE", P "-partition-1/subscription/deleted", NULL), 204);
+    subscribe_at_end(0, "late");
+    for (unsigned i = 0; i < 2; i++) {
+        publish_to(1);
+        cr_assert_eq(cluster_admin(second_owner(), "PUT", P "-partition-1/unload", NULL), 204);
+    }
+    cr_assert_eq(
+        cluster_admin(second_owner(), "POST", P "-partition-1/subscription/s/skip_all", NULL), 204);
+    cluster_pass_ms(13 * 60000);
+    cr_assert_eq(second_backlog("late"), 3);
+    cr_expect_eq(second_backlog("deleted"), -1);
+    cr_assert_eq(
+        cluster_admin(second_owner(), "POST", P "-partition-1/subscription/late/skip_all", NULL),
+        204);
+    cluster_pass_ms(3 * 60000);
+    const struct broker_topic *topic =
+        cluster_topic(second_owner(), managing_partition(name, "p", 1));
+    cr_expect_gt(broker_ledger_list_first(managed_ledger_spans(topic->log)), 0,
+                 "nothing is trimmed");
+    cluster_close();
+}
+
 Test(manage, a_deletion_removes_the_partitions_of_a_failed_growth) {
     struct managing growth = *GROWTH(.broker = topic_open());
     growth_stall(&growth);
