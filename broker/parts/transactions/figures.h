@@ -53,5 +53,8 @@ bool broker_txn_on_subscription(const struct broker_subscription *subscription,
 // Whether a transaction has acknowledged the entry. index -1: or any message of it.
 bool broker_txn_holds_entry(const struct broker_subscription *subscription, uint64_t ordinal,
                             int64_t index);
+// Adds the entries of which transactions have acknowledged a message.
+void broker_txn_held_collect(const struct broker_subscription *subscription,
+                             struct broker_ordinal_set *set);
 
 #endif

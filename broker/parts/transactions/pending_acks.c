@@ -490,6 +490,17 @@ bool broker_txn_holds_entry(const struct broker_subscription *subscription, uint
     return !(left->words[index / 64] >> index % 64 & 1);
 }
 
+void broker_txn_held_collect(const struct broker_subscription *subscription,
+                             struct broker_ordinal_set *set) {
+    const struct pending_acks *self = acks_of(subscription);
+    if (!self) return;
+    for (const struct broker_held_entry *at = self->held.entries; at; at = at->hh.next)
+        (void)broker_ordinal_set_add(set, at->ordinal);
+    const uint64_t upto = self->held.cumulative ? self->held.cumulative->upto->ordinal : 0;
+    for (uint64_t at = broker_subscription_acks(subscription)->done + 1; at <= upto; at++)
+        (void)broker_ordinal_set_add(set, at);
+}
+
 // THE FEATURE
 
 static bool may_have_log(const struct broker_topic *topic, struct rt_bytes subscription) {

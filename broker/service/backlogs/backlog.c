@@ -24,6 +24,7 @@ static void subscription_leave(struct broker_backlog *self) {
     backlog_rereading_end(self);
     backlog_taken_fini(&self->taken);
     backlog_chains_clear(&self->census.chains);
+    backlog_weights_clear(&self->census.weights);
     rt_timer_cancel(&self->census.pause);
     rt_timer_cancel(&self->horizon.review);
     rt_timer_cancel(&self->patience);

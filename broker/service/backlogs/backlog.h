@@ -155,6 +155,9 @@ struct broker_backlog_counts {
     bool may_have_more;  // though `ready` is 0, a peek may find a message that it has to read first
 };
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog);
+// Whether the counts may be too low for a limit, since entries are being counted. True: `changed`
+// follows. That ends also while others acknowledge, but may not while the caller appends.
+bool broker_backlog_awaits_count(struct broker_backlog *backlog);
 void broker_backlog_need(struct broker_backlog *backlog, bool needs_bytes, bool needs_count);
 
 // Returns the oldest ready message of the highest priority, valid until the next call. NULL:

@@ -4,16 +4,12 @@
 #include "broker/parts/delayed/delaying.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/standby/standby.h"
-#include "broker/parts/transactions/figures.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/managed_tiers.h"
-#include "broker/topic/chunks.h"
 #include "broker/topic/delivery.h"
-#include "proto/pulsar/metadata_fields.h"
 
 enum { MEAN_WEIGHT = 8, SIFT_TIERED_BYTES_MAX = 64 << 20 };
-enum { TOTAL_CHUNK_SIZE = 28 };  // field of MessageMetadata
 
 // The messages at other consumers of the subscription.
 static uint64_t foreign_count(const struct broker_backlog *self) {
@@ -54,8 +50,16 @@ static void taken_remove_acked(struct broker_backlog *self) {
 
 // STARTING AGAIN
 
+// Until the entries are counted, batches and bytes would be missing from the counts.
+static void debt_note(struct broker_backlog *self) {
+    struct backlog_census *census = &self->census;
+    const uint64_t last = broker_topic_last_readable(self->topic);
+    if (census->is_irregular || census->needs_bytes || census->counted < last) census->owed = last;
+}
+
 void backlog_census_restart(struct broker_backlog *self) {
     struct backlog_census *census = &self->census;
+    debt_note(self);
     if (census->counted > census->indexed) census->indexed = census->counted;
     if (census->counted > census->sifted) census->sifted = census->counted;
     taken_remove_acked(self);
@@ -63,6 +67,8 @@ void backlog_census_restart(struct broker_backlog *self) {
     (void)withdrawals_note(self);
     census->txn_changes = self->subscription->txn_changes;
     backlog_chains_clear(&census->chains);
+    backlog_weights_clear(&census->weights);
+    census->is_stale = false;
     census->surplus = 0;
     census->bytes = 0;
     census->has_exact_bytes = true;
@@ -70,8 +76,8 @@ void backlog_census_restart(struct broker_backlog *self) {
     backlog_wake(self);
 }
 
-// Other consumers may cause this with each message, so reading pauses if it happens often.
-void backlog_census_discard(struct broker_backlog *self) {
+// Claims may cause this with each message, so reading pauses if it happens often.
+static void census_discard(struct broker_backlog *self) {
     struct backlog_census *census = &self->census;
     uint64_t now_ns = rt_loop_now(self->loop), pause_ns = BACKLOG_RETRY_MS * RT_NS_PER_MS;
     if (!rt_timer_is_armed(&census->pause) && census->restarted_ns &&
@@ -81,18 +87,32 @@ void backlog_census_discard(struct broker_backlog *self) {
     backlog_census_restart(self);
 }
 
-void backlog_census_forget_bytes(struct broker_backlog *self) {
+static void bytes_forget(struct broker_backlog *self) {
     self->census.has_exact_bytes = false;
-    if (self->census.needs_bytes) backlog_census_discard(self);
+    if (self->census.needs_bytes) census_discard(self);
+}
+
+void backlog_census_claim(struct broker_backlog *self, uint64_t ordinal) {
+    if (!self->census.keeps_weights) return bytes_forget(self);
+    (void)broker_ordinal_set_add(&self->census.weights.unsettled, ordinal);
+    self->census.is_stale = true;
 }
 
 void backlog_census_check(struct broker_backlog *self) {
-    if (self->census.txn_changes != self->subscription->txn_changes)
-        return backlog_census_discard(self);
-    if (!withdrawals_note(self)) return;
+    struct backlog_census *census = &self->census;
+    const bool is_stale =
+        census->is_stale || census->txn_changes != self->subscription->txn_changes;
+    if (!withdrawals_note(self) && !is_stale) return;
+    census->txn_changes = self->subscription->txn_changes;
+    census->is_stale = false;
     taken_remove_acked(self);
-    if (self->census.is_irregular) return backlog_census_discard(self);
-    backlog_census_forget_bytes(self);
+    if (census->keeps_weights) {
+        if (!backlog_weighing_revise(self)) census_discard(self);
+        return;
+    }
+    census->has_exact_bytes = false;
+    census->keeps_weights = is_stale || census->is_irregular || census->needs_bytes;
+    if (census->keeps_weights) backlog_census_restart(self);
 }
 
 // Only a limit makes such a count worth reading the entries again.
@@ -104,6 +124,7 @@ static bool is_too_vague(const struct backlog_census *census) {
 void backlog_census_begin(struct broker_backlog *self, bool is_current) {
     struct backlog_census *census = &self->census;
     (void)withdrawals_note(self);
+    debt_note(self);
     census->has_exact_bytes &= is_current;
     if (census->has_delays || (census->is_irregular && !is_current) || is_too_vague(census) ||
         (census->needs_bytes && !census->has_exact_bytes))
@@ -115,15 +136,14 @@ void broker_backlog_need(struct broker_backlog *backlog, bool needs_bytes, bool 
     backlog->census.needs_bytes = needs_bytes;
     backlog->census.needs_count = needs_count;
     if (backlog->topic && is_too_vague(&backlog->census)) backlog_census_restart(backlog);
-    if (backlog->topic && !backlog->census.has_exact_bytes) backlog_census_forget_bytes(backlog);
+    if (backlog->topic && !backlog->census.has_exact_bytes) bytes_forget(backlog);
 }
 
 // COUNTING AN ENTRY
 
-static void size_add(struct backlog_census *census, size_t size) {
+static void mean_update(struct backlog_census *census, size_t size) {
     uint64_t mean = census->mean_size ? census->mean_size : size;
     census->mean_size = (mean * (MEAN_WEIGHT - 1) + size) / MEAN_WEIGHT;
-    census->bytes += size;
 }
 
 // Dispatch would tell the index of delayed entries only when it has reached the entry.
@@ -147,97 +167,16 @@ void backlog_census_add_own(struct broker_backlog *self, uint64_t ordinal, size_
                             int64_t deliver_at_ms) {
     if (deliver_at_ms > 0) backlog_census_add_delay(self, ordinal, deliver_at_ms);
     if (ordinal == self->census.sifted + 1) self->census.sifted = ordinal;
-    if (ordinal != self->census.counted + 1) return;
-    self->census.counted = ordinal;
-    if (deliver_at_ms <= 0) size_add(&self->census, size);
-}
-
-// Each chunk names the size of the whole message.
-static size_t chunked_size(const struct broker_entry_facts *facts) {
-    struct rt_reader r = rt_reader_over(facts->parts.metadata);
-    uint32_t plain = 0, total = 0;
-    for (struct proto_pb_item item; proto_pb_next(&r, &item);) {
-        if (item.number == PROTO_METADATA_UNCOMPRESSED_SIZE) plain = (uint32_t)item.value;
-        if (item.number == TOTAL_CHUNK_SIZE) total = (uint32_t)item.value;
+    if (ordinal != self->census.counted + 1) {
+        if (self->census.needs_bytes && ordinal > self->census.owed) self->census.owed = ordinal;
+        return;
     }
-    return plain ? plain : total;
-}
-
-// Whether an open transaction has acknowledged the message. Without a batch size: any of the entry.
-static bool is_held(const struct broker_backlog *self, struct backlog_key key) {
-    return self->subscription->txn_changes &&
-           broker_txn_holds_entry(self->subscription, key.ordinal,
-                                  key.batch_size ? (int64_t)key.index : -1);
-}
-
-static void sizes_add(struct broker_backlog *self, const struct managed_entry *entry,
-                      const struct broker_entry_facts *facts) {
-    const struct broker_pending *pending = broker_pending_of(self->subscription, entry->ordinal);
-    struct backlog_key key = {entry->ordinal, 0, backlog_entry_batch_size(facts)};
-    struct backlog_unpacking unpacking;
-    if (pending && pending->consumer != &self->consumer) return;
-    if (!key.batch_size && !backlog_is_ready(self, key)) return;
-    backlog_urgent_notice(self, entry->ordinal, facts);
-    if (backlog_entry_is_plain(facts)) return size_add(&self->census, facts->parts.payload.size);
-    if (facts->is_chunk) return size_add(&self->census, chunked_size(facts));
-    backlog_unpacking_open(&unpacking, rt_loop_slabs(self->loop), &(struct rt_buf){0},
-                           entry->payload);
-    do {
-        if (backlog_is_ready(self, key) && !is_held(self, key))
-            size_add(&self->census, unpacking.message->payload.size);
-        backlog_unpacking_next(&unpacking);
-    } while (unpacking.message && ++key.index < key.batch_size);
-    backlog_unpacking_close(&unpacking);
-}
-
-// Marks a count that holds only until others change something, or the backlog is closed.
-static uint32_t count_for_now(struct backlog_census *census, uint32_t count) {
-    census->may_be_low = census->is_irregular = true;
-    return count;
-}
-
-static uint32_t unheld_count(const struct broker_backlog *self, struct backlog_key key) {
-    uint32_t count = 0;
-    for (; key.index < key.batch_size; key.index++)
-        count += !backlog_is_acked(self, key) && !is_held(self, key);
-    return count;
-}
-
-// A chunked message counts with the chunk that completes it. Dispatch may have ended it with a
-// later copy of that chunk, which is then the taken one.
-static uint32_t chunk_count(struct broker_backlog *self, struct backlog_key key,
-                            const struct broker_entry_facts *facts,
-                            const struct broker_chunk *chunk) {
-    struct backlog_census *census = &self->census;
-    if (broker_chunk_is_spent(self->subscription, chunk, key.ordinal))
-        return count_for_now(census, 0);
-    const enum backlog_chunk_role role =
-        backlog_chains_add(&census->chains, backlog_acks(self), key.ordinal, chunk);
-    if (role != BACKLOG_CHUNK_STRAY) return role == BACKLOG_CHUNK_COMPLETES;
-    if (backlog_taken_has(&self->taken, key))
-        backlog_census_take(census, census->counted, chunked_size(facts));
-    return count_for_now(census, 0);
-}
-
-// An entry that another consumer holds, or a delayed batch, counts as what is subtracted for it.
-static uint32_t message_count(struct broker_backlog *self, uint64_t ordinal,
-                              const struct broker_entry_facts *facts) {
-    const struct broker_pending *pending = broker_pending_of(self->subscription, ordinal);
-    const struct backlog_key key = {ordinal, 0, backlog_entry_batch_size(facts)};
-    struct broker_chunk chunk;
-    const bool is_chunk = broker_chunk_read(facts, &chunk);
-    const bool is_foreign = pending && pending->consumer != &self->consumer;
-    const bool is_in_txn = is_held(self, (struct backlog_key){.ordinal = ordinal});
-    // Copies of chunks before and behind a message that others have do not form another one.
-    if (is_chunk && (is_foreign || is_in_txn))
-        backlog_chains_forget(&self->census.chains, &chunk.key);
-    if (is_foreign && (facts->is_chunk || key.batch_size))
-        return count_for_now(&self->census, pending->messages);
-    if (is_in_txn) return count_for_now(&self->census, unheld_count(self, key));
-    if (is_chunk) return chunk_count(self, key, facts, &chunk);
-    if (!key.batch_size) return 1;
-    if (backlog_is_delayed(self, ordinal)) return count_for_now(&self->census, 1);
-    return broker_batch_acks_left(broker_acks_batch(backlog_acks(self), ordinal), key.batch_size);
+    self->census.counted = ordinal;
+    if (deliver_at_ms <= 0) mean_update(&self->census, size);
+    if (self->census.keeps_weights)
+        backlog_weighing_add(self, backlog_weight_of_own(ordinal, size, deliver_at_ms > 0));
+    else if (deliver_at_ms <= 0)
+        self->census.bytes += size;
 }
 
 static void entry_discard(struct broker_backlog *self, uint64_t ordinal) {
@@ -268,8 +207,7 @@ static bool entry_count(struct broker_backlog *self, const struct managed_entry 
     struct broker_entry_facts facts;
     if (broker_acks_has(backlog_acks(self), entry->ordinal)) return true;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) {
-        self->census.surplus--;  // dispatch reports it
-        self->census.is_irregular = true;
+        backlog_weighing_add(self, backlog_weight_new(self->loop, entry, NULL));
         return true;
     }
     enum broker_sight sight =
@@ -289,11 +227,20 @@ static bool entry_count(struct broker_backlog *self, const struct managed_entry 
     }
     if (facts.deliver_at_ms > 0)
         backlog_census_add_delay(self, entry->ordinal, facts.deliver_at_ms);
-    uint32_t count = message_count(self, entry->ordinal, &facts);
-    self->census.surplus += (int64_t)count - 1;
-    self->census.is_irregular |= count != 1;
-    if (count && facts.deliver_at_ms <= 0) sizes_add(self, entry, &facts);
+    else if (backlog_is_free(self, entry->ordinal))
+        backlog_urgent_notice(self, entry->ordinal, &facts);
+    struct backlog_weight *weight = backlog_weight_new(self->loop, entry, &facts);
+    for (uint32_t i = 0; i < weight->size_count; i++) mean_update(&self->census, weight->sizes[i]);
+    backlog_weighing_add(self, weight);
     return true;
+}
+
+// Weights are read ahead of the consumers, as memory for them becomes free.
+static void entry_supply(struct broker_backlog *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    if (!broker_ordinal_set_has(&self->census.weights.unweighed, entry->ordinal)) return;
+    const rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
+    backlog_weighing_supply(self, backlog_weight_new(self->loop, entry, err ? NULL : &facts));
 }
 
 // READING
@@ -304,11 +251,13 @@ static void on_read(void *context, const struct managed_read *read, rt_err err) 
     struct backlog_census *census = &self->census;
     census->is_reading = false;
     if (!self->topic) return;
+    backlog_census_check(self);
     if (err == RT_ENOTFOUND && read->gone >= read->first) {
         if (read->first == census->counted + 1) census->counted = read->gone;
         if (read->first == census->sifted + 1) census->sifted = read->gone;
     }
     for (unsigned i = 0; !err && i < read->count; i++) {
+        entry_supply(self, &read->entries[i]);
         if (read->entries[i].ordinal != census->counted + 1)
             entry_sift(self, &read->entries[i]);
         else if (entry_count(self, &read->entries[i]))
@@ -320,10 +269,14 @@ static void on_read(void *context, const struct managed_read *read, rt_err err) 
     backlog_change(self);
 }
 
-bool backlog_census_rests(const struct broker_backlog *self) {
+static bool rests_at(const struct broker_backlog *self, uint64_t ordinal) {
     const struct backlog_census *census = &self->census;
     return !census->needs_bytes && !census->needs_count && !census->seeks_urgent &&
-           managed_ledger_reads_tiered(self->topic->log, census->counted + 1);
+           managed_ledger_reads_tiered(self->topic->log, ordinal);
+}
+
+bool backlog_census_rests(const struct broker_backlog *self) {
+    return rests_at(self, self->census.counted + 1);
 }
 
 // A count is not worth a large download. Dispatch discards the markers that this leaves.
@@ -338,13 +291,32 @@ static void sifting_skip_large(struct broker_backlog *self) {
 
 // Returns the ordinal behind which it reads. Replication keeps adding markers, which would pass for
 // messages. So a replicated queue reads unseen entries once, also while the census rests.
-static uint64_t census_pass(struct broker_backlog *self) {
+static uint64_t census_pass(struct broker_backlog *self, uint64_t last) {
+    const uint64_t unweighed = backlog_weights_wanted(&self->census.weights);
+    if (unweighed && !rests_at(self, unweighed)) return unweighed - 1;
+    if (self->census.counted >= last) return UINT64_MAX;
     if (!backlog_census_rests(self)) return self->census.counted;
     if (!self->topic->settings.replicates) return UINT64_MAX;
     sifting_skip_large(self);
     return self->census.sifted;
 }
 
+static bool is_in_debt(const struct broker_backlog *self) {
+    const struct backlog_census *census = &self->census;
+    return (census->needs_bytes || census->needs_count) && census->counted < census->owed &&
+           census->counted < broker_topic_last_readable(self->topic);
+}
+
+bool broker_backlog_awaits_count(struct broker_backlog *backlog) {
+    if (!backlog->topic) return false;
+    backlog_census_check(backlog);
+    if (!is_in_debt(backlog)) return false;
+    if (!backlog->census.is_awaited) backlog_wake(backlog);
+    backlog->census.is_awaited = true;
+    return true;
+}
+
+// An awaited count is read without free memory, which the waiting publishes may have used up.
 void backlog_census_advance(struct broker_backlog *self) {
     struct backlog_census *census = &self->census;
     uint64_t last = broker_topic_last_readable(self->topic);
@@ -356,11 +328,13 @@ void backlog_census_advance(struct broker_backlog *self) {
     census->counted = broker_acks_next_open(backlog_acks(self), census->counted + 1) - 1;
     if (census->counted > census->sifted) census->sifted = census->counted;
     census->sifted = broker_acks_next_open(backlog_acks(self), census->sifted + 1) - 1;
-    if (census->counted >= last || census->is_reading || self->purges ||
-        rt_timer_is_armed(&census->pause) || !backlog_may_read(self))
-        return;
-    const uint64_t passed = census_pass(self);
-    if (passed >= last) return;
+    if (census->is_awaited && !is_in_debt(self)) {
+        census->is_awaited = false;
+        self->has_changed = true;
+    }
+    if (census->is_reading || self->purges || rt_timer_is_armed(&census->pause)) return;
+    const uint64_t passed = census_pass(self, last);
+    if (passed >= last || (!census->is_awaited && !backlog_may_read(self))) return;
     census->is_reading = true;
     backlog_read(self, passed + 1, last, on_read, self);
 }

@@ -226,7 +226,7 @@ void backlog_intake_add(struct broker_backlog *self, const struct broker_deliver
     if (facts->is_chunk) chunks_attach(self, entry);
     // A batch that has waited was counted as one message.
     if (entry->was_delayed && entry->id.batch_size && self->census.may_be_low)
-        backlog_census_discard(self);
+        self->census.is_stale = true;
     entry_insert(self, entry);
     self->intake.was_used = true;
     self->intake.is_awaited = false;

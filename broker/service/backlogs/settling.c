@@ -6,7 +6,7 @@ bool broker_backlog_claim(struct broker_backlog *backlog, struct broker_backlog_
     const struct backlog_key key = backlog_key_of(backlog, id);
     if (!key.ordinal || backlog_is_acked(backlog, key) || !backlog_taken_add(&backlog->taken, key))
         return false;
-    if (key.ordinal <= backlog->census.counted) backlog_census_forget_bytes(backlog);
+    if (key.ordinal <= backlog->census.counted) backlog_census_claim(backlog, key.ordinal);
     return true;
 }
 
@@ -23,8 +23,7 @@ static void entry_ack(struct broker_backlog *self, uint64_t ordinal,
     broker_consumer_ack(&self->consumer, id);
     self->census.known.partial_acks += self->subscription->partial_acks - partial_acks;
     bool is_finished = !id->unacked_words || broker_acks_has(backlog_acks(self), ordinal);
-    self->census.known.acked += is_finished;
-    if (ordinal <= self->census.counted) self->census.surplus += is_finished - (int64_t)count;
+    backlog_census_settle(&self->census, ordinal, count, is_finished);
 }
 
 void backlog_ack_in_batch(struct broker_backlog *self, struct backlog_key key, uint32_t count) {

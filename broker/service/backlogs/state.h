@@ -8,6 +8,7 @@
 #include "broker/service/backlogs/publishers.h"
 #include "broker/service/backlogs/taken.h"
 #include "broker/service/backlogs/unpacking.h"
+#include "broker/service/backlogs/weights.h"
 #include "broker/topic/queue_topic.h"
 
 #define BACKLOG_COPY_PROPERTY "geminga.mayBeCopy"
@@ -39,9 +40,14 @@ struct backlog_census {
     bool may_be_high;  // the count is from a checkpoint, and may include messages that are gone
     bool may_be_low;   // it has left out what others hold, a surplus chunk, or a delayed batch
     bool is_reading;
+    bool keeps_weights;  // of all counted entries, since others change the subscription
+    bool is_stale;       // a change that `known` does not show awaits the next check
+    bool is_awaited;     // see broker_backlog_awaits_count
+    uint64_t owed;       // the counts may be too low until it has reached this ordinal
+    struct backlog_weights weights;
     struct backlog_chain *chains;  // the messages of which it has counted only some chunks
     struct backlog_withdrawals known;
-    uint64_t txn_changes;  // of the subscription, at the last restart
+    uint64_t txn_changes;  // of the subscription, at the last restart or revision
     uint64_t restarted_ns;
     struct rt_timer pause;
 };
@@ -200,9 +206,9 @@ void backlog_census_begin(struct broker_backlog *self, bool is_current);
 bool backlog_census_rests(const struct broker_backlog *self);
 void backlog_census_advance(struct broker_backlog *self);
 void backlog_census_restart(struct broker_backlog *self);
-void backlog_census_discard(struct broker_backlog *self);  // a restart that may wait
-void backlog_census_check(struct broker_backlog *self);    // notices what others have withdrawn
-void backlog_census_forget_bytes(struct broker_backlog *self);
+void backlog_census_check(struct broker_backlog *self);  // notices what others have withdrawn
+// A message of the entry was taken without being read.
+void backlog_census_claim(struct broker_backlog *self, uint64_t ordinal);
 // Enters the entry into the index of delayed entries, unless it is due.
 void backlog_census_add_delay(struct broker_backlog *self, uint64_t ordinal, int64_t deliver_at_ms);
 // Returns the first unacknowledged entry from `ordinal` on that may have an unknown delay.
@@ -213,10 +219,20 @@ void backlog_census_add_own(struct broker_backlog *self, uint64_t ordinal, size_
 static inline bool backlog_census_is_provisional(const struct backlog_census *census) {
     return census->may_be_low || census->chains;
 }
-static inline void backlog_census_take(struct backlog_census *census, uint64_t ordinal,
-                                       size_t size) {
-    if (ordinal <= census->counted) census->bytes -= size < census->bytes ? size : census->bytes;
-}
+
+// weighing.c
+// Whether the entry is ready, and neither another consumer nor a transaction holds it.
+bool backlog_is_free(const struct broker_backlog *self, uint64_t ordinal);
+// Counts the next entry, and takes its weight over.
+void backlog_weighing_add(struct broker_backlog *self, struct backlog_weight *weight);
+// Takes over the weight of an unweighed entry, which is counted already.
+void backlog_weighing_supply(struct broker_backlog *self, struct backlog_weight *weight);
+// Follows the changes by others. False: one concerns an unweighed entry, and a restart is due.
+bool backlog_weighing_revise(struct broker_backlog *self);
+void backlog_census_take(struct backlog_census *census, uint64_t ordinal, size_t size);
+// The backlog has acknowledged `count` messages of the entry.
+void backlog_census_settle(struct backlog_census *census, uint64_t ordinal, uint32_t count,
+                           bool is_finished);
 
 // checkpoint.c
 void backlog_checkpoint_init(struct broker_backlog *self);

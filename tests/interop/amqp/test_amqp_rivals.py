@@ -4,6 +4,7 @@ import concurrent.futures
 import signal
 import socket
 import struct
+import threading
 import time
 import unittest
 
@@ -13,9 +14,13 @@ from tests.interop.support.amqp_wire import Closed, unique
 from tests.interop.support.pulsar_wire import CONNECT, fields, frame, read_any_frame, read_fields
 from tests.interop.support.servers import wait_until
 
-CONFIG = ("acknowledgmentAtBatchIndexLevelEnabled=true", "transactionCoordinatorEnabled=true",
-          "geminga.amqpGraceMs=1000", "managedLedgerMaxEntriesPerLedger=5",
-          "managedLedgerMinLedgerRolloverTimeMinutes=0")
+CONFIG = (
+    "acknowledgmentAtBatchIndexLevelEnabled=true",
+    "transactionCoordinatorEnabled=true",
+    "geminga.amqpGraceMs=1000",
+    "managedLedgerMaxEntriesPerLedger=5",
+    "managedLedgerMinLedgerRolloverTimeMinutes=0",
+)
 SEND, REDELIVER, CLOSE_CONSUMER, PING = 6, 20, 16, 18
 EXCLUSIVE, SHARED = 0, 1
 SIZE = 10
@@ -65,7 +70,7 @@ class Rival:
 
     def send_halves(self, body, *indexes):
         for index in indexes:
-            half = body[index * SIZE // 2:][:SIZE // 2]
+            half = body[index * SIZE // 2 :][: SIZE // 2]
             self.send(half, fields(f9=SIZE, f26=body, f27=2, f28=SIZE, f29=index))
 
     def subscribe(self, kind=SHARED):
@@ -91,7 +96,7 @@ class Rival:
 
     def ack_in_transaction(self, entries, kind=0):
         """Returns the open transaction."""
-        number, = self.coordinator_ask(commands.NEW_TXN, f2=commands.HOUR_MS)[2]
+        (number,) = self.coordinator_ask(commands.NEW_TXN, f2=commands.HOUR_MS)[2]
         self.coordinator_ask(commands.ADD_SUBSCRIPTION, f2=number, f4=fields(f1=self.topic, f2=b"amqp"))
         for entry in entries:
             self.ack(entry, kind, f6=number, f7=0)
@@ -180,6 +185,85 @@ class Rivals(unittest.TestCase):
         channel.publish("", self.queue, b"fits")
         refused = channel.publish("", self.queue, b"too many")
         self.assertEqual(channel.wait_confirms(), [refused])
+
+    def assert_room(self, channel, fitting):
+        for body in fitting:
+            channel.publish("", self.queue, body)
+        refused = channel.publish("", self.queue, b"x" * SIZE)
+        self.assertEqual(channel.wait_confirms(), [refused])
+
+    def test_a_full_queue_refuses_while_a_rival_keeps_acknowledging(self):
+        for name, limit in LIMITS.items():
+            with self.subTest(name):
+                rival, channel = self.declare({**limit, "x-overflow": "reject-publish"}), self.channel()
+                for first in range(0, 10, 2):
+                    rival.send_batch(bodies(first, first + 2))
+                self.await_count(10)
+                rival.subscribe()
+                for first in range(10, 18, 2):
+                    rival.ack(*rival.take(1, permits=2))
+                    self.assert_room(channel, bodies(first, first + 2))
+                self.assert_bodies(bodies(8, 18))
+
+    def test_the_count_follows_each_kind_of_acknowledgement_at_once(self):
+        rival, channel = self.declare({"x-max-length-bytes": 1000}), self.channel()
+        for first in 0, 10, 20:
+            rival.send_batch(bodies(first, first + 10))
+        rival.send_halves(*bodies(30, 31), 0, 1)
+        self.await_count(31)
+        rival.subscribe()
+        (batch,) = rival.take(1, permits=10)
+        self.await_count(21)
+        rival.ack(part(batch, 0, 3))
+        self.assertEqual(channel.count(self.queue), 21)
+        number = rival.ack_in_transaction([part(batch, 3, 5)])
+        rival.ask(CLOSE_CONSUMER, commands.SUCCESS, f1=1, f2=1)
+        self.assertEqual(channel.count(self.queue), 26)
+        rival.end(number, commands.ABORT)
+        self.assertEqual(channel.count(self.queue), 28)
+        for left in 21, 11, 1:
+            self.server.ask("POST", f"{self.path}/subscription/amqp/skip/1")
+            self.assertEqual(channel.count(self.queue), left)
+        self.assert_bodies(bodies(30, 31))
+
+    def test_the_head_is_dropped_while_a_rival_keeps_acknowledging(self):
+        rival, channel = self.declare({"x-max-length": 990}), self.channel()
+        rival.subscribe()
+        rival.send_batch(bodies(0, 10))
+        (batch,) = rival.take(1, permits=10)
+        for first in range(10, 1000, 10):
+            rival.send_batch(bodies(first, first + 10))
+        self.await_count(990)
+
+        def acknowledge():
+            while not done.is_set():
+                rival.ack(part(batch, 0, 1))
+
+        def is_at_limit():
+            count = channel.count(self.queue)
+            self.assertGreaterEqual(count, 990)
+            return count == 990
+
+        done = threading.Event()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            acknowledging = pool.submit(acknowledge)
+            try:
+                self.publish(bodies(1000, 1005))
+                wait_until("five messages are dropped", is_at_limit)
+                self.assertEqual(channel.get(self.queue).body, *bodies(15, 16))
+            finally:
+                done.set()
+        acknowledging.result()
+
+    def test_a_full_queue_refuses_after_a_load_with_a_partly_acknowledged_batch(self):
+        rival = self.declare({"x-max-length": 2997, "x-overflow": "reject-publish"})
+        for first in range(0, 3000, 10):
+            rival.send_batch(bodies(first, first + 10))
+        rival.subscribe()
+        rival.ack(part(*rival.take(1, permits=10), 0, 4))
+        rival.ask(CLOSE_CONSUMER, commands.SUCCESS, f1=1, f2=1)
+        self.server.ask("PUT", f"{self.path}/unload")
+        self.assert_room(self.channel(), bodies(0, 1))
 
     def test_messages_that_an_open_transaction_has_acknowledged_push_nothing_out(self):
         for name, limit in LIMITS.items():
@@ -270,8 +354,10 @@ class Rivals(unittest.TestCase):
             rival.send_halves(body, 1)
         self.settle()
         self.await_count(10)
-        wait_until("three messages are dropped",
-                   lambda: self.server.ask("GET", f"{self.path}/stats")["subscriptions"]["amqp"]["msgBacklog"] == 13)
+        wait_until(
+            "three messages are dropped",
+            lambda: self.server.ask("GET", f"{self.path}/stats")["subscriptions"]["amqp"]["msgBacklog"] == 13,
+        )
         self.assert_bodies(bodies(3, 13))
 
     def test_acknowledged_entries_do_not_make_up_for_messages_that_a_rival_no_longer_holds(self):
@@ -280,7 +366,7 @@ class Rivals(unittest.TestCase):
         rival.send_batch(bodies(2, 4))
         self.publish(bodies(4, 10))
         rival.subscribe()
-        first, = rival.take(1, permits=2)
+        (first,) = rival.take(1, permits=2)
         self.settle()
         rival.ack(first)
         rival.ack(*rival.take(1, permits=2))
@@ -291,7 +377,7 @@ class Rivals(unittest.TestCase):
         rival = self.declare(LIMITS["bytes"])
         self.publish([b"s", b"l" * 9 * SIZE])
         rival.subscribe()
-        small, = rival.take(1)
+        (small,) = rival.take(1)
         self.settle()
         rival.take(1)
         rival.peer.sendall(frame(REDELIVER, f1=1, f2=small))
@@ -381,7 +467,7 @@ class Rivals(unittest.TestCase):
         rival, channel = self.declare({}), self.channel()
         rival.subscribe()
         rival.send_batch(bodies(0, 2))
-        batch, = rival.take(1)
+        (batch,) = rival.take(1)
         self.settle()
         self.publish(bodies(2, 42))
         for _ in range(40):

@@ -101,6 +101,8 @@ struct amqp_backlog_kind {
     void (*ack)(struct amqp_backlog *backlog, struct amqp_message_id id);  // of a taken message
     // Is asked before each `take`. False: `changed` follows.
     bool (*may_take)(struct amqp_backlog *backlog, struct amqp_message_id id);
+    // Whether the counts are too low to apply a limit. True: `changed` follows.
+    bool (*awaits_count)(struct amqp_backlog *backlog);
     // Keeps a copy of a taken message for an administrator. False: the message is to be dropped,
     // and `op` has not started. It fails only if the backlog is lost or closed.
     bool (*park)(struct amqp_backlog *backlog, struct amqp_message_id id,

@@ -142,6 +142,10 @@ static bool topic_may_take(struct amqp_backlog *backlog, struct amqp_message_id 
     return broker_backlog_may_take(inner_of(backlog), id_unpack(id));
 }
 
+static bool topic_awaits_count(struct amqp_backlog *backlog) {
+    return broker_backlog_awaits_count(inner_of(backlog));
+}
+
 static bool topic_is_taken(struct amqp_backlog *backlog, struct amqp_message_id id) {
     return broker_backlog_is_taken(inner_of(backlog), id_unpack(id));
 }
@@ -420,6 +424,7 @@ static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .peek = topic_peek,
                                                     .release = topic_release,
                                                     .may_take = topic_may_take,
+                                                    .awaits_count = topic_awaits_count,
                                                     .is_taken = topic_is_taken,
                                                     .take = topic_take,
                                                     .claim = topic_claim,

@@ -69,7 +69,11 @@ static enum verdict verdict_of(const struct amqp_queue *queue, const struct amqp
         length += queue->taken.dead;
         bytes += queue->taken.dead_bytes;
     }
-    if (has_room(terms, length, bytes, size)) return VERDICT_APPEND;
+    if (has_room(terms, length, bytes, size)) {
+        struct amqp_backlog *backlog = queue->backlog;
+        const bool waits = backlog->kind->awaits_count && backlog->kind->awaits_count(backlog);
+        return waits ? VERDICT_WAIT : VERDICT_APPEND;
+    }
     may_shrink |= has_room(terms, length - counts.unsure, bytes, size);
     return may_shrink ? VERDICT_WAIT : VERDICT_REFUSE;
 }
