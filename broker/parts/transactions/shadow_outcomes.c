@@ -1,10 +1,17 @@
 #include "broker/parts/transactions/shadow_outcomes.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "broker/parts/transactions/buffer.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/ordinal_set.h"
 #include "proto/decimal.h"
 
+// A property of the source: its last ledger with entries at its latest load without coordinators.
+#define SUSPENDED_KEY "geminga.transactionsSuspendedUpTo"
+
+enum { RESCAN_MS = 30000 };  // an entry that could not be read may come back
 enum { READ_COUNT = 100, READ_BYTES = 1 << 20 };
 enum { LOOK_BACK = 1000 };  // entries, for readers that go backwards
 
@@ -20,6 +27,8 @@ struct outcomes {
     // The current scan has read from `first` to before `next`, and has found no marker of `open`.
     uint64_t first, next;
     struct open_txn *open;  // uthash by id
+    uint64_t unread;        // the last entry that the scan has passed unread; 0: none
+    uint64_t unread_ns;     // when it did so
     uint64_t wanted;        // the scan pauses when this message has an outcome
     struct managed_read read;
     bool is_reading;
@@ -42,13 +51,13 @@ static void txn_end(struct outcomes *self, struct open_txn *txn, bool commits) {
     txn_forget(self, txn);
 }
 
-// Returns the source's BROKER_TXN_RESTORED_KEY; -1: none.
-static int64_t restored_last(const struct outcomes *self) {
+// Returns the ledger that a property of the source names; -1: none.
+static int64_t source_ledger(const struct outcomes *self, const char *key) {
     const struct proto_ml_info *source = managed_ledger_stored(self->part.topic->log);
     int64_t ledger;
     for (size_t i = 0; i < source->property_count; i++) {
         const struct proto_ml_property *property = &source->properties[i];
-        if (rt_bytes_equal(property->key, RT_BYTES_LITERAL(BROKER_TXN_RESTORED_KEY)) &&
+        if (rt_bytes_equal(property->key, rt_bytes_of(key)) &&
             proto_decimal_read(property->value, &ledger))
             return ledger;
     }
@@ -59,7 +68,8 @@ static void entry_take(struct outcomes *self, const struct managed_entry *entry)
     struct broker_entry_facts facts;
     struct open_txn *txn = NULL;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || !facts.has_txn) return;
-    if (entry->position.ledger <= restored_last(self)) facts.txn.most |= BROKER_TXN_FOREIGN;
+    if (entry->position.ledger <= source_ledger(self, BROKER_TXN_RESTORED_KEY))
+        facts.txn.most |= BROKER_TXN_FOREIGN;
     HASH_FIND(hh, self->open, &facts.txn, sizeof(facts.txn), txn);
     const bool commits = facts.marker == BROKER_TXN_COMMIT_MARKER;
     if (txn && (commits || facts.marker == BROKER_TXN_ABORT_MARKER)) txn_end(self, txn, commits);
@@ -85,11 +95,15 @@ static void recorded_take(struct outcomes *self) {
     }
 }
 
-// No marker follows for the transactions that another installation has left open.
+// No marker follows for the transactions that another installation has left open. But an entry
+// that could not be read may be a commit.
 static void foreign_abort(struct outcomes *self) {
     struct open_txn *txn, *next;
     HASH_ITER (hh, self->open, txn, next) {
-        if (txn->id.most & BROKER_TXN_FOREIGN) txn_end(self, txn, false);
+        const bool is_certain = *(const uint64_t *)txn->ordinals.data > self->unread;
+        if (txn->id.most & BROKER_TXN_FOREIGN &&
+            (is_certain || self->part.topic->topics->skips_lost))
+            txn_end(self, txn, false);
     }
 }
 
@@ -105,7 +119,7 @@ static bool is_at_end(const struct outcomes *self) {
 
 static void read_start(struct outcomes *self);
 
-// An unreadable entry may be the marker, so the scan does not pass it.
+// If a damaged entry is a marker, its transaction stays without an outcome, and readers wait.
 static void on_read(struct managed_read *read, rt_err err) {
     struct outcomes *self = rt_container_of(read, struct outcomes, read);
     struct broker_topic *topic = self->part.topic;
@@ -113,6 +127,10 @@ static void on_read(struct managed_read *read, rt_err err) {
     for (unsigned i = 0; !err && i < read->count; i++) entry_take(self, &read->entries[i]);
     if (!err) self->next += read->count;
     if (err == RT_ENOTFOUND && read->gone >= self->next) self->next = read->gone + 1;
+    if (err == RT_ECORRUPT) {
+        self->unread = self->next++;
+        self->unread_ns = rt_loop_now(topic->loop);
+    }
     managed_read_fini(read);
     self->is_reading = false;
     if (topic->state != BROKER_TOPIC_READY) return broker_topic_drop(topic);
@@ -136,6 +154,20 @@ static void read_start(struct outcomes *self) {
 static void scan_reset(struct outcomes *self, uint64_t first) {
     while (self->open) txn_forget(self, self->open);
     self->first = self->next = first;
+    self->unread = 0;
+}
+
+static bool is_rescan_due(const struct outcomes *self, uint64_t ordinal) {
+    const uint64_t age_ns = rt_loop_now(self->part.topic->loop) - self->unread_ns;
+    return ordinal <= self->unread && is_at_end(self) && age_ns >= RESCAN_MS * RT_NS_PER_MS;
+}
+
+// This broker's setting alone does not show that: the source's broker may have coordinators.
+static bool is_suspended(const struct outcomes *self, uint64_t ordinal) {
+    const struct broker_topic *topic = self->part.topic;
+    return !topic->settings.transacts &&
+           broker_position_of(managed_ledger_spans(topic->log), ordinal).ledger <=
+               source_ledger(self, SUSPENDED_KEY);
 }
 
 enum broker_sight broker_txn_shadow_sight(struct broker_topic *topic, uint64_t ordinal) {
@@ -145,7 +177,7 @@ enum broker_sight broker_txn_shadow_sight(struct broker_topic *topic, uint64_t o
     const enum broker_sight sight = known_sight(self, ordinal);
     if (sight != BROKER_SIGHT_WAITS || self->is_reading || topic->state != BROKER_TOPIC_READY)
         return sight;
-    if (ordinal > self->next) scan_reset(self, ordinal);
+    if (ordinal > self->next || is_rescan_due(self, ordinal)) scan_reset(self, ordinal);
     if (ordinal < self->first) {
         const int64_t entry = broker_position_of(managed_ledger_spans(topic->log), ordinal).entry;
         scan_reset(self, ordinal - (uint64_t)(entry < LOOK_BACK ? entry : LOOK_BACK));
@@ -157,6 +189,8 @@ enum broker_sight broker_txn_shadow_sight(struct broker_topic *topic, uint64_t o
     }
     recorded_take(self);
     foreign_abort(self);
+    if (known_sight(self, ordinal) == BROKER_SIGHT_WAITS && is_suspended(self, ordinal))
+        return BROKER_SIGHT_LATER;
     broker_topic_retry(topic);  // a new entry wakes the topic, but a change of the record does not
     return known_sight(self, ordinal);
 }
@@ -168,6 +202,7 @@ static bool outcomes_explain(const struct broker_part *part,
     if (!self->open || !is_at_end(self) || broker_subscription_reads_uncommitted(subscription))
         return false;
     const uint64_t oldest = *(const uint64_t *)self->open->ordinals.data;
+    if (is_suspended(self, oldest)) return false;
     *why = (struct broker_blocked_reason){.block = BROKER_BLOCK_TRANSACTION,
                                           .count = self->next - oldest};
     return true;
@@ -192,6 +227,39 @@ static void outcomes_end(struct broker_part *part) {
     broker_ordinal_set_clear(&self->committed);
     broker_ordinal_set_clear(&self->aborted);
     rt_free(self);
+}
+
+// THE SOURCE
+
+struct release {
+    struct managed_op op;
+    struct broker_topic *source;
+    char ledger[24];
+};
+
+// After a failure the shadows wait until the next load.
+static void on_released(struct managed_op *op, rt_err err) {
+    struct release *self = rt_container_of(op, struct release, op);
+    (void)err;
+    broker_topic_drop(self->source);
+    rt_free(self);
+}
+
+void broker_txn_shadows_release(struct broker_topic *source) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(source->log);
+    const uint64_t last = broker_ledger_list_last(spans);
+    int64_t noted;
+    if (last <= broker_ledger_list_first(spans)) return;
+    const int64_t ledger = broker_position_of(spans, last).ledger;
+    if (proto_decimal_read(managed_ledger_property(source->log, SUSPENDED_KEY), &noted) &&
+        noted == ledger)
+        return;
+    struct release *self = RT_NEW(struct release);
+    self->source = source;
+    snprintf(self->ledger, sizeof(self->ledger), "%" PRId64, ledger);
+    broker_topic_hold(source);
+    managed_ledger_set_property(source->log, &self->op, RT_BYTES_LITERAL(SUSPENDED_KEY),
+                                rt_bytes_of(self->ledger), on_released);
 }
 
 const struct broker_part_kind broker_part_shadow_outcomes = {

@@ -7,6 +7,10 @@
 
 #include "broker/topic/topic.h"
 
+// Called when a topic that has had transactions is loaded without coordinators. Notes in its record
+// that its open transactions will not end, so that its shadows pass them as its own readers do.
+void broker_txn_shadows_release(struct broker_topic *source);
+
 // broker_txn_sight for the message of a transaction at this ordinal of a shadow topic.
 enum broker_sight broker_txn_shadow_sight(struct broker_topic *topic, uint64_t ordinal);
 

@@ -113,6 +113,7 @@ static void taken_over(struct broker_topic *topic) {
 // Without a coordinator the buffer serves txns_trim.
 static void markers_keep(struct broker_topic *topic) {
     (void)buffer_add(topic);
+    broker_txn_shadows_release(topic);
 }
 
 static void txns_load(struct broker_topic *topic, bool has_cursor) {

@@ -31,7 +31,8 @@ static void on_absent_read(struct rt_task *task) {
 void __wrap_managed_ledger_read(struct managed_ledger *ledger, struct managed_read *read,
                                 managed_read_done_fn *done) {
     bool is_ours =
-        strcmp(managed_ledger_path(ledger), "/managed-ledgers/public/default/persistent/t") == 0;
+        rt_bytes_starts_with(rt_bytes_of(managed_ledger_path(ledger)),
+                             RT_BYTES_LITERAL("/managed-ledgers/public/default/persistent/t"));
     if (is_ours && absent.last && read->first <= absent.last) {
         *read = (struct managed_read){.first = read->first,
                                       .done = done,
@@ -239,4 +240,61 @@ Test(sim_damaged_marker, a_missing_ledger_that_returns_shows_no_aborted_message)
 
 Test(sim_damaged_marker, a_snapshot_says_nothing_about_a_missing_ledger) {
     return_check(RT_ENOTFOUND, true);
+}
+
+// A SHADOW TOPIC
+
+// Makes a new shadow of the driver's topic the one from which the driver consumes.
+static void shadow_adopt(void) {
+    driver_admin("PUT", "-shadow", "{\"PULSAR.SHADOW_SOURCE\":\"" DRIVER_TOPIC "\"}");
+    driver_admin("PUT", "-shadow/subscription/s", "{\"ledgerId\":-1,\"entryId\":-1}");
+    driver.topic = cluster_topic(cluster_owner(DRIVER_TOPIC "-shadow"), DRIVER_TOPIC "-shadow");
+}
+
+Test(sim_damaged_marker, a_shadow_finds_the_markers_behind_a_damaged_entry) {
+    backlog_open(3, NULL);
+    shadow_adopt();
+    cr_assert_eq(delivered(), 1);
+    cr_assert(driver.consumer.subscription->is_unreadable);
+    damaged = 0;
+    cluster_pass_ms(120000);
+    cr_assert_eq(driver.delivery_count, 3);
+    cr_assert_eq(driver.deliveries[1].position.entry, 2);
+    driver_close();
+}
+
+Test(sim_damaged_marker, a_shadow_waits_while_the_marker_itself_is_damaged) {
+    backlog_open(5, NULL);
+    shadow_adopt();
+    cr_assert_eq(delivered(), 1);
+    cluster_pass_ms(120000);
+    cr_assert_eq(driver.delivery_count, 1);
+    damaged = 0;
+    driver_await_deliveries(3);
+    cr_assert_eq(driver.deliveries[1].position.entry, 2);
+    driver_close();
+}
+
+static void brokers_restart(const char *const *flags) {
+    cluster.flags = flags;
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_kill(i);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_start(i);
+    driver_kill();
+}
+
+Test(sim_damaged_marker, a_shadow_passes_an_open_transaction_only_without_coordinators) {
+    static const char *const off[] = {"--loadBalancerSheddingEnabled=false", NULL};
+    for (unsigned is_on_again = 0; is_on_again < 2; is_on_again++) {
+        topic_open(NULL);
+        const char *const *on = cluster.flags;
+        for (uint64_t number = 6; number <= 8; number++) message_publish(number);
+        commit((struct broker_txn_id){.least = 8}, -1);
+        end_await(txn, false, -1);
+        message_publish(0);
+        brokers_restart(off);
+        if (is_on_again) brokers_restart(on);
+        shadow_adopt();
+        cr_assert_eq(delivered(), is_on_again ? 0 : 4 | 32);
+        driver_close();
+    }
 }
