@@ -50,7 +50,7 @@ struct added {
     struct broker_part part;
     enum stage stage;
     struct grace grace;
-    struct rt_buf arrivals;  // struct arrival; one for each ARRIVALS_STEP_MS of the grace period
+    struct rt_buf arrivals;  // struct arrival; at most one more in each ARRIVALS_STEP_MS
     struct taking *taking;  // NULL: none is under way
 };
 
@@ -130,10 +130,20 @@ static uint64_t stored_before(const struct added *self, int64_t ms) {
     return last;
 }
 
+// Of the entries of former owners it knows only when their ledgers were closed.
 static void grace_begin(struct added *self, struct grace grace) {
+    const struct proto_ml_info *info = managed_ledger_info(self->part.topic->log);
+    const struct broker_ledger_list *spans = managed_ledger_spans(self->part.topic->log);
     self->stage = STAGE_GRACE;
     self->grace = grace;
-    arrival_note(self, broker_ledger_list_last(managed_ledger_spans(self->part.topic->log)));
+    for (size_t i = 0; i < info->ledger_count; i++) {
+        const struct proto_ml_ledger *ledger = &info->ledgers[i];
+        const struct broker_ledger_span *span = broker_ledger_list_find(spans, ledger->ledger);
+        if (!span || ledger->closed_ms <= 0) continue;
+        const struct arrival closed = {ledger->closed_ms, span->before + (uint64_t)ledger->entries};
+        rt_buf_append(&self->arrivals, RT_BYTES(&closed, sizeof(closed)));
+    }
+    arrival_note(self, broker_ledger_list_last(spans));
 }
 
 // ENDING
@@ -256,7 +266,7 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
     if (is_mirror(self)) return subscription_next(self);
     struct broker_subscription *found = broker_topic_subscription(self->topic, name);
     if (!found) {
-        const uint64_t start = broker_ledger_list_first(managed_ledger_spans(self->topic->log));
+        const uint64_t start = stored_before(self->added, op->made_ms);
         self->wait = (struct broker_wait){.done = on_created};
         return broker_topic_cursor_open(self->topic, name, start, &self->wait);
     }

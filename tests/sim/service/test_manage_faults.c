@@ -230,6 +230,25 @@ Test(manage, a_subscription_that_reaches_an_added_partition_late_misses_no_messa
     cluster_close();
 }
 
+Test(manage, a_moved_added_partition_gives_a_late_subscription_no_old_message) {
+    EXPECT_OK(GROWTH(.broker = topic_open()));
+    publish_to(1);
+    cr_assert_eq(cluster_admin(second_owner(), "PUT", P "-partition-1/unload", NULL), 204);
+    cluster_pass_ms(10000);
+    subscribe_at_end(0, "late");
+    subscribe_at_end(0, "absent");
+    publish_to(1);
+    const unsigned owner = second_owner();
+    cluster_kill(owner);
+    cluster_pass_ms(SESSION_END_MS);
+    cluster_start(owner);
+    subscribe_at_end(1, "late");
+    cr_expect_eq(second_backlog("late"), 1);
+    cluster_pass_ms(13 * 60000);
+    cr_expect_eq(second_backlog("absent"), 1);
+    cluster_close();
+}
+
 Test(manage, an_added_partition_keeps_messages_for_a_consumer_that_never_learns_of_it) {
     char name[MANAGING_NAME_SIZE];
     EXPECT_OK(GROWTH(.broker = topic_open()));
