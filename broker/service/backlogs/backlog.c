@@ -26,6 +26,7 @@ static void subscription_leave(struct broker_backlog *self) {
     backlog_chains_clear(&self->census.chains);
     backlog_weights_clear(&self->census.weights);
     rt_timer_cancel(&self->census.pause);
+    rt_timer_cancel(&self->census.progress);
     rt_timer_cancel(&self->horizon.review);
     rt_timer_cancel(&self->patience);
 }

@@ -156,7 +156,7 @@ struct broker_backlog_counts {
 };
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog);
 // Whether the counts may be too low for a limit, since entries are being counted. True: `changed`
-// follows. That ends also while others acknowledge, but may not while the caller appends.
+// follows. False also if the count stalls, as at an unreadable entry or through restarts.
 bool broker_backlog_awaits_count(struct broker_backlog *backlog);
 void broker_backlog_need(struct broker_backlog *backlog, bool needs_bytes, bool needs_count);
 

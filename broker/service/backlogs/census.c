@@ -9,7 +9,7 @@
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/delivery.h"
 
-enum { MEAN_WEIGHT = 8, SIFT_TIERED_BYTES_MAX = 64 << 20 };
+enum { MEAN_WEIGHT = 8, SIFT_TIERED_BYTES_MAX = 64 << 20, PROGRESS_MS = 10000 };
 
 // The messages at other consumers of the subscription.
 static uint64_t foreign_count(const struct broker_backlog *self) {
@@ -108,6 +108,7 @@ void backlog_census_check(struct broker_backlog *self) {
     taken_remove_acked(self);
     if (census->keeps_weights) {
         if (!backlog_weighing_revise(self)) census_discard(self);
+        if (backlog_weights_wanted(&census->weights)) backlog_wake(self);
         return;
     }
     census->has_exact_bytes = false;
@@ -123,6 +124,7 @@ static bool is_too_vague(const struct backlog_census *census) {
 // The index of delayed entries may not have been stored, so these entries are looked for again.
 void backlog_census_begin(struct broker_backlog *self, bool is_current) {
     struct backlog_census *census = &self->census;
+    census->weights.budget = rt_state_budget(self->loop, self->topic->account);
     (void)withdrawals_note(self);
     debt_note(self);
     census->has_exact_bytes &= is_current;
@@ -307,12 +309,32 @@ static bool is_in_debt(const struct broker_backlog *self) {
            census->counted < broker_topic_last_readable(self->topic);
 }
 
+static int64_t counted_ahead(const struct broker_backlog *self) {
+    return (int64_t)self->census.counted - (int64_t)backlog_acks(self)->done;
+}
+
+static void progress_await(struct broker_backlog *self) {
+    self->census.furthest = counted_ahead(self);
+    rt_timer_after(&self->census.progress, PROGRESS_MS * RT_NS_PER_MS);
+}
+
+// An unreadable entry, or one restart after the other, must not stop publishers for good.
+static void on_progress_due(struct rt_timer *timer) {
+    struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, census.progress);
+    if (counted_ahead(self) > self->census.furthest) return progress_await(self);
+    self->census.is_awaited = false;
+    self->census.is_overdue = true;
+    backlog_change(self);
+}
+
 bool broker_backlog_awaits_count(struct broker_backlog *backlog) {
     if (!backlog->topic) return false;
     backlog_census_check(backlog);
-    if (!is_in_debt(backlog)) return false;
-    if (!backlog->census.is_awaited) backlog_wake(backlog);
+    if (!is_in_debt(backlog) || backlog->census.is_overdue) return false;
+    if (backlog->census.is_awaited) return true;
     backlog->census.is_awaited = true;
+    progress_await(backlog);
+    backlog_wake(backlog);
     return true;
 }
 
@@ -328,8 +350,9 @@ void backlog_census_advance(struct broker_backlog *self) {
     census->counted = broker_acks_next_open(backlog_acks(self), census->counted + 1) - 1;
     if (census->counted > census->sifted) census->sifted = census->counted;
     census->sifted = broker_acks_next_open(backlog_acks(self), census->sifted + 1) - 1;
-    if (census->is_awaited && !is_in_debt(self)) {
-        census->is_awaited = false;
+    if ((census->is_awaited || census->is_overdue) && !is_in_debt(self)) {
+        census->is_awaited = census->is_overdue = false;
+        rt_timer_cancel(&census->progress);
         self->has_changed = true;
     }
     if (census->is_reading || self->purges || rt_timer_is_armed(&census->pause)) return;
@@ -345,6 +368,7 @@ static void on_pause_over(struct rt_timer *timer) {
 
 void backlog_census_init(struct broker_backlog *self) {
     rt_timer_init(&self->census.pause, self->loop, on_pause_over, "backlog.census");
+    rt_timer_init(&self->census.progress, self->loop, on_progress_due, "backlog.progress");
 }
 
 // THE RESULT

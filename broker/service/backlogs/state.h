@@ -44,6 +44,9 @@ struct backlog_census {
     bool is_stale;       // a change that `known` does not show awaits the next check
     bool is_awaited;     // see broker_backlog_awaits_count
     uint64_t owed;       // the counts may be too low until it has reached this ordinal
+    bool is_overdue;     // the awaited count has stalled, and is not awaited until it is complete
+    int64_t furthest;    // the most entries from the cursor on that `progress` has found counted
+    struct rt_timer progress;
     struct backlog_weights weights;
     struct backlog_chain *chains;  // the messages of which it has counted only some chunks
     struct backlog_withdrawals known;

@@ -5,7 +5,7 @@
 #include "broker/service/backlogs/unpacking.h"
 #include "proto/pulsar/metadata_fields.h"
 
-enum { MEMORY_MAX = 16 << 20 };
+enum { MEMORY_MIN = 64 << 10, MEMORY_MAX = 16 << 20 };
 enum { TOTAL_CHUNK_SIZE = 28 };  // field of MessageMetadata
 
 // READING AN ENTRY
@@ -70,10 +70,15 @@ static size_t memory_of(const struct backlog_weight *weight) {
     return sizeof(*weight) + weight->size_count * sizeof(*weight->sizes);
 }
 
+// Weights leave half of the tenant's state to its other uses.
+static size_t memory_limit(const struct backlog_weights *self) {
+    return rt_budget_is_scarce(self->budget) ? MEMORY_MIN : MEMORY_MAX;
+}
+
 void backlog_weights_add(struct backlog_weights *self, struct backlog_weight *weight,
                          bool is_unsettled) {
     const uint64_t ordinal = weight->ordinal, gap = broker_ordinal_set_next(&self->unweighed, 1);
-    if (!is_unsettled && (self->memory >= MEMORY_MAX || (gap && gap < ordinal))) {
+    if (!is_unsettled && (self->memory >= memory_limit(self) || (gap && gap < ordinal))) {
         (void)broker_ordinal_set_add(&self->unweighed, ordinal);
         return rt_free(weight);
     }
@@ -82,6 +87,7 @@ void backlog_weights_add(struct backlog_weights *self, struct backlog_weight *we
     if (is_unsettled) (void)broker_ordinal_set_add(&self->unsettled, ordinal);
     HASH_ADD(hh, self->items, ordinal, sizeof(ordinal), weight);
     self->memory += memory_of(weight);
+    rt_budget_charge(self->budget, memory_of(weight));
 }
 
 struct backlog_weight *backlog_weights_find(const struct backlog_weights *self, uint64_t ordinal) {
@@ -98,11 +104,13 @@ void backlog_weights_remove(struct backlog_weights *self, uint64_t ordinal) {
     (void)broker_ordinal_set_remove(&self->unsettled, ordinal);
     HASH_DEL(self->items, weight);
     self->memory -= memory_of(weight);
+    rt_budget_release(self->budget, memory_of(weight));
     rt_free(weight);
 }
 
 uint64_t backlog_weights_wanted(const struct backlog_weights *self) {
-    return self->memory < MEMORY_MAX / 2 ? broker_ordinal_set_next(&self->unweighed, 1) : 0;
+    const uint64_t first = broker_ordinal_set_next(&self->unweighed, 1);
+    return first && self->memory < memory_limit(self) / 2 ? first : 0;
 }
 
 void backlog_weights_clear(struct backlog_weights *self) {

@@ -1,10 +1,11 @@
 // What single entries add to a census, and what it has to know to count them again without reading
-// them. Entries beyond a budget of memory are only listed. Pure.
+// them. Entries beyond a budget of memory are only listed.
 #ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_WEIGHTS_H
 #define GEMINGA_BROKER_SERVICE_BACKLOGS_WEIGHTS_H
 
 #include "broker/topic/chunks.h"
 #include "broker/topic/ordinal_set.h"
+#include "runtime/slab.h"
 
 struct backlog_weight {
     uint64_t ordinal;
@@ -18,11 +19,12 @@ struct backlog_weight {
     uint32_t sizes[];     // of its readable messages; a chunk has that of its whole message
 };
 
-// All zero: empty. An entry is either in `weighed` or in `unweighed`.
+// All zero but for `budget`: empty. An entry is either in `weighed` or in `unweighed`.
 struct backlog_weights {
     struct backlog_weight *items;  // uthash by ordinal
     struct broker_ordinal_set weighed, unweighed;
     struct broker_ordinal_set unsettled;  // weighed entries to count again at each change
+    struct rt_budget *budget;             // the tenant's for state, to which `memory` is charged
     size_t memory;
 };
 
@@ -41,7 +43,7 @@ void backlog_weights_add(struct backlog_weights *self, struct backlog_weight *we
 // Returns NULL if the entry is not weighed.
 struct backlog_weight *backlog_weights_find(const struct backlog_weights *self, uint64_t ordinal);
 void backlog_weights_remove(struct backlog_weights *self, uint64_t ordinal);
-// Returns the first unweighed entry if half of the budget is free, otherwise 0.
+// Returns the first unweighed entry if there is room for many weights, otherwise 0.
 uint64_t backlog_weights_wanted(const struct backlog_weights *self);
 void backlog_weights_clear(struct backlog_weights *self);
 

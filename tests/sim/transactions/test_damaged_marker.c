@@ -1,10 +1,13 @@
-// The marker of a transaction is damaged in every replica when the topic is loaded.
+// An entry, mostly the marker of a transaction, is damaged in every replica of a loaded topic.
 #include "broker/parts/transactions/figures.h"
 #include "broker/parts/transactions/transactions.h"
+#include "broker/service/backlogs/backlog.h"
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/origin.h"
 #include "broker/topic/blocked_reason.h"
+#include "broker/topic/queue_topic.h"
 #include "proto/pulsar/pulsar.h"
+#include "runtime/account.h"
 #include "tests/sim/queues/split/driver.h"
 
 static const struct broker_txn_id txn = {.least = 7};
@@ -295,6 +298,178 @@ Test(sim_damaged_marker, a_shadow_passes_an_open_transaction_only_without_coordi
         if (is_on_again) brokers_restart(on);
         shadow_adopt();
         cr_assert_eq(delivered(), is_on_again ? 0 : 4 | 32);
+        driver_close();
+    }
+}
+
+Test(sim_damaged_marker, a_shadow_without_coordinators_hides_an_abort_whose_marker_is_damaged) {
+    static const char *const off[] = {"--loadBalancerSheddingEnabled=false",
+                                      "--autoSkipNonRecoverableData=true", NULL};
+    backlog_open(5, NULL);
+    brokers_restart(off);
+    shadow_adopt();
+    cr_assert_eq(delivered(), 1 | 4);
+    damaged = 0;
+    cluster_pass_ms(120000);
+    cr_assert_eq(driver.delivery_count, 3);
+    cr_assert_eq(driver.deliveries[2].position.entry, 6);
+    driver_close();
+}
+
+// THE COUNT OF A QUEUE WITH A LENGTH LIMIT
+
+enum { BATCH_SIZE = 10 };
+
+static struct {
+    struct broker_backlog *backlog;
+    struct broker_backlog_cache cache;
+    uint64_t ready;
+    bool is_open, is_closed, has_changed, awaits_count;
+} queue;
+
+static void on_queue_opened(void *context, int64_t note, bool is_exact) {
+    (void)context, (void)note, (void)is_exact;
+    queue.is_open = true;
+}
+
+static void on_queue_changed(void *context) {
+    (void)context;
+    queue.has_changed = true;
+}
+
+static void on_queue_closed(void *context) {
+    (void)context;
+    queue.is_closed = true;
+}
+
+static void queue_begin(void *service) {
+    static const struct broker_backlog_events events = {
+        .opened = on_queue_opened, .changed = on_queue_changed, .closed = on_queue_closed};
+    const struct broker_backlog_options options = {.topic = RT_BYTES_LITERAL(DRIVER_TOPIC),
+                                                   .queue_id = 1,
+                                                   .needs_count = true,
+                                                   .cache = &queue.cache,
+                                                   .events = &events};
+    broker_backlog_cache_init(&queue.cache, rt_loop_current());
+    queue.backlog = broker_backlog_open(service, &options);
+}
+
+static void queue_open(void) {
+    queue.is_open = queue.is_closed = false;
+    cluster_run(driver.topic->loop, queue_begin,
+                cluster_service(driver.owner, rt_loop_index(driver.topic->loop)));
+    cluster_await(&queue.is_open);
+}
+
+static void queue_end(void *unused) {
+    (void)unused;
+    broker_backlog_close(queue.backlog);
+}
+
+static void queue_close(void) {
+    cluster_run(driver.topic->loop, queue_end, NULL);
+    cluster_await(&queue.is_closed);
+}
+
+static void queue_ask(void *unused) {
+    (void)unused;
+    queue.awaits_count = broker_backlog_awaits_count(queue.backlog);
+    queue.ready = broker_backlog_counts(queue.backlog).ready;
+    queue.has_changed = false;
+}
+
+static void count_expect(uint64_t ready, bool awaits_count) {
+    cluster_run(driver.topic->loop, queue_ask, NULL);
+    cr_assert_eq(queue.ready, ready, "%d are ready", (int)queue.ready);
+    cr_assert_eq(queue.awaits_count, awaits_count);
+}
+
+static void queue_fill(unsigned batches) {
+    static const uint8_t message[] = {0, 0, 0, 2, 3 << 3, 0};  // its metadata says: no payload
+    const struct proto_pulsar_metadata metadata = {.producer_name = RT_BYTES_LITERAL("p"),
+                                                   .num_messages_in_batch = BATCH_SIZE,
+                                                   .has_num_messages_in_batch = true};
+    uint8_t payload[BATCH_SIZE * sizeof(message)], memory[256];
+    struct rt_writer w = rt_writer_over(memory, sizeof(memory));
+    for (size_t i = 0; i < sizeof(payload); i++) payload[i] = message[i % sizeof(message)];
+    proto_pulsar_entry_encode(&metadata, RT_BYTES(payload, sizeof(payload)), &w);
+    rt_write_bytes(&w, RT_BYTES(payload, sizeof(payload)));
+    topic_open("--acknowledgmentAtBatchIndexLevelEnabled=true");
+    queue_open();
+    driver_admin("PUT", "/properties", "{\"queue.mode\":\"false\"}");  // keeps batches whole
+    driver_produce("p");
+    for (unsigned i = 0; i < batches; i++)
+        cluster_await(&driver_send(RT_BYTES(memory, w.written))->is_done);
+    cluster_pass_ms(1000);
+    count_expect((uint64_t)batches * BATCH_SIZE, false);
+}
+
+static void four_acknowledge(void *unused) {
+    const uint64_t left = (1u << BATCH_SIZE) - (1u << 4);
+    (void)unused;
+    broker_subscription_ack_upto(
+        broker_topic_subscription(driver.topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION)), 1,
+        &left, 1);
+}
+
+// The second of three batches cannot be read, and passes for one message, as does the third.
+static void stalled_queue_load(void) {
+    queue_fill(3);
+    queue_close();
+    cluster_run(driver.topic->loop, four_acknowledge, NULL);
+    driver_unload();
+    damaged = 2;
+    queue_open();
+    count_expect(8, true);
+}
+
+Test(sim_damaged_marker, a_queue_awaits_its_count_after_a_load_with_a_partly_acknowledged_batch) {
+    stalled_queue_load();
+    damaged = 0;
+    cluster_pass_ms(3000);
+    cr_assert(queue.has_changed);
+    count_expect(26, false);
+    queue_close();
+    driver_close();
+}
+
+Test(sim_damaged_marker, a_queue_stops_awaiting_a_count_that_stalls) {
+    stalled_queue_load();
+    cluster_pass_ms(25000);
+    count_expect(8, false);
+    damaged = 0;
+    cluster_pass_ms(3000);
+    count_expect(26, false);
+    queue_close();
+    driver_close();
+}
+
+static size_t state_used(void) {
+    return rt_budget_used(rt_state_budget(driver.topic->loop, driver.topic->account));
+}
+
+// With scarce memory most weights are read only when the acknowledgements come near.
+Test(sim_damaged_marker, the_weights_of_a_queue_stay_within_the_tenants_memory) {
+    enum { BATCHES = 500, SCARCE_MAX = 65 << 10 };
+    for (unsigned is_scarce = 0; is_scarce < 2; is_scarce++) {
+        queue_fill(BATCHES);
+        struct rt_budget *state = rt_state_budget(driver.topic->loop, driver.topic->account);
+        const size_t filler = is_scarce ? rt_budget_room(state) / 2 : 0;
+        rt_budget_charge(state, filler);
+        const size_t before = state_used();
+        driver_admin("POST", "/subscription/" BROKER_QUEUE_SUBSCRIPTION "/skip/1", NULL);
+        count_expect(BATCHES - 1, true);
+        cluster_pass_ms(1000);
+        cr_assert_gt(state_used(), before);
+        cr_assert_eq(state_used() - before <= SCARCE_MAX, is_scarce, "%zu", state_used() - before);
+        for (uint64_t left = BATCHES - 1; left > 10; left -= 10) {
+            count_expect(left * BATCH_SIZE, false);
+            driver_admin("POST", "/subscription/" BROKER_QUEUE_SUBSCRIPTION "/skip/10", NULL);
+            cluster_pass_ms(100);
+        }
+        queue_close();
+        cr_assert_leq(state_used(), before);
+        rt_budget_release(state, filler);
         driver_close();
     }
 }
