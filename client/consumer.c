@@ -445,9 +445,8 @@ const struct client_message *client_consumer_take(struct client_consumer *consum
         if (!message) continue;
         rt_list_push_back(&consumer->ready, &receiver->ready);  // round-robin between topics
         if (message->is_too_large || message->is_damaged) return message;
-        // A batch can come again with messages whose acknowledgements the broker did not have.
         if (consumer->letters && message->redelivery_count >= consumer->options.redeliver_max &&
-            !receiver->is_spent && !client_acks_has(&receiver->acks, &message->id))
+            !client_acks_has(&receiver->acks, &message->id))
             client_dead_letters_remember(consumer->letters, message);
         return message;
     }

@@ -32,7 +32,7 @@ void client_acks_send(struct client_receiver *receiver) {
         ack_send(receiver, PROTO_PULSAR_ACK_CUMULATIVE, &up_to, 1);
     size_t count = client_acks_take(&receiver->acks, &receiver->arena, &ids);
     if (count) ack_send(receiver, PROTO_PULSAR_ACK_INDIVIDUAL, ids, count);
-    if (receiver->options->redeliver_max) client_prefetch_mark_spent(receiver, ids, count);
+    client_prefetch_mark_spent(receiver, ids, count);
 }
 
 static void ack_due(struct rt_timer *timer) {

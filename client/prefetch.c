@@ -175,16 +175,22 @@ bool client_prefetch_is_stored(const struct client_receiver *receiver, const str
     return false;
 }
 
+static void spent_note(const struct client_id *id, const struct proto_pulsar_id *ids, size_t count,
+                       int32_t *spent_size) {
+    for (size_t i = 0; i < count; i++) {
+        if ((int64_t)ids[i].ledger_id == id->ledger && (int64_t)ids[i].entry_id == id->entry &&
+            !ids[i].ack_set_count)
+            *spent_size = ids[i].batch_size;
+    }
+}
+
+// Only redelivered entries are compared, so that a consumer without any pays little.
 void client_prefetch_mark_spent(struct client_receiver *receiver, const struct proto_pulsar_id *ids,
                                 size_t count) {
-    for (size_t i = 0; i < count; i++) {
-        const struct client_id id = {.ledger = (int64_t)ids[i].ledger_id,
-                                     .entry = (int64_t)ids[i].entry_id};
-        if (ids[i].ack_set_count || ids[i].batch_size <= 1) continue;
-        receiver->is_spent |= is_same_entry(&receiver->message.id, &id);
-        rt_list_each (node, &receiver->arrivals) {
-            struct arrival *arrival = rt_container_of(node, struct arrival, link);
-            arrival->is_spent |= is_same_entry(&arrival->id, &id);
-        }
+    if (!count) return;
+    spent_note(&receiver->message.id, ids, count, &receiver->spent_size);
+    rt_list_each (node, &receiver->arrivals) {
+        struct arrival *arrival = rt_container_of(node, struct arrival, link);
+        if (arrival->redelivery_count) spent_note(&arrival->id, ids, count, &arrival->spent_size);
     }
 }

@@ -11,7 +11,7 @@ struct arrival {
     struct rt_slice entry;
     struct client_id id;
     uint32_t redelivery_count, permits;
-    bool is_spent;  // a copy of a batch that was acknowledged after it had arrived
+    int32_t spent_size;  // of a batch that was acknowledged after this copy had arrived, or 0
     size_t ack_set_count;
     int64_t ack_set[];
 };

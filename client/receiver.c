@@ -103,7 +103,7 @@ static void arrival_open(struct client_receiver *receiver, struct arrival *arriv
     *message = (struct client_message){.id = arrival->id,
                                        .topic = receiver->link.topic,
                                        .redelivery_count = arrival->redelivery_count};
-    receiver->is_spent = arrival->is_spent;
+    receiver->spent_size = arrival->spent_size;
     receiver->ack_set_count = arrival->ack_set_count;
     if (arrival->ack_set_count) {
         size_t size = arrival->ack_set_count * sizeof(arrival->ack_set[0]);
@@ -197,6 +197,16 @@ static bool current_next(struct client_receiver *receiver) {
     return has_next;
 }
 
+// The broker redelivers whole entries, so a batch can come again with messages whose
+// acknowledgements it did not have yet. One that is still known here is sent again.
+static bool is_spent_copy(struct client_receiver *receiver, const struct client_id *id) {
+    if (id->batch_size <= 1 || receiver->is_reader || receiver->is_non_persistent) return false;
+    if (id->batch_size == receiver->spent_size) return true;
+    if (!client_acks_has(&receiver->acks, id)) return false;
+    client_receiver_ack(receiver, id);
+    return true;
+}
+
 const struct client_message *client_receiver_take(struct client_receiver *receiver) {
     struct client_message *message = &receiver->message;
     if (receiver->is_stale) current_close(receiver);
@@ -209,6 +219,7 @@ const struct client_message *client_receiver_take(struct client_receiver *receiv
                 if (message->id.is_chunked) client_receiver_ack(receiver, &message->id);
                 continue;
             }
+            if (is_spent_copy(receiver, &message->id)) continue;
             receiver->passed = receiver->last = message->id;
             receiver->has_last = true;
             if (receiver->is_reader) client_acks_send_later(receiver);

@@ -38,10 +38,10 @@ struct client_receiver {
     struct client_message message;
     int64_t *ack_set;  // messages of `current` to deliver (bit 1); NULL: all
     size_t ack_set_count;
+    int32_t spent_size;      // of `current`, as in struct arrival
     bool is_non_persistent;  // all entries of the topic have the same id
     bool is_paused;
     bool is_stale;  // the broker redelivers the rest of `current`
-    bool is_spent;  // all messages of the current entry are acknowledged already
     bool is_reader, was_opened, is_active;
     bool omits_target;   // it subscribes without the property of client_dead_letters_announce
     bool is_gone;        // refused for good

@@ -228,6 +228,84 @@ Test(client_receiver, a_redelivery_among_chunks_costs_a_reader_no_message) {
     taken_check(redelivered_read, "xABy");
 }
 
+// COPIES OF A BATCH
+
+static void batch_deliver(const char *letters, uint32_t redelivery_count) {
+    const struct proto_pulsar_message message = {.message_id = {.ledger_id = 3},
+                                                 .redelivery_count = redelivery_count};
+    uint8_t bytes[64];
+    struct rt_writer w = rt_writer_over(bytes, sizeof(bytes)), size = w;
+    rt_write_be32(&w, 0);
+    letter_write(&w, PROTO_METADATA_PRODUCER_NAME, 'p');
+    number_write(&w, PROTO_METADATA_SEQUENCE_ID, 0);
+    number_write(&w, PROTO_METADATA_PUBLISH_TIME, 1);
+    number_write(&w, PROTO_METADATA_NUM_MESSAGES, (uint8_t)strlen(letters));
+    rt_write_be32(&size, (uint32_t)(w.written - sizeof(uint32_t)));
+    for (; *letters; letters++) {
+        enum { PAYLOAD_SIZE_FIELD = 3 };
+        rt_write_be32(&w, 2);
+        number_write(&w, PAYLOAD_SIZE_FIELD, 1);
+        rt_write_u8(&w, (uint8_t)*letters);
+    }
+    struct rt_slice entry =
+        rt_slice_copy(rt_loop_slabs(client.loop), NULL, RT_BYTES(bytes, w.written));
+    client_prefetch_add(&receiver, &message, entry);
+    rt_slice_drop(&entry);
+}
+
+static void batches_take(void) {
+    for (const struct client_message *message; (message = client_receiver_take(&receiver));)
+        topic.taken[strlen(topic.taken)] = (char)message->data.data[0];
+}
+
+static void batch_ack(int32_t index) {
+    client_receiver_ack(&receiver,
+                        &(struct client_id){.ledger = 3, .batch_index = index, .batch_size = 3});
+    client_acks_send(&receiver);
+}
+
+// The application has rejected "a". It acknowledges "b" when the copy is on its way.
+static void copy_take(void) {
+    static struct client_local local = {.execute = command_execute};
+    static struct client_channel channel = {
+        .client = &client, .state = CHANNEL_READY, .is_local = true};
+    receiver_open(topic.is_non_persistent ? "non-persistent://a/b/c" : "topic", false, "");
+    client.options.local = &local;
+    receiver.link.channel = &channel;
+    receiver.link.state = LINK_READY;
+    batch_deliver("abc", 0);
+    batches_take();
+    batch_ack(1);
+    batch_deliver("abc", 1);
+    batches_take();
+}
+
+static void copies_take(struct rt_task *task) {
+    (void)task;
+    copy_take();
+    batch_deliver("abc", 2);
+    batch_ack(0);
+    batch_ack(2);
+    cr_assert_eq(first_unacknowledged, 1);
+    batches_take();
+    client_receiver_fini(&receiver);
+}
+
+Test(client_receiver, a_redelivered_batch_omits_messages_that_were_acknowledged_meanwhile) {
+    taken_check(copies_take, "abcac");
+}
+
+static void non_persistent_batches_take(struct rt_task *task) {
+    (void)task;
+    topic.is_non_persistent = true;
+    copy_take();
+    client_receiver_fini(&receiver);
+}
+
+Test(client_receiver, equal_ids_of_a_non_persistent_topic_are_no_copies) {
+    taken_check(non_persistent_batches_take, "abcabc");
+}
+
 static void unacknowledged_read(struct rt_task *task) {
     (void)task;
     receiver_open("topic", true, "AABBCC");
