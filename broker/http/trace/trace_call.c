@@ -419,9 +419,13 @@ static void id_find(struct trace_call *own) {
         return partition_end(own);
     json_t *message = message_add(own, id->position, -1, true);
     note_add(message, "The entry was trimmed, unless the id is that of another topic.");
-    if (id->index > 0 && broker_topic_splits(topic))
+    // Only the trimmed entry could tell whether its batch was split, and which pieces belong to it.
+    if (id->index > 0) {
         note_add(message,
-                 "The topic splits batches, so this is the first message of the producer's batch.");
+                 "If the broker has split the batch, this is only its first message, and "
+                 "the one with this index may still be stored. Search for it by key.");
+        counter_add(own, "lostEntries", 1);
+    }
     history_read(own);
 }
 

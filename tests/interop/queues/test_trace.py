@@ -179,6 +179,14 @@ class States(TraceCase):
         self.assertIn("0 messages found, and 1 older than all stored entries.",
                       self.admin("topics", "trace", self.topic, "--id", f"{sent.ledger_id()}:{sent.entry_id()}"))
 
+    def test_the_answer_for_a_later_message_of_a_trimmed_batch_is_not_complete(self):
+        self.create("queue.mode=true")
+        first, _, last = self.send_batch(["a", "b", "c"])
+        self.admin("topics", "truncate", self.topic)
+        self.assertEqual([self.ask(id=sent)["complete"] for sent in (first, last)], [True, False])
+        self.assertIn("may still be stored", self.message(last)["notes"][1])
+        self.assertIn("The search is not complete", self.admin("topics", "trace", self.topic, "--id", last))
+
     def test_wrong_requests_are_refused(self):
         self.create()
         for query in ({}, {"key": ""}, {"id": "1:2", "key": "k"}, {"id": "1"}, {"key": "k", "from": "1:2"},
