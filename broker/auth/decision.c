@@ -7,10 +7,12 @@
 #include "broker/auth/origins.h"
 #include "broker/auth/own_login.h"
 #include "broker/auth/rule_index.h"
+#include "broker/auth/rules/named_reader.h"
 #include "broker/auth/user.h"
 #include "broker/config/config.h"
 #include "broker/half_names.h"
 #include "broker/own_names.h"
+#include "broker/tenant_name.h"
 #include "runtime/text/comma_list.h"
 
 // A role, and the roles of its token (broker/roles.h) or NULL.
@@ -103,6 +105,34 @@ static bool reads_topic(const struct broker_access_request *wish) {
            (operation ? operation == BROKER_OP_READ : wish->action == BROKER_CONSUME);
 }
 
+// Returns a Deny of Read on `topic`, or with NULL on any topic of the namespace.
+static struct broker_ruling denial_find(const struct broker_authority *by, struct rt_bytes role,
+                                        const struct broker_subject *client, struct rt_bytes space,
+                                        const struct broker_name *topic) {
+    const struct broker_access_request reading = {.action = BROKER_CONSUME, .topic = topic};
+    struct broker_subject subject;
+    if (broker_subject_find(by, space, role, &subject))
+        return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
+    subject.host = client->host;
+    subject.takes_any_host = client->takes_any_host;
+    const struct broker_ruling ruling = broker_rules_ask(&subject, &reading);
+    return ruling.verdict == BROKER_RULES_DENY ? ruling : (struct broker_ruling){0};
+}
+
+static struct broker_ruling tenant_denial_find(const struct broker_authority *by,
+                                               struct rt_bytes role,
+                                               const struct broker_subject *client,
+                                               struct rt_bytes tenant) {
+    struct broker_ruling ruling = {0};
+    for (size_t i = 0; !ruling.verdict; i++) {
+        const struct rt_bytes space = broker_tables_space(by->tables, BROKER_TABLE_RULES, i);
+        if (!space.size) break;
+        if (rt_bytes_equal(broker_tenant_of(space), tenant))
+            ruling = denial_find(by, role, client, space, NULL);
+    }
+    return ruling;
+}
+
 // AMQP asks only for the denials on the topic of a queue, and checks each of its own letters.
 struct broker_ruling broker_origins_ruling(const struct broker_authority *by, struct rt_bytes role,
                                            const struct broker_subject *client,
@@ -110,7 +140,6 @@ struct broker_ruling broker_origins_ruling(const struct broker_authority *by, st
     const struct broker_ruling silent = {0}, unknown = {.verdict = BROKER_RULES_UNKNOWN};
     const bool sees_letters = wish->asks_only_denials && wish->question.resource == BROKER_ON_TOPIC;
     const struct broker_origins *origins = NULL;
-    struct broker_subject subject;
     char room[BROKER_PRINCIPAL_SIZE_MAX];
     if (!reads_topic(wish) || wish->question.resource > BROKER_ON_TOPIC) return silent;
     const rt_err err = broker_origins_find(by->tables, wish->topic, &origins);
@@ -120,14 +149,14 @@ struct broker_ruling broker_origins_ruling(const struct broker_authority *by, st
     if (err) return unknown;
     for (size_t i = 0; i < origins->count; i++) {
         const struct broker_origin *origin = &origins->items[i];
-        const struct broker_access_request reading = {
-            .action = BROKER_CONSUME, .topic = origin->topic.full.size ? &origin->topic : NULL};
+        const struct broker_name *topic = origin->topic.full.size ? &origin->topic : NULL;
+        struct broker_ruling ruling = silent;
         if (sees_letters && origin->is_in_letters) continue;
-        if (broker_subject_find(by, origin->space, role, &subject)) return unknown;
-        subject.host = client->host;
-        subject.takes_any_host = client->takes_any_host;
-        const struct broker_ruling ruling = broker_rules_ask(&subject, &reading);
-        if (ruling.verdict == BROKER_RULES_DENY) return ruling;
+        if (!broker_origin_is_unknown(origin))
+            ruling = denial_find(by, role, client, origin->space, topic);
+        else if (!broker_rules_name_reader(client, wish->topic))
+            ruling = tenant_denial_find(by, role, client, origin->text);
+        if (ruling.verdict) return ruling;
     }
     return silent;
 }
@@ -423,6 +452,18 @@ static void grant_print(const struct broker_authority *by, const struct broker_a
                  (int)name.size, (const char *)name.data);
 }
 
+static void unknown_origins_print(const struct broker_authority *by,
+                                  const struct broker_access_request *wish, struct rt_buf *out) {
+    const struct broker_origins *origins = NULL;
+    if (!reads_topic(wish) || broker_origins_find(by->tables, wish->topic, &origins)) return;
+    const struct broker_origin all = {
+        .text = wish->topic->tenant, .space = wish->topic->tenant, .is_in_letters = true};
+    if (broker_origins_cover(origins, &all))
+        rt_buf_print(out,
+                     "The topic may hold dead letters of any topic of its tenant, so a role "
+                     "with a Deny of Read needs an ACL that allows Read on it by name. ");
+}
+
 void broker_decision_print(const struct broker_authority *by, const struct broker_asking *asking,
                            const struct broker_decision *decision, struct rt_buf *out) {
     const struct broker_ruling *ruling = &decision->ruling;
@@ -444,7 +485,9 @@ void broker_decision_print(const struct broker_authority *by, const struct broke
             rt_buf_print(out, "Authorization is off");
         break;
     case BROKER_BY_PROTECTION: rt_buf_print(out, "Only superusers change system topics"); break;
-    case BROKER_BY_RULE: break;
+    case BROKER_BY_RULE:
+        if (decision->err) unknown_origins_print(by, asking->wish, out);
+        break;
     case BROKER_BY_OMISSION:
         rt_buf_print(out, "The rules of %s do not allow it%s", role, ruling->rule ? ". " : "");
         break;

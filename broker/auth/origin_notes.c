@@ -8,6 +8,8 @@
 #include "runtime/utf8.h"
 
 enum { PAUSE_MS = 1000 };  // after an edit has failed
+// Each new origin that a replicated message names costs its replicator a reconnection.
+enum { CLAIMS_MAX = 8, CLAIM_BYTES_MAX = 255 };
 
 // A change is an object of origins to add. With this member the former ones are removed first.
 #define CLEARS ""
@@ -158,30 +160,73 @@ static void missing_add(json_t *change, const struct broker_name *target,
         broker_origin_add(change, origin->text, origin->is_in_letters);
 }
 
-// The origins of the source are copied, so they outlast its deletion.
-bool broker_origin_note(const struct broker_auth *auth, struct rt_bytes source,
-                        struct rt_bytes target, bool is_in_letters) {
-    const struct broker_origins *known = NULL, *earlier = NULL;
-    struct broker_origin own = {.is_in_letters = is_in_letters};
-    struct broker_name to;
-    if (!broker_auth_authorizes(auth) || !source.size || !target.size ||
-        broker_name_parse(source, &own.topic) || broker_name_parse(target, &to))
-        return true;
-    if (broker_origins_find(broker_auth_tables(auth), &to, &known) ||
-        broker_origins_find(broker_auth_tables(auth), &own.topic, &earlier))
-        return false;
-    json_t *change = json_object();
-    own.text = whole_of(&own.topic);
-    own.space = broker_name_namespace(&own.topic);
-    missing_add(change, &to, known, &own);
-    for (size_t i = 0; earlier && i < earlier->count; i++)
-        missing_add(change, &to, known, &earlier->items[i]);
+// Takes over `change`. Returns whether it has nothing to add.
+static bool change_post(const struct broker_auth *auth, const struct broker_name *target,
+                        json_t *change) {
     const bool is_stored = !json_object_size(change);
     if (is_stored)
         json_decref(change);
     else
-        request_post(auth, &to, change);
+        request_post(auth, target, change);
     return is_stored;
+}
+
+// Returns the origins that `target` lacks for letters of `source`; NULL: the table cannot be read.
+// The origins of the source are copied, so they outlast its deletion.
+static json_t *missing_of(const struct broker_auth *auth, const struct broker_name *source,
+                          const struct broker_name *target, bool is_in_letters,
+                          const struct broker_origins **known) {
+    const struct broker_origins *earlier = NULL;
+    const struct broker_origin own = {whole_of(source), broker_name_namespace(source), *source,
+                                      is_in_letters};
+    if (broker_origins_find(broker_auth_tables(auth), target, known) ||
+        broker_origins_find(broker_auth_tables(auth), source, &earlier))
+        return NULL;
+    json_t *change = json_object();
+    missing_add(change, target, *known, &own);
+    for (size_t i = 0; earlier && i < earlier->count; i++)
+        missing_add(change, target, *known, &earlier->items[i]);
+    return change;
+}
+
+bool broker_origin_note(const struct broker_auth *auth, struct rt_bytes source,
+                        struct rt_bytes target, bool is_in_letters) {
+    const struct broker_origins *known = NULL;
+    struct broker_name from, to;
+    if (!source.size || !target.size || broker_name_parse(source, &from) ||
+        broker_name_parse(target, &to))
+        return true;
+    json_t *change = missing_of(auth, &from, &to, is_in_letters, &known);
+    return change && change_post(auth, &to, change);
+}
+
+bool broker_unknown_origin_note(const struct broker_auth *auth, const struct broker_name *target,
+                                bool is_in_letters) {
+    const struct broker_origins *known = NULL;
+    const struct broker_origin all = {
+        .text = target->tenant, .space = target->tenant, .is_in_letters = is_in_letters};
+    if (broker_origins_find(broker_auth_tables(auth), target, &known)) return false;
+    if (broker_origins_cover(known, &all)) return true;
+    json_t *change = json_object();
+    missing_add(change, target, known, &all);
+    return change_post(auth, target, change);
+}
+
+bool broker_claimed_origin_note(const struct broker_auth *auth, struct rt_bytes source,
+                                const struct broker_name *target) {
+    const struct broker_origins *known = NULL;
+    struct broker_name from;
+    // No broker moves dead letters to another tenant.
+    if (broker_name_parse(source, &from) || !rt_bytes_equal(from.tenant, target->tenant))
+        return true;
+    json_t *change = missing_of(auth, &from, target, false, &known);
+    if (!change) return false;
+    const size_t added = json_object_size(change);
+    if (!added ||
+        (source.size <= CLAIM_BYTES_MAX && added + (known ? known->count : 0) <= CLAIMS_MAX))
+        return change_post(auth, target, change);
+    json_decref(change);
+    return broker_unknown_origin_note(auth, target, false);
 }
 
 void broker_origins_forget(const struct broker_auth *auth, const struct broker_name *topic) {

@@ -7,9 +7,17 @@
 
 // Loop: any. Returns whether a later Deny of Read on `source`, or on one of its origins, would hold
 // for `target`. If not, it has that stored, and the caller asks again a moment later.
-// Both are full names; it is true if one is empty, and without authorization.
+// Both are full names; it is true if one is empty. Origins are also stored without authorization,
+// which may be turned on later.
 bool broker_origin_note(const struct broker_auth *auth, struct rt_bytes source,
                         struct rt_bytes target, bool is_in_letters);
+// Loop: any. The same for letters that may come from any topic of the target's tenant.
+bool broker_unknown_origin_note(const struct broker_auth *auth, const struct broker_name *target,
+                                bool is_in_letters);
+// Loop: any. The same for a source that a client may have made up. However many there are, a topic
+// gets only a few edits: further sources count as unknown.
+bool broker_claimed_origin_note(const struct broker_auth *auth, struct rt_bytes source,
+                                const struct broker_name *target);
 // Loop: any. The topic was deleted with its messages.
 void broker_origins_forget(const struct broker_auth *auth, const struct broker_name *topic);
 

@@ -6,16 +6,20 @@
 // all topics there. Its value is true if AMQP's letters name that origin themselves. An origin that
 // the topic's name shows (broker_rules_name_copy) is not stored.
 //
+// A tenant's name stands for origins that are not known. Any Deny of Read in that tenant closes the
+// topic, unless an ACL allows the role to read the topic by its name.
+//
 // Loop: any; it reads that loop's copy of the tables.
 #ifndef GEMINGA_BROKER_AUTH_ORIGINS_H
 #define GEMINGA_BROKER_AUTH_ORIGINS_H
 
 #include "broker/auth/tables/tables.h"
 #include "broker/names.h"
+#include "broker/tenant_name.h"
 
 struct broker_origin {
     struct rt_bytes text, space;
-    struct broker_name topic;  // zeroed: all topics of `space`
+    struct broker_name topic;  // zeroed: all topics of `space`, a namespace or a tenant
     bool is_in_letters;
 };
 
@@ -23,6 +27,10 @@ struct broker_origins {
     size_t count;
     struct broker_origin items[];  // sorted by `text`
 };
+
+static inline bool broker_origin_is_unknown(const struct broker_origin *origin) {
+    return rt_bytes_equal(origin->text, broker_tenant_of(origin->text));
+}
 
 extern const struct broker_table_form broker_origins_form;
 

@@ -327,7 +327,8 @@ static int restore(struct restoring *self) {
         puts(
             "They keep all messages: by retention.ms=-1 if they have offsets, otherwise by the "
             "subscription `restored`.\nTheir objects are not deleted before: geminga restore "
-            "adopt --force");
+            "adopt --force\nThey may hold dead letters of any topic, so a role with a Deny of Read "
+            "in their tenant needs an ACL that allows Read on each by name.");
     return self->failed ? CLI_FAILED : CLI_OK;
 }
 

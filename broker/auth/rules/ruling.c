@@ -1,6 +1,7 @@
 #include "broker/auth/rules/ruling.h"
 
 #include "broker/auth/rules/mosquitto.h"
+#include "broker/auth/rules/named_reader.h"
 #include "broker/auth/rules/rabbitmq.h"
 #include "broker/half_names.h"
 #include "broker/kafka_names.h"
@@ -124,6 +125,17 @@ static struct broker_ruling topic_allowance(struct query query) {
     ruling = acl_find(&query, false);
     rt_arena_fini(&arena);
     return ruling;
+}
+
+static bool names_literally(const struct broker_acl *acl, const struct query *query) {
+    return !acl->is_prefixed && !is_wildcard(acl->name) && rt_bytes_equal(acl->name, query->name);
+}
+
+bool broker_rules_name_reader(const struct broker_subject *subject,
+                              const struct broker_name *topic) {
+    const struct query query = {subject, BROKER_ON_TOPIC, BROKER_OP_READ,
+                                broker_partitions_local(topic), names_literally};
+    return topic_allowance(query).rule != NULL;
 }
 
 // An ACL names the partitioned topic. Half messages belong to the producers of their target, as

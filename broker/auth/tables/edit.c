@@ -154,6 +154,8 @@ static rt_err value_check(const struct table_editor *self, struct rt_bytes key, 
     return err;
 }
 
+enum { FREE_ORIGINS_BYTES = 4096 };
+
 // `taken` is the memory of the new value.
 static rt_err size_admit(struct merging *merging, struct rt_bytes key, size_t text_size,
                          size_t taken, struct rt_why *why) {
@@ -163,6 +165,8 @@ static rt_err size_admit(struct merging *merging, struct rt_bytes key, size_t te
     if (new > old &&
         (text_size > BROKER_TABLE_VALUE_BYTES_MAX || merging->size + new - old > BUCKET_BYTES_MAX))
         return rt_why_set(why, RT_ETOOBIG, "The entry or its record would be too large");
+    // Dead letters and replicators wait for their origins, and a topic has only one such entry.
+    if (self->edit->kind == BROKER_TABLE_ORIGINS && text_size <= FREE_ORIGINS_BYTES) growth = 0;
     if (growth > self->room)
         return rt_why_set(why, RT_ETOOBIG, "%s",
                           self->edit->space.size

@@ -9,12 +9,14 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "broker/auth/origin_notes.h"
 #include "broker/config/log_configs.h"
 #include "broker/half_names.h"
 #include "broker/http/call/fields.h"
 #include "broker/http/region/region.h"
 #include "broker/partitions.h"
 #include "broker/parts/offsets/state.h"
+#include "broker/parts/replication/shadow_access.h"
 #include "broker/parts/transactions/buffer.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody.h"
@@ -24,7 +26,7 @@
 #define MARK "geminga.restoredFrom"
 #define SUBSCRIPTION "restored"
 
-enum { INSTANCE_MAX = 63 };
+enum { INSTANCE_MAX = 63, ORIGINS_WAIT_MS = 10, ORIGINS_WAITS_MAX = 2000 };
 
 struct topic_call {
     struct admin_call call;
@@ -41,6 +43,8 @@ struct topic_call {
     size_t created;  // of its pages
     struct ledger_store_op id;
     struct meta_record_op fill;
+    struct rt_timer origins_wait;
+    unsigned origins_waits;
     bool is_begun;  // an earlier request has created the empty record
 };
 
@@ -213,6 +217,22 @@ static void on_borrowed(struct admin_call *call, rt_err err) {
     ledger_number(topic_call_of(call));
 }
 
+// The objects do not say whose dead letters they hold. That is stored before the topic has entries.
+static void origins_await(struct rt_timer *timer) {
+    struct topic_call *self = rt_container_of(timer, struct topic_call, origins_wait);
+    struct admin_call *call = &self->call;
+    const struct broker_auth *auth = broker_topics_auth(call->site->topics);
+    if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
+    if (!auth || broker_unknown_origin_note(auth, &self->name, false)) {
+        if (admin_path(call, OFFLOAD_CUSTODY_PATH))
+            admin_update_or_create(call, borrow, on_borrowed);
+    } else if (++self->origins_waits < ORIGINS_WAITS_MAX) {
+        rt_timer_after(timer, ORIGINS_WAIT_MS * RT_NS_PER_MS);
+    } else {
+        admin_refuse(call, 503, "The origins of the topic were not stored; see the broker's log");
+    }
+}
+
 static bool log_is_marked(struct topic_call *self, const char *mark) {
     struct broker_log_record record;
     if (broker_record_decode(self->call.steps.record.data, self->call.arena, &record)) return false;
@@ -234,7 +254,8 @@ static void on_log(struct admin_call *call, rt_err err) {
     if (!err && !self->is_begun)
         return answer(call, log_is_marked(self, MARK) ? "present" : "exists");
     if (self->is_dry_run) return answer(call, "restored");
-    if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update_or_create(call, borrow, on_borrowed);
+    rt_timer_init(&self->origins_wait, call->site->topics->loop, origins_await, "admin.restore");
+    origins_await(&self->origins_wait);
 }
 
 static void log_read(struct admin_call *call) {

@@ -180,9 +180,11 @@ static void access_load(struct broker_topic *topic, bool has_cursor) {
     struct broker_common *common = broker_common_of(topic->topics, &broker_part_shadow_access);
     (void)has_cursor;
     if (!common || !managed_ledger_is_shadow(topic->log)) return;
+    const struct broker_auth *auth = rt_container_of(common, struct common, common)->auth;
+    if (!broker_auth_authorizes(auth)) return;
     struct access *self = RT_NEW(struct access);
     struct rt_bytes role = managed_ledger_property(topic->log, BROKER_SHADOW_ROLE);
-    self->auth = rt_container_of(common, struct common, common)->auth;
+    self->auth = auth;
     rt_list_push_back(&rt_container_of(common, struct common, common)->accesses, &self->link);
     self->tenant_watch.fired = on_tenant_changed;
     self->space_watch.fired = on_space_changed;
@@ -225,7 +227,6 @@ static void access_end(struct broker_part *part) {
 // LOOPS
 
 void broker_shadow_access_start(struct broker_topics *topics, const struct broker_auth *auth) {
-    if (!broker_auth_authorizes(auth)) return;
     struct common *self = RT_NEW(struct common);
     self->auth = auth;
     self->watch.changed = on_table_changed;

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "broker/auth/origin_notes.h"
-#include "broker/auth/origins.h"
+#include "broker/forms/amqp_envelope.h"
 #include "broker/forms/produced.h"
 #include "broker/own_names.h"
 #include "broker/parts/queues/shared/message_properties.h"
@@ -13,6 +13,7 @@
 #include "broker/topic/pulsar_form.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "runtime/planted.h"
+#include "runtime/text/base64.h"
 
 enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };  // marker types
 
@@ -136,36 +137,38 @@ static const struct broker_refusal *form_refusal(const struct broker_entry_facts
     return refusal;
 }
 
-// Any producer can name a source. Made-up topics of one namespace shrink to one origin, but made-up
-// namespaces would fill the record, and stop the replication.
-static bool has_room_for_origin(const struct broker_auth *auth, const struct broker_name *topic) {
-    enum { NAMESPACES_MAX = 32 };
-    const struct broker_origins *known = NULL;
-    size_t count = 0;
-    if (broker_origins_find(broker_auth_tables(auth), topic, &known)) return true;  // asks again
-    for (size_t i = 0; known && i < known->count; i++)
-        count += !i || !rt_bytes_equal(known->items[i].space, known->items[i - 1].space);
-    return count < NAMESPACES_MAX;
+static bool is_amqp_letter(struct broker_properties properties) {
+    struct rt_bytes text;
+    struct rt_buf decoded = {0};
+    bool has_died = false;
+    if (broker_property_find(properties, RT_BYTES_LITERAL(BROKER_ENVELOPE_PROPERTY), &text) &&
+        !rt_base64_decode(text, &decoded)) {
+        struct rt_reader r = rt_reader_over(rt_buf_bytes(&decoded));
+        has_died = broker_envelope_read(&r).deaths.size != 0;
+    }
+    rt_buf_fini(&decoded);
+    return has_died;
 }
 
-// A Deny on the source of a dead letter also holds for one from another cluster. So that source is
-// first stored as an origin of this topic; the replicator sends a refused entry again.
+// A Deny on the source of a dead letter also holds for one from another cluster. So its origins are
+// first stored for this topic; the replicator sends a refused entry again.
 static const struct broker_refusal *letter_refusal(const struct service_producer *producer,
                                                    const struct broker_entry_facts *facts) {
     static const struct broker_refusal early = {
         BROKER_REASON_STORAGE, "The origin of a dead letter is not stored in the metadata yet"};
-    const struct broker_topic *topic = producer->core.topic;
+    const struct broker_name *topic = &producer->core.topic->name;
     const struct broker_auth *auth = producer->attachment.service->auth;
-    struct rt_bytes source;
-    struct broker_name name;
-    if (!auth || !broker_auth_authorizes(auth) || !topic->name.is_persistent ||
-        !broker_property_find(broker_entry_properties(&facts->parts),
-                              RT_BYTES_LITERAL(QUEUE_LETTER_TOPIC), &source))
-        return NULL;
-    if (broker_name_parse(source, &name) || !rt_bytes_equal(name.tenant, topic->name.tenant) ||
-        !(rt_bytes_equal(name.space, topic->name.space) || has_room_for_origin(auth, &topic->name)))
-        return NULL;
-    return broker_origin_note(auth, source, topic->name.full, false) ? NULL : &early;
+    const struct broker_properties properties = broker_entry_properties(&facts->parts);
+    struct rt_bytes value;
+    bool is_noted = true;
+    if (!auth || !topic->is_persistent) return NULL;
+    if (broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_TOPIC), &value)) {
+        is_noted = broker_claimed_origin_note(auth, value, topic);
+        if (broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_INDIRECT), &value))
+            is_noted &= broker_unknown_origin_note(auth, topic, false);
+    }
+    if (is_amqp_letter(properties)) is_noted &= broker_unknown_origin_note(auth, topic, true);
+    return is_noted ? NULL : &early;
 }
 
 // Sequence ids of different producers may be equal, so a replicator's entry is known by its

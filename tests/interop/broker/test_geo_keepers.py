@@ -120,6 +120,19 @@ class Keepers(unittest.TestCase):
             self.assertIsNone(ask(self.west, "POST", f"{SPACE}/permissions/{role}", ["consume"]))
             self.assertIn(ask(self.west, "PUT", f"{graves}/subscription/{role}", role=role), refusals)
 
+    def test_made_up_sources_do_not_hold_up_the_replication(self):
+        topic = "persistent/shop/orders/forged"
+        self.assertIsNone(ask(self.west, "PUT", f"{topic}/subscription/keep"))
+        client = pulsar.Client(self.sites[0].url, pulsar.AuthenticationToken(token({"sub": "admin"})), logger=QUIET)
+        self.addCleanup(client.close)
+        producer = client.create_producer("persistent://shop/orders/forged", batching_enabled=False,
+                                          block_if_queue_full=True)
+        for number in range(2000):
+            producer.send_async(b"x", lambda *_: None, {"REAL_TOPIC": f"persistent://shop/orders/{number}"})
+        producer.flush()
+        wait_until("all have arrived, once",
+                   lambda: ask(self.west, "GET", f"{topic}/stats")["subscriptions"]["keep"]["msgBacklog"] == 2000)
+
     def test_only_superusers_send_definitions_and_choose_the_kinds(self):
         for role in ("copier", "owner"):
             self.assertIn(ask(self.west, "POST", f"{SPACE}/definitions/{CLUSTER}", [], role), (401, 403))

@@ -115,7 +115,7 @@ static bool keeps_denials(struct amqp_dead_letters *letters,
                           const struct amqp_queue_definition *target) {
     const struct amqp_queue *queue = letters->queue;
     const struct broker_service *service = queue->server->service;
-    if (!service->config->authorizes) return true;
+    if (!service->auth) return true;
     const uint64_t id = target ? target->address.id : UINT64_MAX;
     const uint64_t generation = broker_rules_generation(service);
     struct known_target *known = &letters->targets[id % KNOWN_TARGETS];
@@ -135,7 +135,7 @@ static bool origins_note(struct amqp_dead_letters *letters, const struct amqp_ro
     const struct amqp_queue *queue = letters->queue;
     const struct broker_service *service = queue->server->service;
     bool have_all = true;
-    for (size_t i = 0; service->config->authorizes && i < route->count; i++) {
+    for (size_t i = 0; service->auth && i < route->count; i++) {
         const struct amqp_queue_definition *target = route->targets[i].queue;
         struct known_target *known = &letters->targets[target->address.id % KNOWN_TARGETS];
         if (!keeps_denials(letters, target) || known->has_origins) continue;

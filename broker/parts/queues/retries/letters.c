@@ -75,8 +75,9 @@ static uint64_t move_count(const struct walk *self) {
 
 static void on_prepare(struct queue_transfer_owner *owner, const struct managed_entry *entry,
                        struct rt_arena *arena, struct queue_move_edit *edit) {
-    static const char *const removed[] = {QUEUE_LETTER_TOPIC, QUEUE_LETTER_SUBSCRIPTION,
-                                          QUEUE_LETTER_REASON, QUEUE_LETTER_ATTEMPTS, NULL};
+    static const char *const removed[] = {QUEUE_LETTER_TOPIC,    QUEUE_LETTER_SUBSCRIPTION,
+                                          QUEUE_LETTER_REASON,   QUEUE_LETTER_ATTEMPTS,
+                                          QUEUE_LETTER_INDIRECT, NULL};
     const struct target *target = rt_container_of(owner, struct target, owner);
     struct proto_pulsar_property *only_for = rt_arena_zero(arena, 1, sizeof(*only_for));
     struct broker_entry_facts facts;

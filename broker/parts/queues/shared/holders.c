@@ -2,12 +2,14 @@
 
 #include <string.h>
 
+#include "broker/auth/auth.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/mover_dead_letters.h"
 #include "broker/parts/queues/shared/mover_plan.h"
 #include "broker/parts/queues/shared/parking.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/parts/replication/shadow_access.h"
 
 #define MARK RT_BYTES_LITERAL("geminga.holdsDeadLetters")
 
@@ -74,11 +76,11 @@ static void holders_arrives(struct broker_topic *topic, const struct broker_prod
     if (topic->settings.replicates) broker_subscription_replicate_again(holder);
 }
 
-// The target may hold letters that no mover of this cluster has noted: from another region, or from
-// before authorization was on.
+// The target may hold letters that an earlier release has stored without their origin.
 static void route_note(const struct broker_topic *topic) {
     struct rt_buf target = {0};
-    if (!topic->name.is_persistent ||
+    const struct broker_auth *auth = broker_topics_auth(topic->topics);
+    if (!auth || !broker_auth_authorizes(auth) || !topic->name.is_persistent ||
         !broker_queue_text(topic, NULL, BROKER_QUEUE_DEAD_LETTER_TOPIC).size ||
         broker_name_is_system(&topic->name))
         return;

@@ -3,17 +3,22 @@
 
 #include <inttypes.h>
 
+#include "broker/auth/auth.h"
+#include "broker/auth/origins.h"
 #include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/mover_targets.h"
 #include "broker/parts/queues/shared/mover_transfer.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/parts/replication/shadow_access.h"
+#include "broker/storage/log/shadow_record.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/events.h"
 #include "broker/topic/properties.h"
+#include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
 
-enum { PROPERTIES_MAX = 5 };
+enum { PROPERTIES_MAX = 6 };
 
 static const char default_subscription[] = "dead-letters";
 
@@ -75,6 +80,16 @@ static struct proto_pulsar_property property(const char *name, const char *value
     return (struct proto_pulsar_property){rt_bytes_of(name), rt_bytes_of(value)};
 }
 
+// Whether a Deny of Read on another topic may hold for this one, beyond what its name shows.
+static bool has_origins(const struct broker_topic *topic) {
+    const struct broker_auth *auth = broker_topics_auth(topic->topics);
+    const struct broker_origins *origins = NULL;
+    return auth &&
+           (managed_ledger_property(topic->log, BROKER_SHADOW_SOURCE).size ||
+            managed_ledger_property(topic->log, BROKER_QUEUE_SOURCE_PROPERTY).size ||
+            broker_origins_find(broker_auth_tables(auth), &topic->name, &origins) || origins);
+}
+
 void queue_dead_letter_edit(const struct broker_subscription *subscription,
                             const struct managed_entry *entry, struct queue_letter_cause cause,
                             struct rt_arena *arena, struct queue_move_edit *edit) {
@@ -98,6 +113,7 @@ void queue_dead_letter_edit(const struct broker_subscription *subscription,
     if (cause.attempts)
         added[count++] =
             property(QUEUE_LETTER_ATTEMPTS, rt_arena_print(arena, "%" PRIu32, cause.attempts));
+    if (has_origins(topic)) added[count++] = property(QUEUE_LETTER_INDIRECT, "true");
     *edit = (struct queue_move_edit){
         .added = added, .added_count = count, .removed = removed, .removes_delay = true};
     // A uuid is unique only in its partition, and a client would mix up the chunks of two letters.
@@ -122,7 +138,10 @@ const char *queue_dead_letters_name(const struct broker_topic *topic,
     struct rt_bytes given = broker_queue_text(topic, subscription, BROKER_QUEUE_DEAD_LETTER_TOPIC);
     const char *objection = NULL;
     size_t from = full->size;
-    if (given.size) {
+    // Only the usual name keeps the policies of the namespace from a queue's parked messages.
+    const bool is_of_queue = broker_topic_is_queue(topic) &&
+                             rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
+    if (given.size && !is_of_queue) {
         queue_target_complete(&topic->name, given, full);
         objection = queue_target_objection(&topic->name, rt_bytes_skip(rt_buf_bytes(full), from),
                                            own.size != 0);
