@@ -6,6 +6,7 @@
 #include "broker/catalog/topic_policies/migration.h"
 #include "broker/half_names.h"
 #include "broker/machine_names.h"
+#include "broker/parked_names.h"
 #include "broker/partitions.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/sessions_topic.h"
@@ -63,6 +64,13 @@ static void delays_settings_force(const struct broker_topic *topic,
     settings->compaction_bytes = settings->delay_max_ms = 0;
 }
 
+static void backlog_keep(struct broker_settings *settings) {
+    settings->ttl_s = 0;
+    if (settings->quota_bytes_policy == BROKER_QUOTA_EVICT)
+        settings->quota_bytes_policy = BROKER_QUOTA_REFUSE;
+    if (settings->quota_s_policy == BROKER_QUOTA_EVICT) settings->quota_s = -1;
+}
+
 // A queue has its own limits and times to live.
 static void queue_settings_force(const struct broker_topic *topic,
                                  struct broker_settings *settings) {
@@ -70,12 +78,9 @@ static void queue_settings_force(const struct broker_topic *topic,
         settings->replicates = false;
     settings->deletes_idle = settings->pauses_on_ack_state = false;
     settings->delays = true;
-    settings->ttl_s = 0;
     settings->compaction_bytes = 0;
     settings->consumer_unacked_max = settings->subscription_unacked_max = 0;
-    if (settings->quota_bytes_policy == BROKER_QUOTA_EVICT)
-        settings->quota_bytes_policy = BROKER_QUOTA_REFUSE;
-    if (settings->quota_s_policy == BROKER_QUOTA_EVICT) settings->quota_s = -1;
+    backlog_keep(settings);
 }
 
 // What expires or is deleted in the active cluster arrives as a result.
@@ -123,6 +128,8 @@ void broker_topic_override(const struct broker_topic *topic, struct broker_setti
     if (settings->standby && broker_standby_exempts(&topic->name) &&
         !broker_name_is_system(&topic->name))
         unsent_settings_default(settings);
+    // Parked messages are as safe as in their queue, unless their topic has policies of its own.
+    if (broker_name_holds_parked(&topic->name)) backlog_keep(settings);
     overrides_apply(topic, settings);
     if (broker_topic_is_queue(topic)) settings->replicates = space_replicates;
     if (settings->standby) standby_settings_force(&topic->name, settings);

@@ -144,6 +144,38 @@ class Parking(TopicCase):
         self.assertEqual(self.amqp.get(self.queue).body, b"small")
 
 
+class NamespacePolicies(TopicCase):
+    config = ("backlogQuotaCheckIntervalInSeconds=1",)
+
+    def backlog(self, topic, subscription):
+        return self.server.ask("GET", f"{SPACE}/{topic}/stats")["subscriptions"][subscription]["msgBacklog"]
+
+    def await_expiry(self, topic):
+        """Returns when the policies have removed a message that is sent now."""
+        self.server.ask("PUT", f"{SPACE}/{topic}/subscription/s")
+        self.pulsar.create_producer(topic).send(b"witness")
+        wait_until("the witness is gone", lambda: self.backlog(topic, "s") == 0)
+
+    def test_parked_messages_outlast_what_spares_their_queue(self):
+        space, parked = "namespaces/public/default", f"{self.topic}-amqp-DLQ"
+        self.server.ask("PUT", f"{space}/properties", {"queue.ttl": "1ms"})
+        self.amqp.declare(self.queue, ONCE)
+        self.admin("PUT", "/properties", {"queue.deadLetterTopic": "elsewhere"})
+        self.publish([b"a"])
+        self.amqp.reject(self.amqp.get(self.queue).tag)
+        wait_until("it is parked", lambda: self.backlog(self.topic, "amqp") == 0)
+        self.assertEqual((self.exists(parked), self.exists("elsewhere")), (True, False))
+        self.server.ask("DELETE", f"{space}/properties")
+        self.server.ask("POST", f"{space}/backlogQuota?backlogQuotaType=message_age",
+                        {"limitTime": 1, "limitSize": -1, "policy": "consumer_backlog_eviction"})
+        self.server.ask("POST", f"{space}/messageTTL", 1)
+        self.await_expiry(unique())
+        letter = self.pulsar.subscribe(parked, "dead-letters").receive(PATIENCE_S * 1000)
+        self.assertEqual((letter.data(), letter.properties().get("queue.expiresAt")), (b"a", None))
+        self.server.ask("POST", f"{SPACE}/{parked}/messageTTL?messageTTL=1")
+        wait_until("its own time to live applies", lambda: self.backlog(parked, "dead-letters") == 0)
+
+
 class FullTargets(TopicCase):
     """The dead letters of the queue go to a full one, which passes them on to an exchange."""
 

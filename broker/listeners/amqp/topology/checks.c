@@ -5,12 +5,11 @@
 #include "broker/listeners/amqp/core/streams.h"
 #include "broker/listeners/amqp/topology/model.h"
 #include "broker/own_names.h"
+#include "broker/parked_names.h"
 #include "proto/amqp/tables.h"
 #include "runtime/text/comma_list.h"
 #include "runtime/text/pattern.h"
 #include "runtime/text/suffix.h"
-
-#define PARKED_SUFFIX "-" BROKER_QUEUE_SUBSCRIPTION "-DLQ"
 
 #define REFUSE(resource, ...) \
     proto_amqp_error_set((resource)->error, PROTO_AMQP_PRECONDITION_FAILED, __VA_ARGS__)
@@ -300,9 +299,9 @@ static enum proto_amqp_code replicated_check(const struct amqp_resource *queue,
 // Such a queue would share its topic with the parked messages of another queue, which its users
 // may have no permission to read.
 static enum proto_amqp_code suffix_check(const struct amqp_resource *queue, struct rt_bytes name) {
-    if (!rt_bytes_ends_with(name, PARKED_SUFFIX)) return PROTO_AMQP_OK;
+    if (!rt_bytes_ends_with(name, BROKER_PARKED_SUFFIX)) return PROTO_AMQP_OK;
     return proto_amqp_error_set(queue->error, PROTO_AMQP_ACCESS_REFUSED,
-                                "the suffix '" PARKED_SUFFIX
+                                "the suffix '" BROKER_PARKED_SUFFIX
                                 "' is reserved for parked messages: "
                                 "choose another name than '%.*s'",
                                 AMQP_TEXT(name));

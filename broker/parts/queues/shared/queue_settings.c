@@ -2,6 +2,7 @@
 
 #include "broker/half_names.h"
 #include "broker/own_names.h"
+#include "broker/parked_names.h"
 #include "broker/parts/queues/expiry/deadline.h"
 #include "broker/parts/queues/filters/expression.h"
 #include "broker/parts/queues/priorities/priority_values.h"
@@ -34,7 +35,7 @@ static bool is_of_trace(const struct broker_queue_setting *setting) {
 }
 
 // The topic of an AMQP queue inherits nothing that would expire, move or reorder its ready
-// messages.
+// messages, and neither does that of its parked messages.
 static struct rt_bytes stored_value(const struct broker_topic *topic,
                                     const struct broker_subscription *subscription,
                                     const struct broker_queue_setting *setting) {
@@ -42,8 +43,8 @@ static struct rt_bytes stored_value(const struct broker_topic *topic,
     if (subscription && (setting->level & BROKER_QUEUE_OF_SUBSCRIPTIONS))
         value = broker_subscription_property(subscription, setting->property);
     if (value.size || !(setting->level & BROKER_QUEUE_OF_TOPICS)) return value;
-    if (broker_topic_is_queue(topic) && !is_of_trace(setting) &&
-        setting != &broker_queue_settings[BROKER_QUEUE_UNDELIVERABLE])
+    if ((broker_topic_is_queue(topic) || broker_name_holds_parked(&topic->name)) &&
+        !is_of_trace(setting) && setting != &broker_queue_settings[BROKER_QUEUE_UNDELIVERABLE])
         return broker_topic_own_property(topic, setting->property);
     return broker_topic_property(topic, NULL, setting->property);
 }

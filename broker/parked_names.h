@@ -1,0 +1,18 @@
+// The name of the topic in which an AMQP queue parks messages (broker/parts/queues/shared). The
+// name alone protects them, so it also does in a cluster that has only their replicas.
+#ifndef GEMINGA_BROKER_PARKED_NAMES_H
+#define GEMINGA_BROKER_PARKED_NAMES_H
+
+#include "broker/names.h"
+#include "broker/own_names.h"
+#include "broker/partitions.h"
+#include "runtime/text/suffix.h"
+
+#define BROKER_PARKED_SUFFIX "-" BROKER_QUEUE_SUBSCRIPTION "-DLQ"
+
+static inline bool broker_name_holds_parked(const struct broker_name *name) {
+    return rt_bytes_starts_with(name->local, RT_BYTES_LITERAL(BROKER_QUEUE_NAME_PREFIX)) &&
+           rt_bytes_ends_with(broker_partitions_local(name), BROKER_PARKED_SUFFIX);
+}
+
+#endif
