@@ -177,7 +177,7 @@ class WebSocketTest(unittest.TestCase):
             self.refuse(consumer, message)
         self.assertEqual(text_of(self.receive(dead)[0]), "c")
 
-    def test_the_copy_of_an_acknowledged_message_becomes_no_dead_letter(self):
+    def test_the_copy_of_an_acknowledged_message_is_neither_delivered_nor_dead_lettered(self):
         consumer, dead = self.with_dead_letters("&pullMode=true")
         self.publish_batch("abc")
         consumer.send('{"type": "permit", "permitMessages": 4}')
@@ -186,11 +186,12 @@ class WebSocketTest(unittest.TestCase):
         self.assertEqual(text_of(self.receive(consumer)[0]), "a")  # so the copies of b and c wait
         consumer.send(json.dumps({"messageId": late["messageId"]}))
         consumer.send('{"type": "permit", "permitMessages": 2}')
-        for message in self.receive(consumer, 2, acknowledge=False):
-            self.refuse(consumer, message)
+        message, = self.receive(consumer, acknowledge=False)
+        self.assertEqual(text_of(message), "c")
+        self.refuse(consumer, message)
         self.assertEqual(text_of(self.receive(dead)[0]), "c")
 
-    def test_the_copy_of_an_acknowledged_batch_becomes_no_dead_letter(self):
+    def test_the_copy_of_an_acknowledged_batch_is_neither_delivered_nor_dead_lettered(self):
         consumer, dead = self.with_dead_letters("&pullMode=true")
         self.publish_batch("ab")
         consumer.send('{"type": "permit", "permitMessages": 3}')
@@ -202,7 +203,7 @@ class WebSocketTest(unittest.TestCase):
             time.sleep(0.02)
         self.publish(self.connect("producer"), "c")
         consumer.send('{"type": "permit", "permitMessages": 3}')
-        for text in "bcc":
+        for text in "cc":
             message, = self.receive(consumer, acknowledge=False)
             self.assertEqual(text_of(message), text)
             self.refuse(consumer, message)
