@@ -161,7 +161,8 @@ static const struct broker_refusal *letter_refusal(const struct service_producer
     const struct broker_properties properties = broker_entry_properties(&facts->parts);
     struct rt_bytes value;
     bool is_noted = true;
-    if (!auth || !topic->is_persistent) return NULL;
+    // Entries behind a refused one are not stored, and their origins would escape the limit.
+    if (!auth || !topic->is_persistent || producer->core.is_stopped) return NULL;
     if (broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_TOPIC), &value)) {
         is_noted = broker_claimed_origin_note(auth, value, topic);
         if (broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_INDIRECT), &value))

@@ -10,6 +10,7 @@ import urllib.request
 import pulsar
 
 from tests.interop.listeners.test_pulsar_access import SECRET, token
+from tests.interop.storage.test_copies import metadata_of
 from tests.interop.support import pulsar_wire
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import CLUSTER, Address, Broker, Redirects
@@ -120,18 +121,23 @@ class Keepers(unittest.TestCase):
             self.assertIsNone(ask(self.west, "POST", f"{SPACE}/permissions/{role}", ["consume"]))
             self.assertIn(ask(self.west, "PUT", f"{graves}/subscription/{role}", role=role), refusals)
 
-    def test_made_up_sources_do_not_hold_up_the_replication(self):
+    def test_made_up_sources_cannot_fill_the_memory_that_replicated_letters_wait_for(self):
         topic = "persistent/shop/orders/forged"
         self.assertIsNone(ask(self.west, "PUT", f"{topic}/subscription/keep"))
         client = pulsar.Client(self.sites[0].url, pulsar.AuthenticationToken(token({"sub": "admin"})), logger=QUIET)
         self.addCleanup(client.close)
         producer = client.create_producer("persistent://shop/orders/forged", batching_enabled=False,
                                           block_if_queue_full=True)
-        for number in range(2000):
-            producer.send_async(b"x", lambda *_: None, {"REAL_TOPIC": f"persistent://shop/orders/{number}"})
+        for number in range(200):
+            producer.send_async(b"x", lambda *_: None, {"REAL_TOPIC": f"persistent://shop/orders/{number:0200}"})
         producer.flush()
         wait_until("all have arrived, once",
-                   lambda: ask(self.west, "GET", f"{topic}/stats")["subscriptions"]["keep"]["msgBacklog"] == 2000)
+                   lambda: ask(self.west, "GET", f"{topic}/stats")["subscriptions"]["keep"]["msgBacklog"] == 200)
+        folder = "/admin/access/shop%2Forders"
+        with metadata_of(self.west) as meta:
+            records = [meta.get(f"{folder}/{name}")[0] for name in meta.get_children(folder)]
+        record, = (record for record in records if b'"forged"' in record)
+        self.assertLess(len(record), 4096)
 
     def test_only_superusers_send_definitions_and_choose_the_kinds(self):
         for role in ("copier", "owner"):
