@@ -18,6 +18,7 @@ struct client_ack {
     struct rt_list due;  // linked while it has to be sent
     int32_t size, left;  // messages in the batch; left 0: the whole entry
     bool has_own;        // the application has acknowledged one of them
+    bool has_removed;    // a bit was cleared for a message that the application has not seen
     uint64_t words[];    // bit 1: unacknowledged; least significant bit first
 };
 
@@ -92,7 +93,7 @@ void client_acks_add(struct client_acks *acks, const struct client_id *id) {
 }
 
 void client_acks_add_removed(struct client_acks *acks, const struct client_id *id, bool is_filler) {
-    (void)ack_add(acks, id, acks->within_batches && !is_filler);
+    ack_add(acks, id, acks->within_batches && !is_filler)->has_removed = true;
 }
 
 void client_acks_forget_removed(struct client_acks *acks, const struct client_id *id) {
@@ -107,6 +108,11 @@ bool client_acks_has(const struct client_acks *acks, const struct client_id *id)
     if (ack->left == 0) return true;
     return index >= 0 && index < ack->size &&
            !(ack->words[index / WORD_BITS] >> index % WORD_BITS & 1);
+}
+
+bool client_acks_has_own(const struct client_acks *acks, const struct client_id *id) {
+    const struct client_ack *ack = ack_find(acks, id);
+    return ack && !ack->has_removed && client_acks_has(acks, id);
 }
 
 // Drops acknowledgements that a cumulative one covers.

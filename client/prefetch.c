@@ -187,7 +187,9 @@ static void spent_note(const struct client_id *id, const struct proto_pulsar_id 
 // Only redelivered entries are compared, so that a consumer without any pays little.
 void client_prefetch_mark_spent(struct client_receiver *receiver, const struct proto_pulsar_id *ids,
                                 size_t count) {
-    if (!count) return;
+    bool ends_batch = false;
+    for (size_t i = 0; i < count; i++) ends_batch |= ids[i].batch_size > 1 && !ids[i].ack_set_count;
+    if (!ends_batch) return;
     spent_note(&receiver->message.id, ids, count, &receiver->spent_size);
     rt_list_each (node, &receiver->arrivals) {
         struct arrival *arrival = rt_container_of(node, struct arrival, link);

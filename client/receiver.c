@@ -202,7 +202,7 @@ static bool current_next(struct client_receiver *receiver) {
 static bool is_spent_copy(struct client_receiver *receiver, const struct client_id *id) {
     if (id->batch_size <= 1 || receiver->is_reader || receiver->is_non_persistent) return false;
     if (id->batch_size == receiver->spent_size) return true;
-    if (!client_acks_has(&receiver->acks, id)) return false;
+    if (!client_acks_has_own(&receiver->acks, id)) return false;
     client_receiver_ack(receiver, id);
     return true;
 }

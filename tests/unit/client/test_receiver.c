@@ -230,6 +230,7 @@ Test(client_receiver, a_redelivery_among_chunks_costs_a_reader_no_message) {
 
 // COPIES OF A BATCH
 
+// A hyphen stands for a filler.
 static void batch_deliver(const char *letters, uint32_t redelivery_count) {
     const struct proto_pulsar_message message = {.message_id = {.ledger_id = 3},
                                                  .redelivery_count = redelivery_count};
@@ -242,10 +243,14 @@ static void batch_deliver(const char *letters, uint32_t redelivery_count) {
     number_write(&w, PROTO_METADATA_NUM_MESSAGES, (uint8_t)strlen(letters));
     rt_write_be32(&size, (uint32_t)(w.written - sizeof(uint32_t)));
     for (; *letters; letters++) {
-        enum { PAYLOAD_SIZE_FIELD = 3 };
-        rt_write_be32(&w, 2);
-        number_write(&w, PAYLOAD_SIZE_FIELD, 1);
-        rt_write_u8(&w, (uint8_t)*letters);
+        enum { PAYLOAD_SIZE_FIELD = 3, COMPACTED_OUT_FIELD = 4 };
+        const bool is_filler = *letters == '-';
+        rt_write_be32(&w, is_filler ? 4 : 2);
+        number_write(&w, PAYLOAD_SIZE_FIELD, !is_filler);
+        if (is_filler)
+            number_write(&w, COMPACTED_OUT_FIELD, 1);
+        else
+            rt_write_u8(&w, (uint8_t)*letters);
     }
     struct rt_slice entry =
         rt_slice_copy(rt_loop_slabs(client.loop), NULL, RT_BYTES(bytes, w.written));
@@ -293,6 +298,20 @@ static void copies_take(struct rt_task *task) {
 
 Test(client_receiver, a_redelivered_batch_omits_messages_that_were_acknowledged_meanwhile) {
     taken_check(copies_take, "abcac");
+}
+
+static void padded_batches_take(struct rt_task *task) {
+    (void)task;
+    receiver_open("topic", false, "");
+    batch_deliver("a--", 0);
+    batches_take();
+    batch_deliver("ab-", 1);
+    batches_take();
+    client_receiver_fini(&receiver);
+}
+
+Test(client_receiver, a_message_in_the_place_of_a_former_filler_is_no_copy) {
+    taken_check(padded_batches_take, "aab");
 }
 
 static void non_persistent_batches_take(struct rt_task *task) {
