@@ -439,8 +439,9 @@ static void editor_begin(struct table_editor *self) {
     self->space_path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
                                       (const char *)space.data);
     // An edit without items only waits for the copy, which frozen policies do not forbid. Nor do
-    // they forbid new groups.
-    if (!self->batch_count || self->edit->kind == BROKER_TABLE_OWNERS)
+    // they forbid new groups or dead letters.
+    if (!self->batch_count || self->edit->kind == BROKER_TABLE_OWNERS ||
+        self->edit->kind == BROKER_TABLE_ORIGINS)
         return on_flag(&self->op, RT_ENOTFOUND);
     self->is_asking = true;
     meta_record_stat(self->tables->records, &self->op,

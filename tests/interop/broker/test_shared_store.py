@@ -39,10 +39,10 @@ class Case(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
-    def publish(self, broker, topic, numbers):
+    def publish(self, broker, topic, numbers, properties=None):
         producer = self.client(broker).create_producer(topic, batching_enabled=False)
         for number in numbers:
-            producer.send(str(number).encode())
+            producer.send(str(number).encode(), properties)
         producer.close()
 
     def receive(self, broker, topic, count):
@@ -175,6 +175,26 @@ class SharedStore(Case):
         wait_until("west sees them", lambda: "shop/new" in self.west.address.ask("GET", "namespaces/shop"))
         self.publish(self.east, f"{space}/new", [1])
 
+    def test_dead_letters_are_moved_and_replicated_while_the_store_is_away(self):
+        space = self.namespace("letters", ["east", "west"])
+        source = f"persistent/{space}/source"
+        self.east.address.ask("PUT", source, {"queue.expired": "deadLetter"})
+        for broker in (self.east, self.west):
+            for path in (f"{source}/subscription/s", *(f"persistent/{space}/graves/subscription/{name}"
+                                                       for name in ("s", "dead-letters"))):
+                self.assertIn(status_of(broker, "PUT", path), (200, 409))
+        self.store.kill(0)
+        try:
+            self.east.address.ask("PUT", f"{source}/properties", {"queue.deadLetterTopic": "graves"})
+            self.publish(self.east, f"{space}/source", [7], {"queue.expiresAt": "1"})
+            self.client(self.east).subscribe(f"{space}/source", "s")
+            self.assertEqual(self.receive(self.west, f"{space}/graves", 1), [7])
+        finally:
+            self.store.start_one(0)
+            self.store.wait_serving()
+        wait_until("east changes records again", lambda: status_of(self.east, "PUT", "namespaces/shop/after") == 200)
+        wait_until("west sees them", lambda: "shop/after" in self.west.address.ask("GET", "namespaces/shop"))
+
     def test_positions_reach_a_standby_while_the_store_is_away(self):
         space = self.namespace("standby", ["east", "west"])
         names = ("s", "a/b", "../ü //", "x" * 250, "retrying")
@@ -208,6 +228,7 @@ class SharedStore(Case):
 
     def test_flag_freezes_policies(self):
         space = self.namespace("frozen", ["east"])
+        both = self.namespace("frozen-letters", ["east", "west"])
         zk(self.store, "create", "/admin/flags")
         zk(self.store, "create", "/admin/flags/policies-readonly")
         try:
@@ -215,6 +236,8 @@ class SharedStore(Case):
                        lambda: status_of(self.east, "POST", f"namespaces/{space}/messageTTL", 5) == 403)
             self.assertEqual(status_of(self.east, "DELETE", f"namespaces/{space}"), 403)
             self.publish(self.east, f"{space}/t", [1])
+            self.publish(self.east, f"{both}/t", [1], {"REAL_TOPIC": f"persistent://{both}/source"})
+            self.assertEqual(self.receive(self.west, f"{both}/t", 1), [1])
         finally:
             zk(self.store, "delete", "/admin/flags/policies-readonly")
         wait_until("policies change again",
