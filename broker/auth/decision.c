@@ -452,10 +452,20 @@ static void grant_print(const struct broker_authority *by, const struct broker_a
                  (int)name.size, (const char *)name.data);
 }
 
+// Prints nothing if the role has that ACL, or if a Deny on the topic itself would override it.
 static void unknown_origins_print(const struct broker_authority *by,
-                                  const struct broker_access_request *wish, struct rt_buf *out) {
+                                  const struct broker_asking *asking, struct rt_bytes role,
+                                  struct rt_buf *out) {
+    const struct broker_access_request *wish = asking->wish;
     const struct broker_origins *origins = NULL;
-    if (!reads_topic(wish) || broker_origins_find(by->tables, wish->topic, &origins)) return;
+    struct broker_subject subject;
+    if (!reads_topic(wish) || broker_origins_find(by->tables, wish->topic, &origins) ||
+        broker_subject_find(by, space_of(wish), role, &subject))
+        return;
+    subject.host = asking->lists.host;
+    if (broker_rules_name_reader(&subject, wish->topic) ||
+        broker_rules_ask(&subject, wish).verdict == BROKER_RULES_DENY)
+        return;
     const struct broker_origin all = {
         .text = wish->topic->tenant, .space = wish->topic->tenant, .is_in_letters = true};
     if (broker_origins_cover(origins, &all))
@@ -486,7 +496,7 @@ void broker_decision_print(const struct broker_authority *by, const struct broke
         break;
     case BROKER_BY_PROTECTION: rt_buf_print(out, "Only superusers change system topics"); break;
     case BROKER_BY_RULE:
-        if (decision->err) unknown_origins_print(by, asking->wish, out);
+        if (decision->err) unknown_origins_print(by, asking, decision->role, out);
         break;
     case BROKER_BY_OMISSION:
         rt_buf_print(out, "The rules of %s do not allow it%s", role, ruling->rule ? ". " : "");

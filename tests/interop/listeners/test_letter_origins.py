@@ -147,3 +147,5 @@ class Restored(unittest.TestCase):
         self.assertIn("allows Read on it by name", verdict(new, "other", "graves")["reason"])
         acl_add(new, "other", "Allow", "graves")
         self.assertEqual(readers(new, "graves"), ["other", "clerk"])
+        acl_add(new, "clerk", "Deny", "graves")
+        self.assertNotIn("allows Read on it by name", verdict(new, "clerk", "graves")["reason"])
