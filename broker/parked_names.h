@@ -1,5 +1,5 @@
-// The name of the topic in which an AMQP queue parks messages (broker/parts/queues/shared). The
-// name alone protects them, so it also does in a cluster that has only their replicas.
+// The default name of the topic in which an AMQP queue parks messages (broker/parts/queues/shared).
+// The name alone protects them, so it also does in a cluster that has only their replicas.
 #ifndef GEMINGA_BROKER_PARKED_NAMES_H
 #define GEMINGA_BROKER_PARKED_NAMES_H
 

@@ -143,6 +143,16 @@ class Parking(TopicCase):
         producer.send(b"small")
         self.assertEqual(self.amqp.get(self.queue).body, b"small")
 
+    def test_a_queue_parks_in_the_dead_letter_topic_that_its_topic_names(self):
+        target = unique()
+        self.amqp.declare(self.queue, ONCE)
+        self.admin("PUT", "/properties", {"queue.deadLetterTopic": target})
+        self.publish([b"a"])
+        self.amqp.reject(self.amqp.get(self.queue).tag)
+        wait_until("the target is created", lambda: self.exists(target))
+        letters = self.pulsar.subscribe(target, "dead-letters", initial_position=pulsar.InitialPosition.Earliest)
+        self.assertEqual(letters.receive(PATIENCE_S * 1000).data(), b"a")
+
 
 class NamespacePolicies(TopicCase):
     config = ("backlogQuotaCheckIntervalInSeconds=1",)
@@ -160,11 +170,9 @@ class NamespacePolicies(TopicCase):
         space, parked = "namespaces/public/default", f"{self.topic}-amqp-DLQ"
         self.server.ask("PUT", f"{space}/properties", {"queue.ttl": "1ms"})
         self.amqp.declare(self.queue, ONCE)
-        self.admin("PUT", "/properties", {"queue.deadLetterTopic": "elsewhere"})
         self.publish([b"a"])
         self.amqp.reject(self.amqp.get(self.queue).tag)
         wait_until("it is parked", lambda: self.backlog(self.topic, "amqp") == 0)
-        self.assertEqual((self.exists(parked), self.exists("elsewhere")), (True, False))
         self.server.ask("DELETE", f"{space}/properties")
         self.server.ask("POST", f"{space}/backlogQuota?backlogQuotaType=message_age",
                         {"limitTime": 1, "limitSize": -1, "policy": "consumer_backlog_eviction"})

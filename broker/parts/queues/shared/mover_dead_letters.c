@@ -138,10 +138,7 @@ const char *queue_dead_letters_name(const struct broker_topic *topic,
     struct rt_bytes given = broker_queue_text(topic, subscription, BROKER_QUEUE_DEAD_LETTER_TOPIC);
     const char *objection = NULL;
     size_t from = full->size;
-    // Only the usual name keeps the policies of the namespace from a queue's parked messages.
-    const bool is_of_queue = broker_topic_is_queue(topic) &&
-                             rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
-    if (given.size && !is_of_queue) {
+    if (given.size) {
         queue_target_complete(&topic->name, given, full);
         objection = queue_target_objection(&topic->name, rt_bytes_skip(rt_buf_bytes(full), from),
                                            own.size != 0);
