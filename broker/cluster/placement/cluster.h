@@ -126,6 +126,7 @@ struct broker_load_member {  // a registered broker
     uint64_t joined_ns;    // that time, or the end of its wait; no bundle moves to it earlier
     unsigned short_lives;  // in a row, before this one (restarts.h)
     bool is_waiting;       // because of them
+    uint64_t put_off_ns;   // by how much `joined_ns` was put off
     unsigned retries;      // how often `joined_ns` was put off because a move to it had failed
     struct broker_load_weight pinned;  // work that is in no bundle and cannot move
     double calm_share;                 // its mean share in the last calm rounds (levelling.h)

@@ -24,6 +24,12 @@ void broker_load_plan_begin(struct broker_load_plan *plan) {
     for (; bundle; bundle = bundle->hh.next) bundle->is_planned = false;
     plan->count = plan->split_count = 0;
     plan->joined_ns = broker_load_last_join(plan->cluster);
+    plan->started_ns = 0;
+    for (const struct broker_load_member *member = plan->cluster->members; member;
+         member = member->hh.next) {
+        const uint64_t started_ns = member->joined_ns - member->put_off_ns;
+        if (started_ns > plan->started_ns) plan->started_ns = started_ns;
+    }
     plan->count_max = most > MOVES_MIN ? most : MOVES_MIN;
     plan->moves = rt_arena_zero(plan->arena, plan->count_max, sizeof(*plan->moves));
 }
@@ -89,9 +95,10 @@ static bool hold_yields(const struct broker_load_plan *plan,
                         const struct broker_load_bundle *bundle,
                         const struct broker_load_member *to) {
     bool is_waiting = to->has.is_empty && !to->retries;
+    const bool has_failed = bundle->at != bundle->holder;
     return plan->settings->holds_yield &&
            (is_waiting || broker_load_is_spreading(plan->joined_ns, plan->now_ns)) &&
-           (bundle->moved_ns < plan->joined_ns ||
+           (bundle->moved_ns < (has_failed ? plan->joined_ns : plan->started_ns) ||
             plan->now_ns - bundle->moved_ns >= BROKER_LOAD_SETTLING_NS);
 }
 

@@ -27,6 +27,7 @@ struct broker_load_plan {
     struct broker_load_split *splits;
     size_t split_count;
     uint64_t joined_ns;  // broker_load_last_join
+    uint64_t started_ns;  // the same, had no join been put off after a failed move
 };
 
 // Returns when the newest broker has joined; 0: there is none.

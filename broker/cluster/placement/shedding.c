@@ -107,7 +107,10 @@ void broker_load_not_moved(struct broker_load_bundle *bundle, struct broker_load
     bundle->is_promised = false;
     bundle->at = from;
     if (!to || to->joined_ns > now_ns || to->retries == RETRIES_MAX) return;
-    if (broker_load_is_spreading(to->joined_ns, now_ns))
-        to->joined_ns = now_ns + (RETRY_NS << to->retries);
+    if (broker_load_is_spreading(to->joined_ns, now_ns)) {
+        const uint64_t later_ns = now_ns + (RETRY_NS << to->retries);
+        to->put_off_ns += later_ns - to->joined_ns;
+        to->joined_ns = later_ns;
+    }
     to->retries++;
 }

@@ -67,6 +67,27 @@ static void join(double messages) {
     end();
 }
 
+Test(broker_load_levelling, a_failed_move_to_a_new_broker_ends_only_its_own_hold) {
+    const uint64_t second_ns = 1000000000;
+    report_range("a", 0, 6, 10);
+    report("b", 0, none);
+    struct broker_load_member *a = broker_load_member_find(&cluster, "a");
+    struct broker_load_member *b = broker_load_member_find(&cluster, "b");
+    b->joined_ns = second_ns;
+    level();
+    struct broker_load_move moved = {.bundle = cluster.bundles, .from = a, .to = b};
+    struct broker_load_move failed = {.bundle = moved.bundle->hh.next, .from = a, .to = b};
+    broker_load_moved(&moved, 2 * second_ns);
+    broker_load_moved(&failed, 2 * second_ns);
+    broker_load_not_moved(failed.bundle, a, b, 3 * second_ns);
+    moved.bundle->is_promised = false;  // b has reported it
+    plan.now_ns = b->joined_ns + second_ns;
+    broker_load_plan_begin(&plan);
+    cr_expect(broker_load_may_move_to(&plan, failed.bundle, b));
+    cr_expect_not(broker_load_may_move_to(&plan, moved.bundle, a));
+    end();
+}
+
 Test(broker_load_levelling, brokers_that_join_an_idle_cluster_get_their_share) {
     join(0);
 }
