@@ -1,4 +1,4 @@
-// What a backup needs of the ledger client: a moment at which no add completes, the ends of the
+// What a cut needs of the ledger client: a moment at which no add completes, the ends of the
 // open ledgers at that moment, and reads of ledgers that may have been deleted since.
 //
 // Loop: the client's.
@@ -11,13 +11,25 @@ struct ledger_cut_end {
     int64_t id, last_entry, length;
 };
 
-// Holds back the bookies' answers to adds, as a slow network would. Appends a struct ledger_cut_end
-// to `ends` for each open ledger that this client writes. The caller resumes before it closes the
-// client.
-void ledger_client_pause(struct ledger_client *client, struct rt_buf *ends);
-// Returns false if an add has completed during the pause, as after a change of an ensemble. The
-// ends are then outdated.
+// Holds back the bookies' answers to adds, as a slow network would. The caller resumes before it
+// closes the client.
+void ledger_client_pause(struct ledger_client *client);
+// Returns false if an add has completed during the pause, as after a change of an ensemble. Ends
+// from the start of the pause are then outdated.
 bool ledger_client_resume(struct ledger_client *client);
+
+// Appends a struct ledger_cut_end for each open ledger that this client writes.
+void ledger_client_ends(const struct ledger_client *client, struct rt_buf *ends);
+// The same, but only for the ledgers that were created or have grown since the last call.
+void ledger_client_take_grown(struct ledger_client *client, struct rt_buf *ends);
+
+enum ledger_growth {
+    LEDGER_GROWTH_NONE,
+    LEDGER_GROWTH_LISTED,
+    LEDGER_GROWTH_UNKNOWN  // a ledger has grown and was then freed without being closed
+};
+// What ledger_client_take_grown would report now.
+enum ledger_growth ledger_client_growth(const struct ledger_client *client);
 
 // Returns a handle for reading the entries up to `end`, without asking the metadata service.
 // `metadata` and `version` are from a moment at which these entries were confirmed.

@@ -57,6 +57,7 @@ struct ledger_client *ledger_client_open(struct rt_loop *loop,
     if (!client->options.add_bytes_max) client->options.add_bytes_max = 16 << 20;
     if (!client->options.speculative_ms) client->options.speculative_ms = 2000;
     rt_list_init(&client->ledgers);
+    rt_list_init(&client->grown);
     rt_list_init(&client->reads);
     rt_list_init(&client->recoveries);
     rt_list_init(&client->creations);

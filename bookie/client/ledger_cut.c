@@ -1,20 +1,13 @@
-// Pauses the completion of adds for a backup.
+// Pauses the completion of adds for a cut, and reports the ends of open ledgers.
 #include <assert.h>
 
 #include "bookie/client/cut.h"
 #include "bookie/client/ledger_internal.h"
 
-void ledger_client_pause(struct ledger_client *client, struct rt_buf *ends) {
+void ledger_client_pause(struct ledger_client *client) {
     assert(!client->is_paused && !client->held.size);
     client->is_paused = true;
     client->has_completed = false;
-    rt_list_each (link, &client->ledgers) {
-        const struct ledger *ledger = rt_container_of(link, struct ledger, link);
-        if (!ledger->writer || ledger->recovers) continue;
-        const struct ledger_end *confirmed = &ledger->writer->confirmed;
-        const struct ledger_cut_end end = {ledger->id, confirmed->last_entry, confirmed->length};
-        rt_buf_append(ends, RT_BYTES(&end, sizeof(end)));
-    }
 }
 
 bool ledger_client_resume(struct ledger_client *client) {
@@ -23,6 +16,31 @@ bool ledger_client_resume(struct ledger_client *client) {
     client->is_paused = false;
     ledger_answers_release(client);
     return was_still;
+}
+
+static void end_append(const struct ledger *ledger, struct rt_buf *ends) {
+    const struct ledger_end *confirmed = &ledger->writer->confirmed;
+    const struct ledger_cut_end end = {ledger->id, confirmed->last_entry, confirmed->length};
+    rt_buf_append(ends, RT_BYTES(&end, sizeof(end)));
+}
+
+void ledger_client_ends(const struct ledger_client *client, struct rt_buf *ends) {
+    rt_list_each (link, &client->ledgers) {
+        const struct ledger *ledger = rt_container_of(link, struct ledger, link);
+        if (ledger->writer && !ledger->recovers) end_append(ledger, ends);
+    }
+}
+
+void ledger_client_take_grown(struct ledger_client *client, struct rt_buf *ends) {
+    struct rt_list *link;
+    client->has_dropped_grown = false;
+    while ((link = rt_list_pop_front(&client->grown)))
+        end_append(rt_container_of(link, struct ledger, grown), ends);
+}
+
+enum ledger_growth ledger_client_growth(const struct ledger_client *client) {
+    if (client->has_dropped_grown) return LEDGER_GROWTH_UNKNOWN;
+    return rt_list_is_empty(&client->grown) ? LEDGER_GROWTH_NONE : LEDGER_GROWTH_LISTED;
 }
 
 rt_err ledger_open_known(struct ledger_client *client, const struct ledger_cut_end *end,

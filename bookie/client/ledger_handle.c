@@ -47,6 +47,7 @@ struct ledger *ledger_new(struct ledger_client *client, int64_t id) {
     ledger->holds = 1;
     ledger->seen.last_entry = ledger->lac_sent = -1;
     ledger_client_hold(client);
+    rt_list_init(&ledger->grown);
     rt_list_push_back(&client->ledgers, &ledger->link);
     return ledger;
 }
@@ -80,6 +81,9 @@ void ledger_free(struct ledger *ledger) {
     assert(!ledger->closing && !ledger->recovery);
     assert(!ledger->writer || rt_list_is_empty(&ledger->writer->pending));
     if (ledger->writer) ledger_writer_stop(ledger->writer, RT_ECANCELED);
+    if (rt_list_is_linked(&ledger->grown) && ledger->metadata->state != PROTO_LEDGER_CLOSED)
+        ledger->client->has_dropped_grown = true;
+    rt_list_remove(&ledger->grown);
     rt_list_remove(&ledger->link);
     ledger_drop(ledger);
 }

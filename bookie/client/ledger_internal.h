@@ -21,6 +21,8 @@ struct ledger_client {
     bool is_paused, has_completed;   // cut.h; an add has completed since the pause began
     struct rt_buf held;              // answers to adds that have arrived during the pause
     struct ledger_archive *archive;  // archive.h; may be NULL
+    struct rt_list grown;            // cut.h: the ledgers that ledger_client_take_grown will report
+    bool has_dropped_grown;          // one of them was freed while it was open
     unsigned holds;
     struct rt_task *closed;
 };
@@ -87,6 +89,7 @@ struct ledger {
 
     // WRITING, also by a recovery
     struct ledger_writer *writer;  // NULL: opened for reading
+    struct rt_list grown;
     bool recovers, is_pumping;
     bool pump_is_due;
     int64_t bulk_end;  // one more than the id of the last entry of BOOKIES_BULK_BYTES
@@ -121,6 +124,11 @@ static inline void ledger_entry_size_note(struct ledger *ledger, size_t size) {
     enum { FORGET_SHARE = 16 };
     ledger->entry_size -= ledger->entry_size / FORGET_SHARE;
     if (size > ledger->entry_size) ledger->entry_size = (uint32_t)size;
+}
+
+static inline void ledger_growth_note(struct ledger *ledger) {
+    if (!rt_list_is_linked(&ledger->grown))
+        rt_list_push_back(&ledger->client->grown, &ledger->grown);
 }
 
 rt_err ledger_err_of(enum bookies_result result);

@@ -61,6 +61,7 @@ static void created(struct ledger_store_op *op, rt_err err) {
         .takes_numbers = open->takes_numbers,
         .planted_bugs = client->options.planted_writer_bugs};
     ledger_writer_start(ledger, &options);
+    ledger_growth_note(ledger);
     open_finish(open, RT_OK);
 }
 

@@ -138,7 +138,10 @@ static void send_all(struct ledger *ledger) {
 static void add_complete(struct outgoing *outgoing) {
     struct ledger_add *add = outgoing->add;
     rt_err err = outgoing->write.err;
-    if (add && !err) outgoing->ledger->client->has_completed = true;
+    if (add && !err) {
+        outgoing->ledger->client->has_completed = true;
+        ledger_growth_note(outgoing->ledger);
+    }
     outgoing->is_reported = true;
     outgoing_free_if_idle(outgoing);
     if (add) add->done(add, err);

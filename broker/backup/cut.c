@@ -1,18 +1,27 @@
 #include "broker/backup/cut.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #include "bookie/client/cut.h"
 #include "broker/json.h"
 #include "runtime/backoff.h"
+#include "runtime/digest/siphash.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
 
-enum { ATTEMPTS_MAX = 10, READY_MS = 10000, ENDS_MS = 30000, BROKER_ID_SIZE = 320 };
+enum {
+    ATTEMPTS_MAX = 10,
+    READY_MS = 10000,
+    ENDS_MS = 30000,
+    TURN_MS = 60000,
+    BROKER_ID_SIZE = 320
+};
 
-static void on_closed(struct rt_task *task) {
-    struct backup_cut *cut = rt_container_of(task, struct backup_cut, closed);
-    cut->done(cut, cut->err);
+static void finish(struct backup_cut *cut, rt_err err);
+
+static uint64_t wall_ms(const struct backup_cut *cut) {
+    return rt_machine_wall_ns(rt_loop_machine(cut->loop)) / RT_NS_PER_MS;
 }
 
 // WRITING to the metadata service. Nothing waits for a reply: the copy shows the result.
@@ -20,15 +29,22 @@ static void on_closed(struct rt_task *task) {
 struct change {
     struct meta_client_op op;
     struct backup_cut *cut;  // NULL: the change may fail
+    int64_t attempt;
 };
 
-static void finish(struct backup_cut *cut, rt_err err);
+static void turn_await(struct backup_cut *cut) {
+    cut->is_called = false;
+    rt_timer_after(&cut->timer, RT_NS_PER_S);
+}
 
 static void on_changed(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct change *change = rt_container_of(op, struct change, op);
     struct backup_cut *cut = change->cut;
+    const bool has_failed = err && cut && cut->is_called && cut->attempt == change->attempt;
     (void)reply;
-    if (err && cut && cut->tree.client)
+    if (has_failed && op->zk_err == PROTO_ZK_ERR_NODEEXISTS)
+        turn_await(cut);
+    else if (has_failed)
         finish(cut, rt_why_set(&cut->why, err, "writing " BACKUP_CALL_PATH ": %s",
                                op->zk_err ? proto_zk_err_text(op->zk_err) : rt_err_text(err)));
     rt_free(change);
@@ -37,48 +53,111 @@ static void on_changed(struct meta_client_op *op, rt_err err, const struct proto
 static struct meta_client_op *change_new(struct backup_cut *cut) {
     struct change *change = RT_NEW(struct change);
     change->cut = cut;
+    change->attempt = cut ? cut->attempt : 0;
     return &change->op;
 }
 
-// The record of a backup that was killed may still be there.
+static void folder_make(struct backup_cut *cut, const char *path) {
+    if (backup_tree_find(&cut->tree, path)) return;
+    meta_client_create(cut->tree.client, change_new(NULL), rt_bytes_of(path), (struct rt_bytes){0},
+                       PROTO_ZK_MODE_PERSISTENT, NULL, on_changed);
+}
+
+static void node_delete(struct backup_cut *cut, const char *path, int32_t version) {
+    meta_client_delete(cut->tree.client, change_new(NULL), rt_bytes_of(path), version, on_changed);
+}
+
 static void call(struct backup_cut *cut, enum backup_stage stage, uint64_t limit_ms) {
     struct meta_client *client = cut->tree.client;
     const struct rt_bytes path = RT_BYTES_LITERAL(BACKUP_CALL_PATH);
-    char text[64];
-    snprintf(text, sizeof(text), "{\"attempt\":%lld,\"stage\":%d}", (long long)cut->attempt, stage);
+    char text[128];
+    snprintf(text, sizeof(text), "{\"attempt\":%lld,\"stage\":%d,\"series\":%s,\"partial\":%s}",
+             (long long)cut->attempt, stage, cut->is_series ? "true" : "false",
+             cut->is_partial ? "true" : "false");
     cut->stage = stage;
     rt_timer_after(&cut->timer, limit_ms * RT_NS_PER_MS);
     if (cut->is_called)
         return meta_client_set(client, change_new(cut), path, rt_bytes_of(text), -1, on_changed);
     cut->is_called = true;
-    meta_client_delete(client, change_new(NULL), path, -1, on_changed);
+    folder_make(cut, "/admin");
+    folder_make(cut, BACKUP_RECORDS);
     meta_client_create(client, change_new(cut), path, rt_bytes_of(text), PROTO_ZK_MODE_EPHEMERAL,
                        NULL, on_changed);
+}
+
+// The call as the copy has it.
+struct stored_call {
+    const struct backup_node *node;  // NULL: there is none
+    json_int_t attempt;
+    int stage, is_series;
+};
+
+// An invalid call is for no attempt.
+static struct stored_call call_find(const struct backup_cut *cut) {
+    struct stored_call found = {.node = backup_tree_find(&cut->tree, BACKUP_CALL_PATH)};
+    json_t *value = NULL;
+    if (found.node && (broker_json_parse(rt_buf_bytes(&found.node->data), &value, NULL) ||
+                       json_unpack(value, "{s:I, s:i, s?b}", "attempt", &found.attempt, "stage",
+                                   &found.stage, "series", &found.is_series)))
+        found.attempt = 0;
+    json_decref(value);
+    return found;
 }
 
 static bool is_below(const struct backup_node *node, const char *folder) {
     return node->exists && strncmp(node->path, folder, strlen(folder)) == 0;
 }
 
-// The end of the session removes the call, so every loop goes on.
-static void finish(struct backup_cut *cut, rt_err err) {
-    cut->err = err;
-    rt_timer_cancel(&cut->timer);
+static void on_finished(struct rt_task *task) {
+    struct backup_cut *cut = rt_container_of(task, struct backup_cut, finished);
+    cut->done(cut, cut->err);
+}
+
+// Without the call every loop goes on. A call that is on its way goes with the session.
+static void turn_end(struct backup_cut *cut) {
+    const struct stored_call own = call_find(cut);
+    cut->is_called = false;
+    if (!own.node || own.node->stat.ephemeral_owner != meta_client_session_id(cut->tree.client)) {
+        if (!cut->lost) cut->lost = cut->err;
+        return;
+    }
     rt_list_each (link, &cut->tree.noted) {
         const struct backup_node *node = rt_container_of(link, struct backup_node, noted);
         if (is_below(node, BACKUP_ENDS) || is_below(node, BACKUP_ANSWERS))
-            meta_client_delete(cut->tree.client, change_new(NULL), rt_bytes_of(node->path), -1,
-                               on_changed);
+            node_delete(cut, node->path, -1);
     }
-    rt_task_init(&cut->closed, on_closed, "backup.cut_closed");
-    backup_tree_close(&cut->tree, &cut->closed);
+    node_delete(cut, BACKUP_CALL_PATH, -1);
+}
+
+static void finish(struct backup_cut *cut, rt_err err) {
+    cut->err = err;
+    cut->is_taking = false;
+    rt_timer_cancel(&cut->timer);
+    if (cut->is_called) turn_end(cut);
+    rt_task_init(&cut->finished, on_finished, "backup.cut_finished");
+    rt_defer(cut->loop, &cut->finished);
 }
 
 // ATTEMPTS
 
 static void attempt_begin(struct backup_cut *cut) {
     cut->attempt = (int64_t)rt_random_below(rt_loop_random(cut->loop), UINT64_C(1) << 52) + 1;
+    cut->is_partial = false;
+    cut->wall_ms = wall_ms(cut);
     call(cut, BACKUP_READY, READY_MS);
+}
+
+// Another call of the same kind, backup or series, was left by a broker that was killed.
+static void turn_take(struct backup_cut *cut) {
+    const struct stored_call found = call_find(cut);
+    if (found.node) {
+        const struct proto_zk_stat *stat = &found.node->stat;
+        const bool is_left = (found.is_series != 0) == cut->is_series &&
+                             stat->ephemeral_owner != meta_client_session_id(cut->tree.client);
+        if (!is_left && stat->ctime_ms >= cut->alone_since_ms) return;
+        node_delete(cut, BACKUP_CALL_PATH, stat->version);
+    }
+    attempt_begin(cut);
 }
 
 // `why` has the reason.
@@ -96,8 +175,8 @@ static void attempt_fail(struct backup_cut *cut) {
 // ANSWERS
 
 struct backup_answer {
-    json_int_t attempt;
-    int stage, loops, parts;
+    json_int_t attempt, since;
+    int stage, loops, parts, has_grown;
     char broker[BROKER_ID_SIZE];
 };
 
@@ -107,9 +186,9 @@ static struct backup_answer *answer_parse(const struct backup_node *node) {
     json_t *value = NULL;
     const char *broker;
     if (broker_json_parse(rt_buf_bytes(&node->data), &value, NULL)) return answer;
-    if (json_unpack(value, "{s:I, s:i, s:s, s:i, s:i}", "attempt", &answer->attempt, "stage",
-                    &answer->stage, "broker", &broker, "loops", &answer->loops, "parts",
-                    &answer->parts))
+    if (json_unpack(value, "{s:I, s:i, s:s, s:i, s:i, s?I, s?b}", "attempt", &answer->attempt,
+                    "stage", &answer->stage, "broker", &broker, "loops", &answer->loops, "parts",
+                    &answer->parts, "since", &answer->since, "grown", &answer->has_grown))
         answer->attempt = 0;
     else
         snprintf(answer->broker, sizeof(answer->broker), "%s", broker);
@@ -145,7 +224,7 @@ static const char *absentee_find(struct backup_cut *cut) {
             !has_answered(cut, node->path + strlen(BACKUP_BROKERS)))
             return node->path + strlen(BACKUP_BROKERS);
     }
-    return has_answered(cut, cut->broker) ? NULL : cut->broker;
+    return !cut->broker || has_answered(cut, cut->broker) ? NULL : cut->broker;
 }
 
 // RT_OK: each registered broker takes part, and each loop that takes part is at the stage of the
@@ -169,6 +248,27 @@ static rt_err answers_check(struct backup_cut *cut) {
                       "the broker %s is registered and takes no part in the backup: it has just "
                       "failed, or is older than Geminga 0.4, or is Apache Pulsar",
                       missing);
+}
+
+// What the loops that are at the stage of the call say about the time since the last cut.
+struct survey {
+    uint64_t members_hash;
+    bool knows_changes;  // they are the loops of the last cut, and can tell what has grown since
+    bool has_grown;
+};
+
+static struct survey survey_make(struct backup_cut *cut) {
+    struct survey survey = {.knows_changes = cut->last_attempt != 0};
+    rt_list_each (link, &cut->tree.noted) {
+        struct backup_node *node = rt_container_of(link, struct backup_node, noted);
+        const struct backup_answer *answer = answer_of(cut, node);
+        if (answer->stage != (int)cut->stage) continue;
+        survey.members_hash += rt_siphash(0, 0, rt_bytes_of(node->path));
+        survey.knows_changes &= answer->since == cut->last_attempt;
+        survey.has_grown |= answer->has_grown != 0;
+    }
+    survey.knows_changes &= survey.members_hash == cut->last_members_hash;
+    return survey;
 }
 
 // THE ENDS
@@ -217,19 +317,39 @@ static void ends_check(struct backup_cut *cut) {
                      members[i] + strlen(BACKUP_ANSWERS));
         return attempt_fail(cut);
     }
+    cut->last_attempt = cut->attempt;
+    cut->last_members_hash = cut->members_hash;
     finish(cut, RT_OK);
 }
 
 // STAGES
 
+// The last cut still has all that was confirmed before the call.
+static void pause_skip(struct backup_cut *cut) {
+    backup_tree_freeze(&cut->tree);
+    rt_buf_clear(&cut->ends);
+    cut->pause_ms = 0;
+    finish(cut, RT_OK);
+}
+
 static void pause_call(struct backup_cut *cut) {
-    cut->wall_ms = rt_machine_wall_ns(rt_loop_machine(cut->loop)) / RT_NS_PER_MS;
+    const struct survey survey = survey_make(cut);
+    cut->is_partial = survey.knows_changes;
+    if (cut->is_partial && !survey.has_grown && rt_list_is_empty(&cut->tree.changes))
+        return pause_skip(cut);
+    cut->wall_ms = wall_ms(cut);
     cut->paused_ns = rt_loop_now(cut->loop);
     rt_why_write(&cut->why, "the metadata service was too busy for %d ms", BACKUP_PAUSE_MAX_MS);
     call(cut, BACKUP_PAUSE, BACKUP_PAUSE_MAX_MS);
 }
 
 static void freeze(struct backup_cut *cut, const struct backup_node *pause) {
+    const struct survey survey = survey_make(cut);
+    if (cut->is_partial && !survey.knows_changes) {
+        rt_why_write(&cut->why, "a loop has come or gone, or has given up an open ledger");
+        return attempt_fail(cut);
+    }
+    cut->members_hash = survey.members_hash;
     backup_tree_freeze(&cut->tree);
     cut->pause_zxid = pause->stat.mzxid;
     cut->zxid = meta_client_last_zxid(cut->tree.client);
@@ -246,25 +366,36 @@ static void freeze(struct backup_cut *cut, const struct backup_node *pause) {
 
 static void tree_changed(struct backup_tree *tree, rt_err err) {
     struct backup_cut *cut = rt_container_of(tree, struct backup_cut, tree);
-    const struct backup_node *own = backup_tree_find(tree, BACKUP_CALL_PATH);
+    if (err) cut->lost = err;
+    if (!cut->is_taking) return;
     if (err) return finish(cut, rt_why_set(&cut->why, err, "%s", tree->why.text));
-    if (!cut->is_called) return attempt_begin(cut);
-    if (cut->stage == BACKUP_OFF || !own) return;
+    if (!cut->is_called) return turn_take(cut);
+    const struct stored_call own = call_find(cut);
+    if (cut->stage == BACKUP_OFF || own.attempt != cut->attempt || own.stage != (int)cut->stage)
+        return;
     if (cut->stage == BACKUP_RESUME) return ends_check(cut);
     err = answers_check(cut);
     if (err == RT_EFAILED) return attempt_fail(cut);
     if (err) return;
     if (cut->stage == BACKUP_READY) return pause_call(cut);
-    freeze(cut, own);
+    freeze(cut, own.node);
+}
+
+// The copy need not be quiet for the turn. The time for the first reading does not count.
+static void turn_check(struct backup_cut *cut) {
+    const uint64_t now_ns = rt_loop_now(cut->loop);
+    if (!cut->tree.is_listed) cut->began_ns = now_ns;
+    if (now_ns - cut->began_ns > TURN_MS * RT_NS_PER_MS)
+        return finish(cut, rt_why_set(&cut->why, RT_ETIMEDOUT,
+                                      "another cut has not ended within %d ms", TURN_MS));
+    turn_await(cut);
+    if (cut->tree.is_listed) turn_take(cut);
 }
 
 // A broker that does not answer at all is not worth another attempt.
 static void timer_fire(struct rt_timer *timer) {
     struct backup_cut *cut = rt_container_of(timer, struct backup_cut, timer);
-    if (!cut->is_called) {
-        if (cut->tree.is_listed) return attempt_begin(cut);
-        return rt_timer_after(timer, RT_NS_PER_S);
-    }
+    if (!cut->is_called) return turn_check(cut);
     if (cut->stage == BACKUP_OFF) return attempt_begin(cut);
     if (cut->stage != BACKUP_READY) return attempt_fail(cut);
     if (!answers_check(cut))
@@ -272,15 +403,30 @@ static void timer_fire(struct rt_timer *timer) {
     finish(cut, RT_ETIMEDOUT);
 }
 
-void backup_cut_take(struct backup_cut *cut) {
-    cut->tree = (struct backup_tree){.ledgers_root = cut->ledgers_root, .changed = tree_changed};
+void backup_cut_open(struct backup_cut *cut) {
+    cut->tree = (struct backup_tree){.ledgers_root = cut->ledgers_root,
+                                     .collects_changes = cut->is_series,
+                                     .changed = tree_changed};
     rt_timer_init(&cut->timer, cut->loop, timer_fire, "backup.cut");
-    rt_timer_after(&cut->timer, RT_NS_PER_S);
     backup_tree_open(&cut->tree, cut->loop, cut->session);
 }
 
+void backup_cut_take(struct backup_cut *cut) {
+    assert(!cut->is_taking && !cut->lost);
+    cut->is_taking = true;
+    cut->failures = 0;
+    cut->began_ns = rt_loop_now(cut->loop);
+    backup_tree_thaw(&cut->tree);
+    turn_check(cut);
+}
+
 void backup_cut_cancel(struct backup_cut *cut) {
-    if (cut->tree.client) finish(cut, rt_why_set(&cut->why, RT_ECANCELED, "canceled"));
+    if (cut->is_taking) finish(cut, rt_why_set(&cut->why, RT_ECANCELED, "canceled"));
+}
+
+void backup_cut_close(struct backup_cut *cut, struct rt_task *closed) {
+    assert(!cut->is_taking);
+    backup_tree_close(&cut->tree, closed);
 }
 
 void backup_cut_fini(struct backup_cut *cut) {

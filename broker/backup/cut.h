@@ -6,6 +6,10 @@
 // loops go on. All adds that had completed by that moment are within the ends, and nothing in the
 // ends or the metadata can depend on a later add. An attempt that takes too long is repeated.
 //
+// A backup takes one cut. A SERIES takes one after the other, at a cost that follows the changes:
+// the copy stays open and collects them, and the loops report only the ledgers that have grown. At
+// most one backup and one series may run in a cluster. They take turns.
+//
 // Loop: the one given.
 #ifndef GEMINGA_BROKER_BACKUP_CUT_H
 #define GEMINGA_BROKER_BACKUP_CUT_H
@@ -18,34 +22,46 @@ struct backup_cut {
     struct rt_loop *loop;
     const struct meta_client_options *session;
     const char *ledgers_root;
-    const char *broker;      // the id of this one, which takes part also if it is not registered
-    int64_t alone_since_ms;  // registrations from before this time do not count
+    // The id of this broker, which takes part also if it is not registered. NULL: this is none.
+    const char *broker;
+    int64_t alone_since_ms;  // registrations and calls from before this time do not count
+    bool is_series;
     // RT_ETIMEDOUT: a broker takes no part, or no attempt was fast enough. `why` says which.
     void (*done)(struct backup_cut *cut, rt_err err);
     // ----
-    struct backup_tree tree;  // closed
+    struct backup_tree tree;  // frozen until the next cut is taken
     struct rt_buf ends;       // struct ledger_cut_end, in no order
+    // The same loops as at the last cut have taken part, and `ends` lacks the ledgers that have not
+    // grown since. No loop has paused if there are neither ends nor changes of the tree.
+    bool is_partial;
     // Of the call to pause. A ledger that was created later had no entries at the cut.
     int64_t pause_zxid;
     int64_t zxid;       // of the frozen metadata
     uint64_t wall_ms;   // all that was confirmed before this time is within the cut
     uint64_t pause_ms;  // from the call to pause to the last answer that a loop has gone on
+    unsigned failures;  // attempts that were given up
+    rt_err lost;        // the copy has failed, so no further cut can be taken
     struct rt_why why;
 
     int64_t attempt;  // private from here
     enum backup_stage stage;
-    unsigned failures;
-    bool is_called;
-    uint64_t paused_ns;
+    bool is_taking, is_called;
+    uint64_t began_ns, paused_ns;
     struct rt_arena arena;  // of `members`
     struct rt_buf members;  // const char *: the paths of the answers at the cut
+    uint64_t members_hash;
+    int64_t last_attempt;  // that of the last cut with a pause, and its `members_hash`
+    uint64_t last_members_hash;
     struct rt_timer timer;
-    struct rt_task closed;
+    struct rt_task finished;
     rt_err err;
 };
 
-void backup_cut_take(struct backup_cut *cut);
-void backup_cut_cancel(struct backup_cut *cut);  // before done, which follows soon
-void backup_cut_fini(struct backup_cut *cut);    // after done, on any thread
+void backup_cut_open(struct backup_cut *cut);    // begins to copy the metadata
+void backup_cut_take(struct backup_cut *cut);    // not after `lost`, nor while a `done` is due
+void backup_cut_cancel(struct backup_cut *cut);  // a `done` that is due follows soon
+// Called while no `done` is due. Keeps the result of the last cut.
+void backup_cut_close(struct backup_cut *cut, struct rt_task *closed);
+void backup_cut_fini(struct backup_cut *cut);  // after the close, on any thread
 
 #endif

@@ -13,6 +13,10 @@ struct backup_member {
     unsigned index, count;
     int64_t attempt, left;    // the current attempt, 0: none; the one before
     enum backup_stage stage;  // the loop is paused if and only if it is BACKUP_PAUSE
+    bool is_series, is_partial;  // of the call
+    int64_t series_attempt;      // the last one of a series in which the loop has paused
+    int64_t since;               // as in the answer
+    bool has_grown;              // likewise
     bool is_told;             // the answer for `stage` is written, or being written
     struct rt_buf ends;       // struct ledger_cut_end
     unsigned parts;           // that have been written
@@ -74,9 +78,10 @@ static bool part_print(struct backup_member *self) {
 
 static void answer_print(struct backup_member *self) {
     json_t *value =
-        json_pack("{s:I, s:i, s:o, s:i, s:i}", "attempt", (json_int_t)self->attempt, "stage",
-                  (int)self->stage, "broker", broker_json_text(rt_bytes_of(self->broker)), "loops",
-                  (int)self->count, "parts", (int)self->parts);
+        json_pack("{s:I, s:i, s:o, s:i, s:i, s:I, s:b}", "attempt", (json_int_t)self->attempt,
+                  "stage", (int)self->stage, "broker", broker_json_text(rt_bytes_of(self->broker)),
+                  "loops", (int)self->count, "parts", (int)self->parts, "since",
+                  (json_int_t)self->since, "grown", self->has_grown);
     rt_buf_print(&self->path, BACKUP_ANSWERS "%s-%u", self->broker, self->index);
     broker_json_print(value, &self->data);
     json_decref(value);
@@ -96,6 +101,17 @@ static void answer(struct backup_member *self) {
 
 // STAGES
 
+static void ends_note(struct backup_member *self) {
+    struct ledger_client *ledgers = self->access->ledgers;
+    if (self->is_series) {
+        self->series_attempt = self->attempt;
+        ledger_client_take_grown(ledgers, &self->ends);
+    }
+    if (self->is_partial) return;
+    rt_buf_clear(&self->ends);
+    ledger_client_ends(ledgers, &self->ends);
+}
+
 static void become(struct backup_member *self, enum backup_stage stage) {
     struct ledger_client *ledgers = self->access->ledgers;
     bool was_still = self->stage == BACKUP_PAUSE && ledger_client_resume(ledgers);
@@ -104,8 +120,12 @@ static void become(struct backup_member *self, enum backup_stage stage) {
     self->is_told = false;
     self->parts = 0;
     if (self->stage != BACKUP_RESUME) rt_buf_fini(&self->ends);
+    const enum ledger_growth growth = ledger_client_growth(ledgers);
+    self->since = growth == LEDGER_GROWTH_UNKNOWN ? 0 : self->series_attempt;
+    self->has_grown = growth != LEDGER_GROWTH_NONE;
     if (stage == BACKUP_PAUSE) {
-        ledger_client_pause(ledgers, &self->ends);
+        ledger_client_pause(ledgers);
+        ends_note(self);
         rt_timer_after(&self->limit, BACKUP_PAUSE_MAX_MS * RT_NS_PER_MS);
     }
     answer(self);
@@ -119,9 +139,10 @@ static void limit_fire(struct rt_timer *timer) {
 static void call_obey(struct backup_member *self, struct rt_bytes text) {
     json_t *call = NULL;
     json_int_t attempt = 0;
-    int stage = BACKUP_OFF;
+    int stage = BACKUP_OFF, is_series = false, is_partial = false;
     if (broker_json_parse(text, &call, NULL) ||
-        json_unpack(call, "{s:I, s:i}", "attempt", &attempt, "stage", &stage) ||
+        json_unpack(call, "{s:I, s:i, s?b, s?b}", "attempt", &attempt, "stage", &stage, "series",
+                    &is_series, "partial", &is_partial) ||
         stage <= BACKUP_OFF || stage > BACKUP_RESUME)
         attempt = stage = BACKUP_OFF;
     json_decref(call);
@@ -130,6 +151,8 @@ static void call_obey(struct backup_member *self, struct rt_bytes text) {
         become(self, BACKUP_OFF);
     }
     self->attempt = attempt;
+    self->is_series = is_series;
+    self->is_partial = is_partial;
     if (attempt && attempt == self->left) stage = BACKUP_BROKEN;
     if (stage > (int)self->stage) become(self, (enum backup_stage)stage);
 }

@@ -1,4 +1,4 @@
-// The part that one loop of a broker takes in the cut of a backup: it follows the call and answers
+// The part that one loop of a broker takes in a cut: it follows the call and answers
 // it (records.h). It never pauses for longer than BACKUP_PAUSE_MAX_MS, whatever else happens.
 //
 // Loop: that of the access.

@@ -13,6 +13,11 @@
 //
 // A loop that has gone on by itself before RESUME answers BROKEN. A part has varints: the attempt,
 // and for each ledger its id, its number of entries and its length.
+//
+// The call is also the lock by which cuts take turns. In a SERIES of cuts it has "series": true,
+// and from PAUSE on perhaps "partial": true. A loop then writes only the ends that have changed
+// since it last paused for the series. Its answers name that attempt as "since", or 0 if it cannot
+// tell the changes, and say with "grown" whether there are any.
 #ifndef GEMINGA_BROKER_BACKUP_RECORDS_H
 #define GEMINGA_BROKER_BACKUP_RECORDS_H
 

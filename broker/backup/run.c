@@ -434,11 +434,9 @@ static void on_planned(struct rt_work *work) {
     stray_recover(self);
 }
 
-static void on_cut(struct backup_cut *done, rt_err err) {
-    struct backup_run *self = rt_container_of(done, struct backup_run, cut);
-    self->waiting = AT_OTHER;
-    self->work_err = err;
-    self->work_why = done->why;
+static void on_cut_closed(struct rt_task *task) {
+    struct backup_run *self = rt_container_of(task, struct backup_run, closing);
+    struct backup_cut *done = &self->cut;
     if (self->manifest.id < done->wall_ms) self->manifest.id = done->wall_ms;
     backup_plan_fini(&self->plan);
     self->plan =
@@ -455,6 +453,15 @@ static void on_cut(struct backup_cut *done, rt_err err) {
     rt_work_submit(&self->work, self->loop, plan_make, on_planned, "backup.plan");
 }
 
+static void on_cut(struct backup_cut *done, rt_err err) {
+    struct backup_run *self = rt_container_of(done, struct backup_run, cut);
+    self->waiting = AT_OTHER;
+    self->work_err = err;
+    self->work_why = done->why;
+    rt_task_init(&self->closing, on_cut_closed, "backup.cut_closed");
+    backup_cut_close(done, &self->closing);
+}
+
 static void cut(struct backup_run *self) {
     self->phase = "cutting";
     self->waiting = AT_CUT;
@@ -465,6 +472,7 @@ static void cut(struct backup_run *self) {
                                     .broker = self->host->broker,
                                     .alone_since_ms = self->host->alone_since_ms,
                                     .done = on_cut};
+    backup_cut_open(&self->cut);
     backup_cut_take(&self->cut);
 }
 

@@ -60,8 +60,12 @@ static bool is_needed(const struct backup_tree *tree, struct rt_bytes path) {
     return first == 'L' || (first >= '0' && first <= '9');
 }
 
+static bool is_backup_record(struct rt_bytes path) {
+    return meta_path_is_within(path, RT_BYTES_LITERAL(BACKUP_RECORDS));
+}
+
 static void want(struct backup_tree *tree, struct rt_bytes path, bool needs_list) {
-    bool is_own = meta_path_is_within(path, RT_BYTES_LITERAL(BACKUP_RECORDS));
+    bool is_own = is_backup_record(path);
     struct backup_node *node;
     if (!is_needed(tree, path)) return;
     HASH_FIND(hh, tree->nodes, path.data, path.size, node);
@@ -70,6 +74,7 @@ static void want(struct backup_tree *tree, struct rt_bytes path, bool needs_list
         memcpy(node->path, path.data, node->path_size = path.size);
         rt_list_init(&node->wanted);
         rt_list_init(&node->noted);
+        rt_list_init(&node->change);
         HASH_ADD_KEYPTR(hh, tree->nodes, node->path, path.size, node);
         if (is_own || rt_bytes_starts_with(path, RT_BYTES_LITERAL(BACKUP_BROKERS)))
             rt_list_push_back(&tree->noted, &node->noted);
@@ -80,12 +85,27 @@ static void want(struct backup_tree *tree, struct rt_bytes path, bool needs_list
     rt_list_push_back(tree->is_frozen && !is_own ? &tree->postponed : &tree->wanted, &node->wanted);
 }
 
-static void node_free(struct backup_tree *tree, struct backup_node *node) {
+static void node_free_if_gone(struct backup_tree *tree, struct backup_node *node) {
+    if (node->exists || node->reads || rt_list_is_linked(&node->wanted) ||
+        rt_list_is_linked(&node->change))
+        return;
     HASH_DEL(tree->nodes, node);
     rt_list_remove(&node->noted);
     rt_buf_fini(&node->data);
     rt_free(node->answer);
     rt_free(node);
+}
+
+static void change_note(struct backup_tree *tree, struct backup_node *node) {
+    if (tree->collects_changes && node->exists && !node->stat.ephemeral_owner &&
+        !rt_list_is_linked(&node->change) && !is_backup_record(path_of(node)))
+        rt_list_push_back(&tree->changes, &node->change);
+}
+
+void backup_tree_forget_changes(struct backup_tree *tree) {
+    struct rt_list *link;
+    while ((link = rt_list_pop_front(&tree->changes)))
+        node_free_if_gone(tree, rt_container_of(link, struct backup_node, change));
 }
 
 static bool acls_are_equal(const struct proto_zk_acls *a, const struct proto_zk_acls *b) {
@@ -128,8 +148,8 @@ static void reading_drop(struct reading *reading) {
     tree->unlisted -= reading->lists;
     tree->reads--;
     rt_free(reading);
-    if (--node->reads == 0 && !node->exists && !rt_list_is_linked(&node->wanted))
-        node_free(tree, node);
+    node->reads--;
+    node_free_if_gone(tree, node);
     if (tree->is_over) return;
     tree->is_listed = tree->unlisted == 0;
     reads_begin(tree);
@@ -165,9 +185,11 @@ static void on_data(struct meta_client_op *op, rt_err err, const struct proto_zk
     struct reading *reading = rt_container_of(op, struct reading, data);
     struct backup_node *node = reading->node;
     if (reading->tree->is_over) return reading_drop(reading);
+    change_note(reading->tree, node);
     node->exists = is_found(reading, op, err);
     if (!node->exists) return reading_drop(reading);
     node->stat = reply->body.stat;
+    change_note(reading->tree, node);
     rt_free(node->answer);
     node->answer = NULL;
     // A buffer that grows by itself would be much larger than most records.
@@ -259,6 +281,7 @@ void backup_tree_open(struct backup_tree *tree, struct rt_loop *loop,
     own.owner = &tree->owner;
     own.on_state = on_state;
     rt_list_init(&tree->noted);
+    rt_list_init(&tree->changes);
     rt_list_init(&tree->wanted);
     rt_list_init(&tree->postponed);
     tree->watch.fired = watch_fired;

@@ -17,11 +17,11 @@
 
 struct backup_node {
     UT_hash_handle hh;
-    bool exists;  // false: it is still to be read
+    bool exists;  // false: it is still to be read, or its deletion is among the changes
     struct proto_zk_stat stat;
     struct rt_buf data;
     const struct proto_zk_acls *acl;  // NULL below the ledgers' root
-    struct rt_list noted;
+    struct rt_list noted, change;
     // The owner's, from rt_alloc: what it has made of `data`. Is freed when the node is read again.
     struct backup_answer *answer;
 
@@ -35,6 +35,7 @@ struct backup_node {
 struct backup_tree {
     // Set by the owner, who zeroes all others.
     const char *ledgers_root;
+    bool collects_changes;
     // Called whenever the copy becomes quiet, and with an error, after which it is useless. `why`
     // explains the error.
     void (*changed)(struct backup_tree *tree, rt_err err);
@@ -42,6 +43,9 @@ struct backup_tree {
     struct meta_client *client;  // has a session of its own, which the owner may use
     struct backup_node *nodes;
     struct rt_list noted;  // the nodes below BACKUP_RECORDS and BACKUP_BROKERS
+    // The nodes outside BACKUP_RECORDS that were read since backup_tree_forget_changes, and are or
+    // were persistent. The metadata service announces no change of an ACL alone.
+    struct rt_list changes;
     bool is_listed;        // every node has been read at least once
     struct rt_why why;
 
@@ -62,6 +66,7 @@ void backup_tree_open(struct backup_tree *tree, struct rt_loop *loop,
 // Called while the copy is quiet. Until the thaw, only the nodes below BACKUP_RECORDS change.
 void backup_tree_freeze(struct backup_tree *tree);
 void backup_tree_thaw(struct backup_tree *tree);
+void backup_tree_forget_changes(struct backup_tree *tree);
 // Ends the session, and keeps the nodes.
 void backup_tree_close(struct backup_tree *tree, struct rt_task *closed);
 void backup_tree_fini(struct backup_tree *tree);
