@@ -54,7 +54,8 @@ ORDER = {
     "broker/http": ("call", "topics", "trace", "search", "standby", "namespaces", "stats", "transactions", "cluster",
                     "region", "metrics", "console", "functions", "."),
     "broker": (".", "forms", "storage", "config", "auth", "cluster", "catalog", "topic", "balancer", "parts",
-               "coordinators", "service", "backup", "listeners", "http", "node", "proxy", "mqtt_front"),
+               "coordinators", "service", "backup", "standby", "listeners", "http", "node", "proxy",
+               "mqtt_front"),
 }
 # Folder: its subfolders do not know each other, but all may include the files that are named here.
 APART = {

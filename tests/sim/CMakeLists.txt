@@ -119,9 +119,9 @@ gem_sim_test(offload
 # Backups of hosts that write ledgers and records, on the same bookies.
 gem_sim_test(backup
     SOURCES backup/test_backup.c backup/test_copies.c backup/test_places.c backup/test_refill.c backup/bucket.c
-        backup/stage.c ledger/founder.c ledger/nodes.c
-    DEPENDS gem_broker_backup gem_bookie_repairer gem_ledger gem_bookie_node gem_meta_node gem_meta_client gem_sim
-        gem_proto gem_runtime)
+        backup/test_series.c backup/stage.c ledger/founder.c ledger/nodes.c
+    DEPENDS gem_broker_standby gem_broker_backup gem_bookie_repairer gem_ledger gem_bookie_node gem_meta_node
+        gem_meta_client gem_sim gem_proto gem_runtime)
 
 # Auto-recovery between the deaths of bookies.
 gem_sim_test(autorecovery

@@ -56,6 +56,7 @@ static void entry_add(struct host_process *self) {
     struct rt_slice payload =
         rt_slice_copy(rt_loop_slabs(self->loop), NULL, RT_BYTES(bytes, stage.entry_size));
     stage.steps[self->step].ledger = ledger_id(self->ledger);
+    stage.steps[self->step].entry = ledger_last_confirmed(self->ledger) + 1;
     rt_err err = ledger_append(self->ledger, &self->add, payload, on_added);
     rt_slice_drop(&payload);
     if (err) on_added(&self->add, err);
@@ -259,6 +260,34 @@ void stage_steps_take(unsigned count) {
         cr_assert_lt(i, 6000, "seed %llu: the relay stands",
                      (unsigned long long)stage.world.options.seed);
         stage_pass_ms(10);
+    }
+}
+
+static uint64_t below(uint64_t bound) {
+    return rt_random_below(rt_sim_random(stage.world.sim), bound);
+}
+
+void stage_fault_strike(void) {
+    struct rt_sim *sim = stage.world.sim;
+    struct host *host = &stage.hosts[below(HOSTS)];
+    struct rt_sim_node *bookie = stage.world.sim_nodes[below(BOOKIES)];
+    switch (below(7)) {
+    case 0: return host_restart(host);
+    case 1:
+        rt_sim_pause(host->node);
+        stage_pass_ms(below(2) ? 300 : 2 * SESSION_MS);
+        return rt_sim_resume(host->node);
+    case 2:  // it goes on writing without a session
+        rt_sim_cut(sim, host->node, stage.world.service.sim_node);
+        stage_pass_ms(2 * SESSION_MS);
+        return;
+    case 3:
+        rt_sim_crash(bookie, RT_SIM_KILL);
+        stage_pass_ms(below(500));
+        return rt_sim_start(bookie);
+    case 4: return rt_sim_reset_connections(sim, host->node, stage.world.service.sim_node);
+    case 5: host->wants_cancel = true; return;
+    default: return;
     }
 }
 

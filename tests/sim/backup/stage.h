@@ -30,6 +30,7 @@ struct host {
 
 struct step {
     int64_t ledger;  // -1: a record
+    int64_t entry;
     bool is_done, is_deleted;
     bool is_left;  // the next step has begun without it
 };
@@ -73,6 +74,7 @@ void stage_end(void);
 void stage_pass_ms(uint64_t ms);
 void stage_steps_take(unsigned count);
 void host_restart(struct host *host);
+void stage_fault_strike(void);  // a random one, or none; a cut link stays cut
 void backup_await(struct host *host);
 rt_err backup_take(struct host *host);
 // Asserts that the backup succeeds without a warning, and leaves only what manifests name.

@@ -26,30 +26,6 @@ static uint64_t below(uint64_t bound) {
     return rt_random_below(rt_sim_random(stage.world.sim), bound);
 }
 
-static void fault_strike(void) {
-    struct rt_sim *sim = stage.world.sim;
-    struct host *host = &stage.hosts[below(HOSTS)];
-    struct rt_sim_node *bookie = stage.world.sim_nodes[below(BOOKIES)];
-    switch (below(7)) {
-    case 0: return host_restart(host);
-    case 1:
-        rt_sim_pause(host->node);
-        stage_pass_ms(below(2) ? 300 : EXPIRY_MS);
-        return rt_sim_resume(host->node);
-    case 2:  // it goes on writing without a session
-        rt_sim_cut(sim, host->node, stage.world.service.sim_node);
-        stage_pass_ms(EXPIRY_MS);
-        return;
-    case 3:
-        rt_sim_crash(bookie, RT_SIM_KILL);
-        stage_pass_ms(below(500));
-        return rt_sim_start(bookie);
-    case 4: return rt_sim_reset_connections(sim, host->node, stage.world.service.sim_node);
-    case 5: host->wants_cancel = true; return;
-    default: return;
-    }
-}
-
 static void round_run(void) {
     struct host *host = &stage.hosts[below(HOSTS)];
     unsigned steps = stage.step_count;
@@ -57,7 +33,7 @@ static void round_run(void) {
     host->err = RT_EFAILED;
     host->wants_backup = true;
     stage_pass_ms(below(120));
-    fault_strike();
+    stage_fault_strike();
     stage.step_limit = stage.step_count + 200;
     if (below(2)) rt_sim_heal_all(stage.world.sim);
     stage.hosts[below(HOSTS)].wants_backup |= below(2) == 0;
