@@ -14,6 +14,7 @@ enum {
     ATTEMPTS_MAX = 10,
     READY_MS = 10000,
     ENDS_MS = 30000,
+    LEFT_MS = ENDS_MS + 5000,  // longer than any stage
     TURN_MS = 60000,
     BROKER_ID_SIZE = 320
 };
@@ -147,16 +148,23 @@ static void attempt_begin(struct backup_cut *cut) {
     call(cut, BACKUP_READY, READY_MS);
 }
 
-// Another call of the same kind, backup or series, was left by a broker that was killed.
+// Another call of the same kind, backup or series, was left by a broker that was killed. A call
+// that does not change was left by a cut that has failed, and whose session is still open.
+static bool is_left(struct backup_cut *cut, const struct stored_call *found) {
+    const struct proto_zk_stat *stat = &found->node->stat;
+    const uint64_t now_ns = rt_loop_now(cut->loop);
+    if (stat->mzxid != cut->awaited_zxid) cut->awaited_ns = now_ns;
+    cut->awaited_zxid = stat->mzxid;
+    if (stat->ctime_ms < cut->alone_since_ms || now_ns - cut->awaited_ns > LEFT_MS * RT_NS_PER_MS)
+        return true;
+    return (found->is_series != 0) == cut->is_series &&
+           stat->ephemeral_owner != meta_client_session_id(cut->tree.client);
+}
+
 static void turn_take(struct backup_cut *cut) {
     const struct stored_call found = call_find(cut);
-    if (found.node) {
-        const struct proto_zk_stat *stat = &found.node->stat;
-        const bool is_left = (found.is_series != 0) == cut->is_series &&
-                             stat->ephemeral_owner != meta_client_session_id(cut->tree.client);
-        if (!is_left && stat->ctime_ms >= cut->alone_since_ms) return;
-        node_delete(cut, BACKUP_CALL_PATH, stat->version);
-    }
+    if (found.node && !is_left(cut, &found)) return;
+    if (found.node) node_delete(cut, BACKUP_CALL_PATH, found.node->stat.version);
     attempt_begin(cut);
 }
 
@@ -302,11 +310,13 @@ static void ends_check(struct backup_cut *cut) {
     const char *const *members = (const void *)cut->members.data;
     size_t count = cut->members.size / sizeof(*members);
     for (size_t i = 0; i < count; i++) {
-        int stage = answer_of(cut, backup_tree_find(&cut->tree, members[i]))->stage;
-        if (stage == BACKUP_RESUME) continue;
+        const struct backup_answer *answer =
+            answer_of(cut, backup_tree_find(&cut->tree, members[i]));
+        const bool has_restarted = cut->is_partial && answer->since != cut->last_attempt;
+        if (answer->stage == BACKUP_RESUME && !has_restarted) continue;
         rt_why_write(&cut->why, "the loop %s did not stay paused until the cut",
                      members[i] + strlen(BACKUP_ANSWERS));
-        if (stage != BACKUP_PAUSE) attempt_fail(cut);
+        if (answer->stage != BACKUP_PAUSE) attempt_fail(cut);
         return;
     }
     cut->pause_ms = (rt_loop_now(cut->loop) - cut->paused_ns) / RT_NS_PER_MS;
@@ -325,18 +335,19 @@ static void ends_check(struct backup_cut *cut) {
 // STAGES
 
 // The last cut still has all that was confirmed before the call.
-static void pause_skip(struct backup_cut *cut) {
+static void pause_skip(struct backup_cut *cut, const struct backup_node *ready) {
     backup_tree_freeze(&cut->tree);
+    cut->pause_zxid = ready->stat.mzxid;
     rt_buf_clear(&cut->ends);
     cut->pause_ms = 0;
     finish(cut, RT_OK);
 }
 
-static void pause_call(struct backup_cut *cut) {
+static void pause_call(struct backup_cut *cut, const struct backup_node *ready) {
     const struct survey survey = survey_make(cut);
     cut->is_partial = survey.knows_changes;
     if (cut->is_partial && !survey.has_grown && rt_list_is_empty(&cut->tree.changes))
-        return pause_skip(cut);
+        return pause_skip(cut, ready);
     cut->wall_ms = wall_ms(cut);
     cut->paused_ns = rt_loop_now(cut->loop);
     rt_why_write(&cut->why, "the metadata service was too busy for %d ms", BACKUP_PAUSE_MAX_MS);
@@ -377,7 +388,7 @@ static void tree_changed(struct backup_tree *tree, rt_err err) {
     err = answers_check(cut);
     if (err == RT_EFAILED) return attempt_fail(cut);
     if (err) return;
-    if (cut->stage == BACKUP_READY) return pause_call(cut);
+    if (cut->stage == BACKUP_READY) return pause_call(cut, own.node);
     freeze(cut, own.node);
 }
 

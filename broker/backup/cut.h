@@ -34,7 +34,8 @@ struct backup_cut {
     // The same loops as at the last cut have taken part, and `ends` lacks the ledgers that have not
     // grown since. No loop has paused if there are neither ends nor changes of the tree.
     bool is_partial;
-    // Of the call to pause. A ledger that was created later had no entries at the cut.
+    // Of the call to pause, or to be ready if no loop has paused. A ledger that was created later
+    // had no entries at the cut.
     int64_t pause_zxid;
     int64_t zxid;       // of the frozen metadata
     uint64_t wall_ms;   // all that was confirmed before this time is within the cut
@@ -47,6 +48,8 @@ struct backup_cut {
     enum backup_stage stage;
     bool is_taking, is_called;
     uint64_t began_ns, paused_ns;
+    int64_t awaited_zxid;  // of the last change of another cut's call, and when it was first seen
+    uint64_t awaited_ns;
     struct rt_arena arena;  // of `members`
     struct rt_buf members;  // const char *: the paths of the answers at the cut
     uint64_t members_hash;

@@ -121,7 +121,8 @@ static void become(struct backup_member *self, enum backup_stage stage) {
     self->parts = 0;
     if (self->stage != BACKUP_RESUME) rt_buf_fini(&self->ends);
     const enum ledger_growth growth = ledger_client_growth(ledgers);
-    self->since = growth == LEDGER_GROWTH_UNKNOWN ? 0 : self->series_attempt;
+    if (stage <= BACKUP_PAUSE)
+        self->since = growth == LEDGER_GROWTH_UNKNOWN ? 0 : self->series_attempt;
     self->has_grown = growth != LEDGER_GROWTH_NONE;
     if (stage == BACKUP_PAUSE) {
         ledger_client_pause(ledgers);

@@ -17,7 +17,8 @@
 // The call is also the lock by which cuts take turns. In a SERIES of cuts it has "series": true,
 // and from PAUSE on perhaps "partial": true. A loop then writes only the ends that have changed
 // since it last paused for the series. Its answers name that attempt as "since", or 0 if it cannot
-// tell the changes, and say with "grown" whether there are any.
+// tell the changes, and say with "grown" whether there are any. RESUME repeats the "since" of
+// PAUSE, so a loop that has restarted in between is noticed.
 #ifndef GEMINGA_BROKER_BACKUP_RECORDS_H
 #define GEMINGA_BROKER_BACKUP_RECORDS_H
 

@@ -21,7 +21,7 @@ struct host_process {
     struct rt_task run_closed;
     struct rt_timer poll;
     struct meta_record_op registration, record;
-    bool is_registering, is_registered, is_busy;
+    bool is_registering, is_registered, is_busy, is_replacing;
     unsigned step;
     struct ledger *ledger;
     struct ledger_open open;
@@ -65,6 +65,10 @@ static void entry_add(struct host_process *self) {
 static void on_created(struct ledger_open *open, rt_err err) {
     struct host_process *self = rt_container_of(open, struct host_process, open);
     self->ledger = open->ledger;
+    if (self->is_replacing) {
+        self->is_replacing = self->is_busy = false;
+        return;
+    }
     if (err) return step_end(self, err);
     entry_add(self);
 }
@@ -80,6 +84,13 @@ static void on_closed(struct ledger_op *op, rt_err err) {
     struct host_process *self = rt_container_of(op, struct host_process, op);
     (void)err;
     ledger_free(self->ledger);
+    ledger_begin(self);
+}
+
+static void ledger_replace(struct host_process *self) {
+    self->host->wants_ledger = false;
+    self->is_replacing = self->is_busy = true;
+    if (self->ledger) ledger_free(self->ledger);
     ledger_begin(self);
 }
 
@@ -208,6 +219,7 @@ static void poll_fire(struct rt_timer *timer) {
     }
     if (is_due(self)) step_begin(self);
     if (self->host->wants_deletion) ledgers_delete(self);
+    if (self->host->wants_ledger && !self->is_busy) ledger_replace(self);
     pause_measure(self);
     if (is_idle || rt_random_below(rt_loop_random(self->loop), 16) == 0) backup_follow(self);
 }

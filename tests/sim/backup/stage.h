@@ -20,6 +20,7 @@ struct host {
     // Set by tests, and carried out by the host.
     bool wants_backup, wants_cancel;
     bool wants_deletion;  // of the ledgers of all steps so far
+    bool wants_ledger;    // it frees its ledger without closing it, and creates an empty one
     // Of its last backup.
     bool is_running, is_uploading;
     rt_err err;

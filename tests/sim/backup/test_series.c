@@ -26,10 +26,16 @@ static struct cutter {
     struct rt_sim_node *node;
     struct ledger_access access;
     struct standby_series series;
-    struct rt_timer timer;
+    struct rt_timer timer, cancel;
+    struct rt_task closed;
     unsigned steps_before;  // the cut has begun
     struct copy copy;
     struct rt_why fault;
+    unsigned takes, dones, closes;
+    // Set by tests.
+    bool is_held;        // it begins no cut
+    uint64_t cancel_ns;  // it cancels the next cut after this time, and is then held; 0: no
+    bool wants_close;    // and a new series
     // Set by tests: this process, which takes no part in cuts, creates a ledger and leaves it open.
     const struct proto_ledger_custom *wanted;
     struct ledger_open open;
@@ -101,6 +107,7 @@ static void copy_check(void) {
 
 static void on_cut(struct standby_series *series, rt_err err) {
     rt_timer_after(&cutter.timer, INTERVAL_MS * RT_NS_PER_MS);
+    cr_assert_eq(++cutter.dones, cutter.takes);
     cutter.copy.errors += err != RT_OK;
     if (err) return;
     cut_apply(series);
@@ -130,15 +137,43 @@ static void on_created(struct ledger_open *open, rt_err err) {
     cutter.wanted = NULL;
 }
 
-static void timer_fire(struct rt_timer *timer) {
+static void series_init(void) {
+    cutter.series =
+        (struct standby_series){.access = &cutter.access, .store_id = &store_id, .done = on_cut};
+    rt_timer_after(&cutter.timer, 0);
+}
+
+static void on_closed(struct rt_task *task) {
+    (void)task;
+    standby_series_fini(&cutter.series);
+    cutter.closes++;
+    series_init();
+}
+
+static void cancel_fire(struct rt_timer *timer) {
     (void)timer;
+    standby_series_cancel(&cutter.series);
+}
+
+static void timer_fire(struct rt_timer *timer) {
+    if (cutter.wants_close) {
+        cutter.wants_close = false;
+        rt_task_init(&cutter.closed, on_closed, "test.closed");
+        return standby_series_close(&cutter.series, &cutter.closed);
+    }
+    if (cutter.is_held) return rt_timer_after(timer, INTERVAL_MS * RT_NS_PER_MS);
     if (cutter.wanted) {
         const struct ledger_recipe recipe = {
             .shape = {2, 2, 2}, .custom = cutter.wanted, .custom_count = 1};
         return ledger_create(cutter.access.ledgers, &cutter.open, &recipe, on_created);
     }
     cutter.steps_before = stage.step_count - (stage.stepping != NULL);
+    cutter.takes++;
     standby_series_take(&cutter.series);
+    if (!cutter.cancel_ns) return;
+    rt_timer_after(&cutter.cancel, cutter.cancel_ns);
+    cutter.cancel_ns = 0;
+    cutter.is_held = true;
 }
 
 static void cutter_boot(struct rt_sim_program *program, struct rt_machine *machine) {
@@ -149,10 +184,10 @@ static void cutter_boot(struct rt_sim_program *program, struct rt_machine *machi
     (void)program;
     cutter.access = (struct ledger_access){0};
     cr_assert_eq(ledger_access_open(&cutter.access, loop, &options, &why), RT_OK);
-    cutter.series =
-        (struct standby_series){.access = &cutter.access, .store_id = &store_id, .done = on_cut};
+    cutter.takes = cutter.dones = 0;
     rt_timer_init(&cutter.timer, loop, timer_fire, "test.cut");
-    rt_timer_after(&cutter.timer, 0);
+    rt_timer_init(&cutter.cancel, loop, cancel_fire, "test.cancel");
+    series_init();
 }
 
 static void cutter_crashed(struct rt_sim_program *program) {
@@ -176,6 +211,20 @@ static void cut_await(void) {
         stage_pass_ms(10);
     }
     cr_assert_str_empty(cutter.fault.text, "seed %llu: %s", seed, cutter.fault.text);
+}
+
+// Returns when no cut is running. None begins until `is_held` is cleared.
+static void cutter_hold(void) {
+    cutter.is_held = true;
+    stage_pass_ms(300);
+    cr_assert_eq(cutter.dones, cutter.takes);
+}
+
+static void cut_cancel_after(uint64_t ns) {
+    cutter.cancel_ns = ns;
+    cutter.is_held = false;
+    stage_pass_ms(2 * INTERVAL_MS);
+    cr_assert_eq(cutter.dones, cutter.takes);
 }
 
 // TESTS
@@ -225,13 +274,14 @@ Test(series, a_cut_has_only_what_has_changed_and_pauses_only_then) {
     cut_await();
     const struct copy before = cutter.copy;
     const uint64_t pauses = stage.pauses;
-    const int64_t pause_zxid = cutter.series.cut.pause_zxid;
+    const int64_t zxid = cutter.series.cut.zxid;
     stage_pass_ms(2000);
     cr_expect_geq(cutter.copy.cuts, before.cuts + 20);
     cr_expect_eq(cutter.copy.nodes, before.nodes);
     cr_expect_eq(cutter.copy.ends, before.ends);
     cr_expect_eq(stage.pauses, pauses);
-    cr_expect_eq(cutter.series.cut.pause_zxid, pause_zxid);
+    cr_expect_eq(cutter.series.cut.zxid, zxid);
+    cr_expect_gt(cutter.series.cut.pause_zxid, zxid);
     stage.ledger_entries = 1000;
     stage_steps_take(1);
     cut_await();
@@ -261,14 +311,98 @@ Test(series, the_last_entries_of_a_killed_broker_are_found_by_a_recovery) {
     stage.ledger_entries = 1000;
     stage_steps_take(30);
     cut_await();
-    rt_sim_pause(cutter.node);
-    stage_pass_ms(300);
+    cutter_hold();
     stage_steps_take(30);
     rt_sim_crash(stage.hosts[1].node, RT_SIM_KILL);
-    rt_sim_resume(cutter.node);
+    cutter.is_held = false;
     cut_await();
     cr_expect_eq(cutter.copy.recovered, 1);
     for (unsigned i = 0; i < stage.step_count; i++) cr_expect(has_step(i), "step %u", i);
+    stage_end();
+}
+
+Test(series, the_last_entries_of_a_broker_that_restarts_during_the_pause_are_found) {
+    const struct rt_sim_link slow = {.latency_min_ns = 10 * RT_NS_PER_MS,
+                                     .latency_max_ns = 10 * RT_NS_PER_MS};
+    series_begin(1);
+    stage.ledger_entries = 1000;
+    stage_steps_take(30);
+    cut_await();
+    cutter_hold();
+    stage_steps_take(30);
+    rt_sim_link_set(stage.world.sim, cutter.node, stage.world.service.sim_node, &slow);
+    cutter.is_held = false;
+    const struct backup_cut *cut = &cutter.series.cut;
+    for (unsigned i = 0; !cut->is_called || cut->stage != BACKUP_RESUME; i++) {
+        cr_assert_lt(i, 1000);
+        stage_pass_ms(1);
+    }
+    cr_assert(cut->is_partial);
+    host_restart(&stage.hosts[1]);  // it finds the call to pause, since the next one is on its way
+    cut_await();
+    cr_expect_eq(cutter.copy.recovered, 1);
+    stage_end();
+}
+
+Test(series, the_last_entries_of_a_ledger_that_is_freed_while_open_are_found) {
+    series_begin(1);
+    stage.ledger_entries = 1000;
+    stage_steps_take(30);
+    cut_await();
+    cutter_hold();
+    stage_steps_take(30);
+    stage.hosts[1].wants_ledger = true;
+    stage_pass_ms(100);
+    cutter.is_held = false;
+    cut_await();
+    cr_expect_eq(cutter.copy.recovered, 1);
+    stage_end();
+}
+
+Test(series, a_new_ledger_without_entries_is_left_to_its_writer) {
+    series_begin(1);
+    cut_await();
+    const size_t nodes = cutter.copy.nodes;
+    stage.hosts[1].wants_ledger = true;
+    stage_pass_ms(100);
+    cut_await();
+    cr_expect_gt(cutter.copy.nodes, nodes);
+    cr_expect_eq(cutter.copy.recovered, 0);
+    stage_end();
+}
+
+Test(series, a_cut_can_be_canceled_at_any_moment_and_the_series_goes_on_or_closes) {
+    enum { STEP_US = 700 };
+    unsigned cancels = 0;
+    series_begin(1);
+    cut_await();
+    // Until a cancel comes after the end of its cut.
+    for (; cutter.copy.errors == cancels; cancels++) {
+        cr_assert_lt(cancels, 100, "%s", cutter.series.why.text);
+        cutter_hold();
+        stage_steps_take(4);
+        cut_cancel_after(1 + cancels / 2 * STEP_US * RT_NS_PER_US);
+        cutter.wants_close = cancels % 2;
+        cutter.is_held = false;
+        cut_await();
+    }
+    cr_expect_gt(cancels, 10);
+    cr_expect_eq(cutter.closes, cancels / 2);
+    cr_expect_eq(cutter.copy.errors, cancels - 1);
+    cr_expect_eq(cutter.copy.recovered, 0);
+    stage_end();
+}
+
+Test(series, a_call_that_an_idle_series_has_left_does_not_fail_a_backup) {
+    series_begin(1);
+    stage_steps_take(30);
+    cut_await();
+    cutter_hold();
+    cut_cancel_after(1);
+    cr_assert_eq(cutter.copy.errors, 1);
+    backup_expect(&stage.hosts[0]);
+    cutter.is_held = false;
+    cut_await();
     stage_end();
 }
 
