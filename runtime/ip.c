@@ -64,13 +64,6 @@ bool rt_ip_is_unspecified(const struct rt_ip *ip) {
     return rt_networks_contain("0.0.0.0,::", ip);
 }
 
-bool rt_ip_is_private(const struct rt_ip *ip) {
-    static const char networks[] =
-        "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,"
-        "169.254.0.0/16,fc00::/7,fe80::/10";
-    return rt_ip_is_loopback(ip) || rt_networks_contain(networks, ip);
-}
-
 // ENDPOINTS
 
 bool rt_port_parse(struct rt_bytes text, uint16_t *port) {

@@ -29,8 +29,6 @@ void rt_ip_print(const struct rt_ip *ip, char text[RT_IP_TEXT_SIZE]);  // withou
 bool rt_ip_is_v4(const struct rt_ip *ip);
 bool rt_ip_is_loopback(const struct rt_ip *ip);
 bool rt_ip_is_unspecified(const struct rt_ip *ip);  // 0.0.0.0 or ::
-// Whether the Internet does not route the address: loopback, link-local, RFC 1918, 4193 and 6598.
-bool rt_ip_is_private(const struct rt_ip *ip);
 
 bool rt_port_parse(struct rt_bytes text, uint16_t *port);
 // Both use the form of rt_conn_peer: "10.0.0.1:5" and "[::1]:5".

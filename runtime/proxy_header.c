@@ -148,5 +148,5 @@ void rt_proxy_header_for_peer(const char *peer, const char *destination, struct 
 bool rt_proxy_is_trusted(const char *networks, const char *peer) {
     struct rt_endpoint sender;
     if (!rt_endpoint_parse(rt_bytes_of(peer), &sender)) return strcmp(networks, "*") == 0;
-    return networks[0] ? rt_networks_contain(networks, &sender.ip) : rt_ip_is_private(&sender.ip);
+    return rt_networks_contain(networks, &sender.ip);
 }

@@ -32,8 +32,8 @@ void rt_proxy_header_encode(const struct rt_proxy_header *header, struct rt_writ
 // that is no address of the peer's family is written as the unspecified address.
 void rt_proxy_header_for_peer(const char *peer, const char *destination, struct rt_writer *w);
 
-// Whether a sender may name its client, given the value of geminga.trustedProxyNetworks. An empty
-// list stands for private addresses. `peer` has the form of rt_conn_peer.
+// Whether a sender may name its client, given the value of geminga.trustedProxyNetworks.
+// `peer` has the form of rt_conn_peer.
 bool rt_proxy_is_trusted(const char *networks, const char *peer);
 
 #endif

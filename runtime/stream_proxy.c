@@ -41,7 +41,7 @@ static void peer_settle(struct rt_conn *conn) {
 // clients of other computers.
 static void header_apply(struct rt_conn *conn, const struct rt_proxy_header *header) {
     struct rt_conn *upper = conn->proxy.upper;
-    bool is_believed = conn->proxy.awaits_peer && header->has_addresses;
+    bool is_believed = header->has_addresses;
     conn->is_local = false;
     if (is_believed) rt_endpoint_print(&header->source, conn->peer);
     if (!upper) return;
@@ -50,19 +50,16 @@ static void header_apply(struct rt_conn *conn, const struct rt_proxy_header *hea
     if (!is_believed || !rt_proxy_is_trusted(conn->proxy.trusted, conn->peer)) peer_settle(upper);
 }
 
-// Without a list of networks, the header of an untrusted sender is skipped instead of refused,
-// because Pulsar's servers accept such connections.
 static rt_err header_check(const struct rt_conn *conn, enum rt_proxy_header_result result) {
     if (result == RT_PROXY_HEADER_INVALID) {
         rt_log_warn("stream", "connection closed for an invalid PROXY header peer=%s", conn->peer);
         return RT_EPROTO;
     }
     if (conn->proxy.awaits_peer) return RT_OK;
-    bool is_refused = conn->proxy.trusted[0] != '\0';
     rt_log_warn("stream",
-                "PROXY header %s: its sender is not in geminga.trustedProxyNetworks peer=%s",
-                is_refused ? "refused" : "ignored", conn->peer);
-    return is_refused ? RT_EREFUSED : RT_OK;
+                "PROXY header refused: its sender is not in geminga.trustedProxyNetworks peer=%s",
+                conn->peer);
+    return RT_EREFUSED;
 }
 
 // Returns false if the header is incomplete or was refused.

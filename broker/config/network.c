@@ -109,11 +109,24 @@ static rt_err bind_check(const struct broker_config *config, struct bind *bind,
     return rt_tls_server_check_now(&tls, "bindAddresses", why);
 }
 
+rt_err broker_trusted_proxies_check(const struct broker_config *config, struct rt_why *why) {
+    const char *reader = config->reads_proxy_header        ? "haProxyProtocolEnabled"
+                         : config->web_reads_proxy_header  ? "webServiceHaProxyProtocolEnabled"
+                         : config->web_reads_forwarded_for ? "webServiceTrustXForwardedFor"
+                                                           : NULL;
+    if (reader && !config->trusted_proxies[0])
+        return rt_why_set(why, RT_EINVAL,
+                          "%s needs geminga.trustedProxyNetworks: list the load balancers and "
+                          "proxies that may name their clients, such as 10.0.0.5,10.0.1.0/24",
+                          reader);
+    rt_err err = rt_networks_check(config->trusted_proxies, why);
+    return err ? rt_why_prefix(why, err, "geminga.trustedProxyNetworks") : RT_OK;
+}
+
 rt_err broker_network_check_now(const struct broker_config *config, struct rt_why *why) {
     struct rt_bytes rest = rt_bytes_of(config->binds);
     struct bind bind;
-    rt_err err = rt_networks_check(config->trusted_proxies, why);
-    if (err) return rt_why_prefix(why, err, "geminga.trustedProxyNetworks");
+    rt_err err = broker_trusted_proxies_check(config, why);
     for (unsigned count = 1; !err && listener_entry_next(&rest, &bind.entry); count++) {
         err = count > BROKER_BINDS_MAX
                   ? rt_why_set(why, RT_EINVAL, "bindAddresses: at most %d entries are possible",

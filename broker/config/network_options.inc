@@ -14,5 +14,5 @@ TEXT("bindAddresses", binds, "",
          "has scalable topics, which are not supported. With false the broker does neither."),
     TEXT("geminga.trustedProxyNetworks", trusted_proxies, "",
          "Load balancers and proxies that may name their clients, with commas: 10.0.0.0/8, an "
-         "address, a range, or *. A PROXY header from another address closes the connection. If it "
-         "is empty, private and loopback addresses are believed, and other headers are ignored."),
+         "address, a range, or *. A PROXY header from another address closes the connection. A "
+         "server that reads PROXY headers or X-Forwarded-For does not start without this list."),

@@ -2,11 +2,11 @@
 
 #include <assert.h>
 
+#include "broker/config/network.h"
 #include "broker/listeners/mqtt/front/front.h"
 #include "broker/listeners/mqtt/listener.h"
 #include "broker/node/listener_table.h"
 #include "client/service_url.h"
-#include "runtime/ip.h"
 #include "runtime/tls/tls_trust.h"
 
 static_assert(offsetof(struct mqtt_host_config, shared) == 0, "rows keep their offsets");
@@ -63,8 +63,8 @@ static rt_err ports_settle(struct mqtt_host_config *config, struct rt_why *why) 
     if (!config->settings)
         return rt_why_set(why, RT_EINVAL,
                           "mqttListeners is missing: set it to the ports, such as mqtt://:1883");
-    rt_err err = rt_networks_check(config->shared.trusted_proxies, why);
-    if (err) return rt_why_prefix(why, err, "geminga.trustedProxyNetworks");
+    rt_err err = broker_trusted_proxies_check(&config->shared, why);
+    if (err) return err;
     broker_config_tls(&config->shared, &config->tls);
     err = mqtt_front_check(&config->shared, config->settings, why);
     if (!err) err = mqtt_endpoints_parse(config->settings, &config->arena, &config->endpoints, why);

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/config/network.h"
 #include "client/auth_params.h"
 #include "client/credentials.h"
 #include "runtime/http/http_parse.h"
@@ -178,9 +179,9 @@ static void client_tls_derive(struct proxy_config *config) {
     config->client_tls.key_password = NULL;
 }
 
-static rt_err networks_check(const char *key, const char *list, struct rt_why *why) {
-    rt_err err = rt_networks_check(list, why);
-    return err ? rt_why_prefix(why, err, "%s", key) : RT_OK;
+static rt_err targets_check(const struct proxy_config *config, struct rt_why *why) {
+    rt_err err = rt_networks_check(config->allowed_addresses, why);
+    return err ? rt_why_prefix(why, err, "brokerProxyAllowedIPAddresses") : RT_OK;
 }
 
 rt_err proxy_config_settle(struct proxy_config *config, struct rt_why *why) {
@@ -194,8 +195,8 @@ rt_err proxy_config_settle(struct proxy_config *config, struct rt_why *why) {
         err = route_settle(config, route, why);
     if (!err) err = headers_parse(config, why);
     if (!err) err = ports_check(config, why);
-    if (!err) err = networks_check("brokerProxyAllowedIPAddresses", config->allowed_addresses, why);
-    if (!err) err = networks_check("geminga.trustedProxyNetworks", shared->trusted_proxies, why);
+    if (!err) err = targets_check(config, why);
+    if (!err) err = broker_trusted_proxies_check(shared, why);
     if (!err) err = server_tls_derive(config, why);
     if (!err) client_tls_derive(config);
     return err;

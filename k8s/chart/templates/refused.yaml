@@ -156,6 +156,13 @@ anything is changed. Misspelt values are found by values.schema.json.
 {{- end }}
 {{- end }}
 {{- end }}
+{{- range $name := list "broker" "proxy" "mqtt_front" }}
+{{- $given := include "geminga.settings" (dict "own" dict "tier" (index $v $name)) }}
+{{- $reader := regexFind "(?m)^(haProxyProtocolEnabled|webServiceHaProxyProtocolEnabled|webServiceTrustXForwardedFor)=(?i:true)$" $given }}
+{{- if and (index $v.components $name) $reader (not (regexMatch "(?m)^geminga[.]trustedProxyNetworks=." $given)) }}
+{{- $why = append $why (printf "%s.configData has %s: list the load balancers and proxies in its geminga.trustedProxyNetworks." $name $reader) }}
+{{- end }}
+{{- end }}
 {{- if $why }}
 {{- fail (printf "\n\nThese values cannot be honoured:\n- %s\n" (join "\n- " $why)) }}
 {{- end }}

@@ -183,7 +183,8 @@ class BothFamilies(OwnNetwork):
     def test_the_wildcard_serves_both_families_and_ipv4_peers_keep_their_form(self):
         self.prepare(PUBLIC)
         (self.folder / "broker.conf").write_text("haProxyProtocolEnabled=true\nclientPortAddress=0.0.0.0\n"
-                                                 "listeningInterface=0.0.0.0\n")
+                                                 "listeningInterface=0.0.0.0\n"
+                                                 "geminga.trustedProxyNetworks=127.0.0.1,::1\n")
         self.start_standalone("0.0.0.0", "--config", str(self.folder / "broker.conf"))
         for port in (2181, 3181, 6650, 8080):
             for host in ("127.0.0.1", "::1"):
@@ -191,8 +192,7 @@ class BothFamilies(OwnNetwork):
         self.assertEqual(self.address_seen("127.0.0.1", "127.0.0.2"), "127.0.0.2")
         header = b"PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n"
         self.assertEqual(self.address_seen("::1", "::1", header), "192.0.2.1")
-        self.assertEqual(self.address_seen("::1", PUBLIC, header), f"[{PUBLIC}]")
-        self.assertIn("PROXY header ignored", self.log("standalone"))
+        self.assertEqual(self.address_seen("::1", PUBLIC), f"[{PUBLIC}]")
 
     @in_own_network
     def test_the_wildcard_works_where_ipv6_is_turned_off(self):

@@ -1,6 +1,7 @@
 """The PROXY protocol on a broker's ports, with one loop and with several: docs/networking.md, "Load balancers"."""
 
 import contextlib
+import itertools
 import json
 import signal
 import socket
@@ -189,6 +190,22 @@ class Settings(unittest.TestCase):
                 self.assertNotEqual(done.returncode, 0)
                 self.assertIn(line.split("=")[0], done.stderr)
                 self.assertIn(text, done.stderr)
+
+    def test_no_server_reads_the_addresses_of_clients_without_a_list_of_senders(self):
+        keys = ("haProxyProtocolEnabled", "webServiceHaProxyProtocolEnabled", "webServiceTrustXForwardedFor")
+        urls = "brokerServiceURL=pulsar://127.0.0.1:1\nbrokerWebServiceURL=http://127.0.0.1:1\n"
+        for role, lines, own_keys in (
+                ("broker", "clusterName=c\nmetadataStoreUrl=zk:127.0.0.1:1\n", keys), ("standalone", "", keys),
+                ("proxy", urls, keys),
+                ("mqtt-front", "brokerServiceURL=pulsar://127.0.0.1:1\nmqttListeners=mqtt://:1883\n", keys[:1])):
+            for key, senders in itertools.product(own_keys, ("", BALANCER)):
+                with self.subTest(role, key=key, senders=senders), tempfile.NamedTemporaryFile("w") as file:
+                    file.write(f"{lines}{key}=true\ngeminga.trustedProxyNetworks={senders}\n")
+                    file.flush()
+                    done = subprocess.run([program(), "config", "check", role, file.name],
+                                          capture_output=True, text=True, check=False)
+                    self.assertEqual(done.returncode == 0, senders == BALANCER, done.stderr)
+                    self.assertEqual("geminga.trustedProxyNetworks" in done.stderr, senders != BALANCER)
 
 
 if __name__ == "__main__":

@@ -104,12 +104,13 @@ class ProxyTest(unittest.TestCase):
             received.add(consumer.receive(PATIENCE_MS).data())
 
     def test_the_broker_learns_the_address_of_the_client_from_a_proxy_header(self):
-        server = Standalone(["haProxyProtocolEnabled=true"])
+        reads_headers = ["haProxyProtocolEnabled=true", "geminga.trustedProxyNetworks=127.0.0.1"]
+        server = Standalone(reads_headers)
         self.addCleanup(server.folder.cleanup)
         server.start()
         self.addCleanup(server.end, signal.SIGTERM)
         proxy = started(self, Proxy(server.url, f"http://127.0.0.1:{server.http_port}",
-                                    ["haProxyProtocolEnabled=true", "maxConcurrentInboundConnectionsPerIp=1"]))
+                                    [*reads_headers, "maxConcurrentInboundConnectionsPerIp=1"]))
         for address in ("192.0.2.7", "192.0.2.8"):
             peer = Peer.dial(self, proxy.port)
             peer.sock.sendall(f"PROXY TCP4 {address} 127.0.0.1 4711 6650\r\n".encode())

@@ -109,8 +109,8 @@ Test(runtime_proxy_header, the_header_of_a_tunnel_has_one_family) {
     }
 }
 
-Test(runtime_proxy_header, without_a_list_only_private_senders_are_trusted) {
-    cr_expect(rt_proxy_is_trusted("", "10.1.2.3:4") && rt_proxy_is_trusted("", "[::1]:4"));
+Test(runtime_proxy_header, only_listed_senders_are_trusted) {
+    cr_expect(!rt_proxy_is_trusted("", "10.1.2.3:4") && !rt_proxy_is_trusted("", "[::1]:4"));
     cr_expect(!rt_proxy_is_trusted("", "192.0.2.1:4") && !rt_proxy_is_trusted("", "node:4"));
     cr_expect(rt_proxy_is_trusted("192.0.2.0/24", "192.0.2.1:4"));
     cr_expect(!rt_proxy_is_trusted("192.0.2.0/24", "127.0.0.1:4"));
