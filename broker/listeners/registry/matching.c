@@ -77,17 +77,50 @@ void registry_candidate_identify(struct registry_call *call) {
 }
 
 // LEARNING. One job parses one stored schema, whose sources are in `answer`, and sets `pending` to
-// its meaning.
+// its meaning, followed by the meaning that Java's client reads if that differs.
 
 static const json_t *learned_record(const struct registry_call *call) {
     return json_array_get(json_array_get(call->answer, json_array_size(call->answer) - 1), 1);
+}
+
+// Returns a copy of the sources in `answer` whose last one has this text.
+static json_t *sources_with_text(const struct registry_call *call, const struct rt_buf *text) {
+    json_t *sources = json_copy(call->answer), *record = json_copy((json_t *)learned_record(call));
+    const size_t last = json_array_size(sources) - 1;
+    json_t *source = json_copy(json_array_get(sources, last));
+    json_object_set_new(record, "schema", broker_json_text(rt_buf_bytes(text)));
+    json_array_set_new(source, 1, record);
+    json_array_set_new(sources, last, source);
+    return sources;
+}
+
+static void misreading_describe(struct registry_call *call, const struct registry_schema *stored) {
+    struct rt_bytes served = rt_bytes_of(broker_json_text_of(learned_record(call), "schema"));
+    struct rt_buf rendered = {0}, text = {0};
+    if (registry_protobuf_is_serialized(served)) {
+        registry_protobuf_render(stored, false, &rendered);
+        served = rt_buf_bytes(&rendered);
+    }
+    registry_protobuf_escapes_misread(served, &text);
+    if (!rt_bytes_equal(served, rt_buf_bytes(&text))) {
+        struct registry_schema misread;
+        json_t *sources = sources_with_text(call, &text);
+        if (!registry_sources_load(sources, &misread, &call->why))
+            json_array_append_new(call->pending, meaning_make(learned_record(call), &misread));
+        registry_schema_fini(&misread);
+        json_decref(sources);
+    }
+    rt_buf_fini(&rendered);
+    rt_buf_fini(&text);
 }
 
 // What only another release can parse is no spelling of a valid candidate, so it matches nothing.
 static void stored_describe(struct registry_call *call) {
     struct registry_schema stored;
     const rt_err err = registry_sources_load(call->answer, &stored, &call->why);
-    call->pending = err ? json_array() : meaning_make(learned_record(call), &stored);
+    call->pending = json_array();
+    if (!err) json_array_append_new(call->pending, meaning_make(learned_record(call), &stored));
+    if (!err && stored.format == &registry_protobuf) misreading_describe(call, &stored);
     registry_schema_fini(&stored);
 }
 
@@ -121,7 +154,7 @@ static bool meanings_learn(struct registry_call *call, bool counts_deleted, regi
 // MATCHING
 
 // As in Confluent's registry, a schema without references matches an equal one that has them.
-enum match { SAME_GUID, SAME_MEANING, LACKS_REFERENCES, LACKS_OPTIONS, LACKS_INDEXES };
+enum match { SAME_GUID, SAME_MEANING, LACKS_REFERENCES, LACKS_OPTIONS, LACKS_INDEXES, MISREAD };
 
 static enum match match_without(size_t part) {
     if (part == PART_REFERENCES) return LACKS_REFERENCES;
@@ -135,14 +168,14 @@ static enum match loosest_match(const struct registry_call *call, struct registr
     const char *text = broker_json_text_of(registry_candidate_of(call), "schema");
     if (!search.is_lookup) return LACKS_REFERENCES;
     const bool moves_maps = call->is_of_java && !registry_protobuf_is_serialized(rt_bytes_of(text));
-    return moves_maps ? LACKS_INDEXES : LACKS_OPTIONS;
+    return moves_maps ? MISREAD : LACKS_OPTIONS;
 }
 
 static bool matches(const struct registry_call *call, const json_t *version, enum match match) {
     if (match == SAME_GUID)
         return registry_has_text(version, "guid",
                                  broker_json_text_of(registry_candidate_of(call), "guid"));
-    const json_t *stored = meaning_of(call, version);
+    const json_t *stored = json_array_get(meaning_of(call, version), match == MISREAD);
     json_t *part;
     size_t i;
     json_array_foreach(call->meaning, i, part) {

@@ -102,9 +102,25 @@ static void on_parsed_for_lookup(struct registry_call *call) {
     registry_version_answer(call, version);
 }
 
+// A registration does not repair the text, because Java's client may have altered the defaults too.
+static void java_candidate_parse(struct registry_call *call) {
+    json_t *candidate = registry_candidate_of(call);
+    struct rt_buf text = {0};
+    if (registry_has_text(candidate, "type", registry_protobuf.name)) {
+        registry_protobuf_defaults_quote(rt_bytes_of(broker_json_text_of(candidate, "schema")),
+                                         &text);
+        json_object_set_new(candidate, "schema", broker_json_text(rt_buf_bytes(&text)));
+    }
+    rt_buf_fini(&text);
+    candidate_parse(call);
+}
+
 void registry_look_up(struct registry_call *call) {
-    if (registry_subject_exists(call, registry_asks(call, "deleted")))
-        candidate_load(call, on_parsed_for_lookup);
+    if (!registry_subject_exists(call, registry_asks(call, "deleted"))) return;
+    call->err = candidate_read(call, &call->why);
+    if (!candidate_is_valid(call)) return;
+    registry_work(call, call->is_of_java ? java_candidate_parse : candidate_parse,
+                  on_parsed_for_lookup);
 }
 
 // COMPATIBILITY. `pending` has the versions to compare with, the last one first. One job compares

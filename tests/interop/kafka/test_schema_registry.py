@@ -177,6 +177,31 @@ class Api(Case):
         self.assertEqual([self.look_up("s", text, schemaType="PROTOBUF")["id"] for text in (own, moved)], [1, 1])
         self.refused(40403, self.look_up, "s", other, schemaType="PROTOBUF")
 
+    def test_java_finds_a_schema_whose_strings_and_bytes_it_has_altered(self):
+        def text(package, default):
+            return f'option java_package = "{package}";\nmessage M {{\n  optional bytes b = 1 [{default}];\n}}\n'
+
+        stored = text(r"\303\xa9 \u00e9 \\303 €", r'default = "\377 a]"')
+        printed = text(r"Ã© u00e9 \\303 €", "default = ÿ a]")
+        number = self.register("s", stored, schemaType="PROTOBUF")
+        self.refused(40403, self.look_up, "s", printed.replace("ÿ a]", '"ÿ a]"'), schemaType="PROTOBUF")
+        descriptor = self.get(f"schemas/ids/{number}?format=serialized")["schema"]
+        self.registry.headers["User-Agent"] = "Java/25"
+        self.assertEqual(self.look_up("s", printed, schemaType="PROTOBUF")["id"], number)
+        self.refused(40403, self.look_up, "s", printed.replace("ÿ", "þ"), schemaType="PROTOBUF")
+        self.refused(42201, self.register, "s", printed, schemaType="PROTOBUF")
+        self.ask("PUT", "config/s", {"compatibility": "NONE"})
+        exact = self.register("s", printed.replace("ÿ a]", '"ÿ a]"'), schemaType="PROTOBUF")
+        self.assertNotEqual(exact, number)
+        self.assertEqual(self.look_up("s", printed, schemaType="PROTOBUF")["id"], exact)
+
+        other = self.registry_of(f"{self.space}-2")
+        other.headers["User-Agent"] = "Java/25"
+        number = other.register("s", descriptor, schemaType="PROTOBUF")
+        for default in "default = ÿ a]", '\n    default = ÿ a]\n  ', r"default = \377 a]":
+            body = {"schema": text(r"é é \\303 €", default), "schemaType": "PROTOBUF"}
+            self.assertEqual(other.ask("POST", "subjects/s", body)["id"], number)
+
     def test_each_of_two_references_with_one_name_counts(self):
         for subject, kind in ("a", "bool"), ("b", "float"), ("last", "bytes"):
             self.register(subject, f"message N {{ optional {kind} n = 1; }}", schemaType="PROTOBUF")

@@ -3,7 +3,9 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "broker/listeners/registry/formats/schema.h"
 #include "runtime/text/hex.h"
 #include "runtime/utf8.h"
 
@@ -198,6 +200,83 @@ bool pb_tokens_real(struct pb_tokens *self, double *value) {
     }
     if (is_negative) *value = -*value;
     return is_read;
+}
+
+// LITERALS OF JAVA'S CLIENT
+
+// Appends the text before `end`, and removes it from `text`.
+static void copy_until(struct rt_bytes *text, const uint8_t *end, struct rt_buf *out) {
+    const size_t size = (size_t)(end - text->data);
+    rt_buf_append(out, RT_BYTES(text->data, size));
+    *text = rt_bytes_skip(*text, size);
+}
+
+static void literal_misread(struct rt_bytes text, struct rt_buf *out) {
+    for (const uint8_t *escape; (escape = memchr(text.data, '\\', text.size));) {
+        struct rt_buf meant = {0};
+        uint8_t bytes[RT_UTF8_SIZE_MAX];
+        copy_until(&text, escape, out);
+        text = rt_bytes_skip(text, 1);
+        if ((text.data[0] | 0x20) == 'u') continue;
+        if (escape_take(&text, &meant) && meant.data[0] > 127)
+            rt_buf_append(out, RT_BYTES(bytes, rt_utf8_encode(meant.data[0], bytes)));
+        else
+            rt_buf_append(out, RT_BYTES(escape, (size_t)(text.data - escape)));
+        rt_buf_fini(&meant);
+    }
+    rt_buf_append(out, text);
+}
+
+void registry_protobuf_escapes_misread(struct rt_bytes text, struct rt_buf *out) {
+    struct pb_tokens in;
+    for (pb_tokens_start(&in, text, NULL); in.kind != PB_END; pb_tokens_next(&in)) {
+        if (in.kind != PB_TEXT) continue;
+        copy_until(&text, in.token.data, out);
+        literal_misread(in.token, out);
+        text = in.rest;
+    }
+    rt_buf_append(out, text);
+}
+
+// Takes "NAME = NUMBER [" and the options before "default". Returns whether its "=" is the token.
+static bool default_seek(struct pb_tokens *in) {
+    uint64_t number = 0;
+    if (in->kind != PB_WORD) return false;
+    pb_tokens_next(in);
+    if (!pb_tokens_take(in, "=") || !pb_tokens_unsigned(in, &number)) return false;
+    for (bool is_first = true; in->kind != PB_END && !pb_tokens_are_at(in, ";"); is_first = false) {
+        if (!pb_tokens_take(in, is_first ? "[" : ","))
+            pb_tokens_next(in);
+        else if (pb_tokens_take(in, "default") && pb_tokens_are_at(in, "="))
+            return true;
+    }
+    return false;
+}
+
+// The client ends the line after the value, or after the "];" or "," that follows it.
+static struct rt_bytes bare_value_of(struct rt_bytes rest) {
+    const uint8_t *end = memchr(rest.data, '\n', rest.size);
+    size_t size = end ? (size_t)(end - rest.data) : rest.size;
+    if (size >= 2 && memcmp(rest.data + size - 2, "];", 2) == 0)
+        return RT_BYTES(rest.data, size - 2);
+    return RT_BYTES(rest.data, size && rest.data[size - 1] == ',' ? size - 1 : size);
+}
+
+void registry_protobuf_defaults_quote(struct rt_bytes text, struct rt_buf *out) {
+    struct pb_tokens in;
+    for (pb_tokens_start(&in, text, NULL); in.kind != PB_END;) {
+        if (!pb_tokens_take(&in, "bytes")) {
+            pb_tokens_next(&in);
+        } else if (default_seek(&in) && rt_bytes_strip(&in.rest, " ") &&
+                   !rt_bytes_starts_with(in.rest, RT_BYTES_LITERAL("\"")) &&
+                   !rt_bytes_starts_with(in.rest, RT_BYTES_LITERAL("'"))) {
+            const struct rt_bytes value = bare_value_of(in.rest);
+            copy_until(&text, value.data, out);
+            rt_buf_print(out, "\"%.*s\"", (int)value.size, (const char *)value.data);
+            text = in.rest = rt_bytes_skip(text, value.size);
+        }
+    }
+    rt_buf_append(out, text);
 }
 
 // PRINTING

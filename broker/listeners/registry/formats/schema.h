@@ -77,4 +77,12 @@ bool registry_protobuf_is_serialized(struct rt_bytes text);
 void registry_protobuf_render(const struct registry_schema *schema, bool is_serialized,
                               struct rt_buf *out);
 
+// protobuf_tokens.c. Confluent's Java client parses a .proto text and prints it anew.
+
+// Appends the text as the client reads it: an escaped byte above 127 is the character with that
+// code, and \u is the letter u.
+void registry_protobuf_escapes_misread(struct rt_bytes text, struct rt_buf *out);
+// Appends a text of the client with quotes around the defaults of bytes fields, which it omits.
+void registry_protobuf_defaults_quote(struct rt_bytes text, struct rt_buf *out);
+
 #endif

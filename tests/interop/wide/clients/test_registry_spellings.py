@@ -35,6 +35,9 @@ message Rule {
     (rule) = { levels { key: "b" value: LOW } levels { key: "a" value: HIGH }, ratio: 0.1 }];
   optional int32 count = 6 [default = -010, (google.api.field_behavior) = OUTPUT_ONLY,
     (google.api.field_behavior) = REQUIRED];
+  optional string word = 7 [default = "é \303\251 \u00e9"];
+  optional bytes magic = 8 [default = "\377\xfe a", (rule).name = "\303\251"];
+  optional bytes none = 9 [default = ""];
 }
 extend google.protobuf.FieldOptions {
   optional Rule rule = 50001 [retention = RETENTION_RUNTIME, targets = TARGET_TYPE_FIELD];
