@@ -469,9 +469,9 @@ static const struct rt_option options[] = {
 
     BOOL("createTopicToRemoteClusterForReplication", replication.creates_topics, "true", FIXED,
          "Create topics in the clusters that they are replicated to."),
-    TEXT("replicationStartAt", replication.start, "latest",
-         "First message that is sent to a cluster that is new in the list of a topic: latest, or "
-         "earliest for all that are stored."),
+    TEXT("replicationStartAt", replication.start, "earliest",
+         "First message that is sent to a cluster that is new in the list of a topic: earliest for "
+         "all that are stored, or latest, with which consumers that move there miss the backlog."),
     INT("replicationProducerQueueSize", replication.queue_size, "1000", 1, 100000, DYNAMIC,
         "Maximum number of entries of a topic that are on their way to another cluster. There may "
         "be more if they need less than 16 MiB of memory."),

@@ -85,9 +85,9 @@ static const struct {
      "For other protocols, keep Apache's brokers."},
     {"brokerInterceptors", "", "these interceptors would no longer run",
      "Remove them, or keep Apache's brokers."},
-    {"replicatorPrefix", "pulsar.repl", "replication would begin anew with the next message",
-     "Stop the producers and wait until replicationBacklog is 0. After the move, delete the "
-     "subscriptions with the old prefix."},
+    {"replicatorPrefix", "pulsar.repl", "replication would send all stored messages again",
+     "Stop the producers, wait until replicationBacklog is 0, and move with "
+     "replicationStartAt=latest. Afterwards delete the subscriptions with the old prefix."},
     {"metadataSyncEventTopic", "", "metadata would no longer be sent to other clusters",
      "Remove the key."},
     {"configurationMetadataSyncEventTopic", "",

@@ -55,6 +55,9 @@ static const struct change changes[] = {
      {},
      "an idle topic is deleted only if it is empty, was created automatically and has no "
      "settings; brokerDeleteInactiveTopicsEnabled=true deletes all"},
+    {CLI_DEFAULTS_OF_BROKER, {"replicationStartAt"}, {},
+     "a cluster that is added to a topic's replication gets all stored messages; "
+     "replicationStartAt=latest sends only new ones"},
     {CLI_DEFAULTS_OF_BROKER, {}, {"kafkaListeners"},
      "Kafka's default retention counts from a record's arrival; "
      "a retention.ms that is set counts from its timestamp"},

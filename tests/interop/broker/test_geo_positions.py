@@ -165,6 +165,22 @@ class Groups(Regions):
         self.assertEqual(share(west, 3), {10, 11, 12})
 
 
+class Backlogs(Regions):
+    def test_a_consumer_that_moves_gets_the_messages_from_before_replication_began(self):
+        east, west, topic = self.east, self.west, "public/late/t"
+        for site in (east, west):
+            site.ask("PUT", "namespaces/public/late", {"replication_clusters": [site.name]})
+        east.subscribe(topic, **SHARED).close()
+        east.publish(topic, range(5))
+        for site in (east, west):
+            site.ask("POST", "namespaces/public/late/replication", ["east", "west"])
+        wait_until("replication has begun", lambda: east.replication(topic))
+        east.publish(topic, [5])
+        with contextlib.closing(west.subscribe(topic, **SHARED)) as consumer:
+            self.assertEqual(numbers(consumer, 1), [0])
+            self.assertEqual(numbers(consumer, 5), [1, 2, 3, 4, 5])
+
+
 class Queues(Regions):
     def queue(self, name, settings):
         topic = self.namespace(name)

@@ -39,7 +39,8 @@ class ChangedDefaults(unittest.TestCase):
     def test_an_upgraded_cluster_names_what_its_configuration_leaves_to_them(self):
         unpack_release("292d6dc4", self.folder)
         plain = self.notices()
-        for key in ("defaultRetentionTimeInMinutes", "brokerDeleteInactiveTopicsEnabled", "metaPort"):
+        for key in ("defaultRetentionTimeInMinutes", "brokerDeleteInactiveTopicsEnabled", "metaPort",
+                    "replicationStartAt"):
             self.assertIn(key, plain)
         secured = self.notices(*LOGINS, flags=("--mqtt-port", "0"))
         for key in ("authorizationEnabled", "metricsRoles", "amqTopic", "geminga.mqttDropWhenFull"):
