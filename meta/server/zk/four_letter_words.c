@@ -325,10 +325,16 @@ bool meta_four_letter_is_known(const char word[4]) {
     return word_find(word) != NULL;
 }
 
+static bool shows_paths(const char *name) {
+    return strcmp(name, "dump") == 0 || strcmp(name, "wchc") == 0 || strcmp(name, "wchp") == 0;
+}
+
 // The whitelist has words separated by commas, or "*". With read-only mode it also has `isro`:
 // clients of a read-only server look for one with a leader by this word. `hlth` is always allowed.
+// A word comes without a login, so where clients need one, "*" leaves out those that show paths.
 static bool is_allowed(const struct meta_server *server, const char *name) {
     struct rt_bytes rest = rt_bytes_of(server->options.words);
+    const bool needs_name = server->options.enforce_auth && shows_paths(name);
     if (strcmp(name, "hlth") == 0) return true;
     if (server->options.read_only_mode && strcmp(name, "isro") == 0) return true;
     while (rest.size) {
@@ -338,7 +344,7 @@ static bool is_allowed(const struct meta_server *server, const char *name) {
         rest = rt_bytes_skip(rest, size + 1);
         while (item.size && item.data[0] == ' ') item = rt_bytes_skip(item, 1);
         while (item.size && item.data[item.size - 1] == ' ') item.size--;
-        if (rt_bytes_equal(item, RT_BYTES_LITERAL("*"))) return true;
+        if (!needs_name && rt_bytes_equal(item, RT_BYTES_LITERAL("*"))) return true;
         if (rt_bytes_equal(item, rt_bytes_of(name))) return true;
     }
     return false;

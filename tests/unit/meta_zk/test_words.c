@@ -61,6 +61,25 @@ Test(meta_zk_words, words_outside_the_whitelist_are_refused) {
     stage_close(&stage);
 }
 
+Test(meta_zk_words, server_that_demands_logins_shows_paths_only_if_the_word_is_named) {
+    static const char *const words[] = {"dump", "wchc", "wchp"};
+    struct stage stage;
+    for (unsigned i = 0; i < 6; i++) {
+        const bool is_named = i % 2;
+        stage_init(&stage);
+        stage.options.words = is_named ? "*,dump,wchc,wchp" : "*";
+        stage.options.enforce_auth = true;
+        stage.options.enforce_auth_schemes = "digest";
+        stage_open(&stage);
+        word(&stage, "ruok");
+        HEARD(&stage, "imok");
+        word(&stage, words[i / 2]);
+        cr_expect_eq(!strstr(stage.clients[3].log, "not in the whitelist"), is_named, "%s",
+                     words[i / 2]);
+        stage_close(&stage);
+    }
+}
+
 Test(meta_zk_words, srvr_is_enabled_by_default) {
     struct stage stage;
     start(&stage, NULL);
