@@ -217,10 +217,11 @@ static rt_err stopped_check(struct move *move, const struct meta_zoo_config *con
                               "a server still listens on %s: stop all servers of ZooKeeper first. "
                               "If it is none of them, list theirs with --zookeeper",
                               addresses.items[i]);
-        if (results[i] == RT_EREFUSED) continue;
-        notice_print(move, rt_arena_print(&move->arena,
-                                          "warning: cannot tell whether ZooKeeper runs on %s: %s",
-                                          addresses.items[i], rt_err_text(results[i])));
+        if (results[i] != RT_EREFUSED)
+            return rt_why_set(&move->why, RT_EBUSY,
+                              "cannot tell whether ZooKeeper runs on %s: %s. If it has stopped, "
+                              "list the other servers with --zookeeper, or none",
+                              addresses.items[i], rt_err_text(results[i]));
     }
     return RT_OK;
 }

@@ -288,6 +288,12 @@ class GuardsTest(Case):
             self.assert_refused(self.run_import("--zookeeper", address), f"still listens on {address}")
             summary(self.run_import("--zookeeper", "none"))
 
+    def test_server_that_does_not_answer_stops_the_import(self):
+        """With a full backlog, the port neither accepts nor refuses."""
+        with socket.create_server(("127.0.0.1", 0), backlog=0) as silent, socket.create_connection(silent.getsockname()):
+            address = f"127.0.0.1:{silent.getsockname()[1]}"
+            self.assert_refused(self.run_import("--zookeeper", address), f"whether ZooKeeper runs on {address}")
+
     def test_server_does_not_start_if_zookeeper_has_moved_on(self):
         for name, content in (("log.1", creates(1, 4)), ("log.5", creates(5, 5))):
             self.imported()
