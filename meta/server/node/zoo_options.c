@@ -95,8 +95,8 @@ static const struct rt_option options[] = {
     INT("tickTime", tick_ms, "3000", 1, 3600000,
         "Length of a tick in milliseconds. Session timeouts and initLimit are based on it."),
     INT("initLimit", init_limit, "10", 1, 100000,
-        "Number of ticks that servers without data wait for the other servers before a majority of "
-        "them creates the cluster."),
+        "Number of ticks that a server with the file dataDir/initialize waits for the other "
+        "servers before it creates the cluster with a majority."),
     INT("syncLimit", sync_limit, "5", 1, 100000, "Has no effect: Raft needs no such limit."),
     INT("minSessionTimeout", session_timeout_min_ms, "-1", -1, INT32_MAX,
         "Minimum session timeout in milliseconds. -1 is two ticks."),
@@ -118,7 +118,8 @@ static const struct rt_option options[] = {
      .help = "Maximum size of a request, at most 30 MiB. The default is the value that Pulsar sets "
              "for ZooKeeper."},
     PROPERTY(TEXT, "4lw.commands.whitelist", words, "*",
-             "Four-letter commands that are answered, with commas. * allows all, as in Pulsar."),
+             "Four-letter commands that are answered, with commas. * allows all, but where clients "
+             "need a login, dump, wchc and wchp have to be named."),
     PROPERTY(TEXT, "DigestAuthenticationProvider.superDigest", super_digest, "",
              "Super user as super:HASH. ACLs do not restrict this user."),
     {.name = "DigestAuthenticationProvider.digestAlg",
@@ -152,8 +153,8 @@ static const struct rt_option options[] = {
         "Serve clients that accept read-only servers while there is no leader. They read the state "
         "that this server knew last."),
     PROPERTY(BOOL, "db.autocreate", autocreate, "true",
-             "Allow servers without data to create a cluster. Without it, this needs a file "
-             "dataDir/initialize."),
+             "Allow servers without data to create a cluster when all of them run. Otherwise this "
+             "needs a file dataDir/initialize."),
     BOOL("standaloneEnabled", standalone_enabled, "true",
          "Has no effect: a single server is a cluster of one member."),
     PROPERTY(BOOL, "enforce.auth.enabled", enforce_auth, "false",

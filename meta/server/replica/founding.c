@@ -5,14 +5,14 @@
 // - It joins a cluster that has it as a member, or is to have it. This happens if the others
 //   founded the cluster without it, if its disk was replaced, or if a cluster of one is extended.
 // - It joins the cluster to which most of the others belong, and waits there to be added.
-// - It founds a cluster with them when all have answered, or after a timeout with a majority. The
-//   first reachable member in the order of ids founds it and the others join, because their server
-//   lists may differ. If one of them has data, it waits to be added there instead.
+// - It founds a cluster with them when all have answered. The first reachable member in the order
+//   of ids founds it and the others join, because their server lists may differ. If one of them has
+//   data, it waits to be added there instead.
 //
 // A missing member may have the data of an earlier cluster with the same server lines. So a
-// majority founds no cluster if a client has seen data here, and otherwise gives it an id of its
-// own: the two clusters never mix. When they meet, the members of a cluster without data join the
-// other one.
+// majority founds a cluster only if an operator has made the file `initialize`, after a timeout,
+// and gives it an id of its own: the two clusters never mix. When they meet, the members of a
+// cluster without data join the other one.
 //
 // A node with data from a cluster of one that is now configured with others keeps that data. Once a
 // majority of them is connected, its first action is to add them as members. From then on every
@@ -179,15 +179,10 @@ static bool has_heard_of_data(const struct meta_replica *replica) {
     return false;
 }
 
-void meta_replica_expect_data(struct meta_replica *replica) {
-    replica->expects_data = true;
-}
-
 // The first member may be connected to fewer peers than this node and so be unable to found a
 // cluster. After PATIENCE_MS this node founds it instead.
 static bool may_found(struct meta_replica *replica) {
-    bool needs_operator = replica->options.founds_initialized_only ||
-                          (replica->expects_data && !are_all_connected(replica));
+    bool needs_operator = replica->options.founds_initialized_only || !are_all_connected(replica);
     if (needs_operator && !is_initialized(replica, false)) return false;
     if (has_heard_of_data(replica)) return false;
     uint64_t waited_ms = (uint64_t)replica->discovery_ticks * replica->options.tick_ms;
@@ -208,9 +203,9 @@ static const char *waiting_advice(const struct meta_replica *replica) {
         return " advice=\"db.autocreate is false, or dataDir has ZooKeeper's data: start "
                "the server that has imported them, or, if the cluster is a new one, make the "
                "file 'initialize' in dataDir\"";
-    if (replica->expects_data)
-        return " advice=\"these servers had data before: start the missing ones, or, to begin "
-               "without that data, make the file 'initialize' in dataDir\"";
+    if (!are_all_connected(replica))
+        return " advice=\"start the missing servers, which may have data; to begin without "
+               "them, make the file 'initialize' in dataDir\"";
     return "";
 }
 

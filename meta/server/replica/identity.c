@@ -55,7 +55,6 @@ static rt_err identity_give_up_now(struct meta_replica *replica, struct rt_why *
                           "%s: %s. Restore a backup, or empty the directory to begin without "
                           "topics and ledgers",
                           replica->data_dir, what);
-    replica->expects_data = true;
     return replica_data_put_aside_now(replica, why);
 }
 

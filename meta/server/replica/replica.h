@@ -68,7 +68,7 @@ struct meta_replica_options {
     // this member's own connections are plain.
     bool peer_accepts_plain, peer_dials_plain;
     bool is_joining;               // not an initial member: waits to be added
-    uint32_t founding_ms;          // [500] how long servers without data wait for each other
+    uint32_t founding_ms;          // [500] how long an initialized server waits for the others
     bool founds_initialized_only;  // found a cluster only if data_dir/initialize exists
     bool is_left_alone;            // without `members`: the former other members are lost for good
     uint32_t tick_ms;              // [50] tick of the Raft core
@@ -105,10 +105,6 @@ struct meta_store *meta_replica_store(struct meta_replica *replica);
 struct meta_store_totals meta_replica_totals(const struct meta_replica *replica);
 size_t meta_replica_session_count(const struct meta_replica *replica);
 uint16_t meta_replica_peer_port(const struct meta_replica *replica);  // 0: none
-
-// A client has seen data on these servers. Without data, this server then founds no cluster while
-// a member is missing, because that member may have the data.
-void meta_replica_expect_data(struct meta_replica *replica);
 
 // REQUESTS
 

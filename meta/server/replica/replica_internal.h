@@ -102,7 +102,6 @@ struct meta_replica {
     struct meta_identity identity;
     bool is_alone, is_joining, has_no_history, started, closing, failing;
     bool had_identity, is_salvaging, has_reported_damage;
-    bool expects_data;           // see meta_replica_expect_data()
     bool has_doubt_for_restart;  // on disk only, while a newcomer has applied no entry
     bool awaits_longer_log;      // long without a leader, and lacks entries that a peer has applied
     struct replica_doubt doubt;

@@ -131,7 +131,6 @@ void meta_conn_greet(struct meta_conn *conn, struct rt_bytes payload) {
         return;
     }
     if (!is_welcome(conn, &connect)) {
-        if (connect.session_id || connect.last_zxid_seen) meta_replica_expect_data(server->replica);
         meta_conn_close(conn, RT_OK);  // the client tries the next server
         return;
     }

@@ -96,12 +96,6 @@ def ask(server, requests):
     return wait_until("replies to all requests", attempt)
 
 
-def refuses_old_session(server):
-    with contextlib.suppress(OSError), contextlib.closing(jute.Client(server.port, session=77)) as client:
-        return client.handshake == jute.Closed()
-    return False
-
-
 class Damage(unittest.TestCase):
     def write(self, server, records, rng, count=RECORDS):
         new = {f"/r{len(records) + n}": rng.randbytes(rng.choice([50, 3000])) for n in range(count)}
@@ -144,29 +138,29 @@ class Damage(unittest.TestCase):
                 cluster.wait_serving()
 
     def test_two_emptied_members_get_the_data_of_the_third(self):
-        """They found a cluster of their own while it is down, unless a client has seen the earlier one."""
+        """They found a cluster of their own while it is down only if an operator says so."""
         rng, records = random.Random(SEED), {}
         with Ensemble("geminga", count=3, options=OPTIONS | {"tickTime": 100, "initLimit": 5}) as cluster:
             whole, *emptied = cluster.servers
             self.write(whole, records, rng)
-            for has_client in (False, True):
+            for is_initialized in (True, False):
                 for server in cluster.servers:
                     cluster.stop(server.index)
                 for server in emptied:
                     for path in (server.folder / "data").iterdir():
                         if path.name != "myid":
                             shutil.rmtree(path) if path.is_dir() else path.unlink()
+                    if is_initialized:
+                        (server.folder / "data" / "initialize").touch()
                     server.start()
-                    if has_client:
-                        wait_until("a refusal", lambda s=server: refuses_old_session(s))
-                if has_client:
+                if is_initialized:
+                    wait_until("a new cluster", emptied[0].mode)
+                else:
                     with self.assertRaises(TimeoutError):
                         wait_until("a leader", emptied[0].mode, 2 * ELECTION_S)
-                else:
-                    wait_until("a new cluster", emptied[0].mode)
                 whole.start()
                 for server in cluster.servers:
-                    self.check(server, records, f"with a client: {has_client}")
+                    self.check(server, records, f"initialized: {is_initialized}")
 
     def test_single_server_has_everything_or_says_what_to_do(self):
         rng = random.Random(SEED)

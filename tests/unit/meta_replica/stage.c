@@ -149,6 +149,20 @@ void stage_start(struct stage *stage, uint64_t id) {
     while (!node->machine) cr_assert(rt_sim_step(stage->sim));
 }
 
+static void initialize_piece(struct stage_node *node, void *argument) {
+    struct rt_file *file;
+    struct rt_why why;
+    unsigned flags = RT_FILE_WRITE | RT_FILE_CREATE;
+    (void)argument;
+    cr_assert_eq(rt_file_open_now(node->machine, "data/initialize", flags, &file, &why), RT_OK);
+    rt_file_close_now(file);
+}
+
+void stage_start_initialized(struct stage *stage, uint64_t id) {
+    stage_start(stage, id);
+    stage_run(stage_node(stage, id), initialize_piece, NULL);
+}
+
 void stage_start_all(struct stage *stage) {
     for (unsigned i = 0; i < stage->count; i++) {
         if (!rt_sim_is_running(stage->nodes[i].sim_node)) stage_start(stage, i + 1);

@@ -68,6 +68,8 @@ void stage_open(struct stage *stage, unsigned count, unsigned founders, uint64_t
 void stage_close(struct stage *stage);
 struct stage_node *stage_node(struct stage *stage, uint64_t id);
 void stage_start(struct stage *stage, uint64_t id);
+// Then makes the file `initialize`, with which the node may found a cluster with a majority.
+void stage_start_initialized(struct stage *stage, uint64_t id);
 void stage_start_all(struct stage *stage);
 void stage_crash(struct stage *stage, uint64_t id, enum rt_sim_crash_kind kind);
 // Runs `piece` on the node's loop and waits until it returns.

@@ -255,7 +255,7 @@ Test(meta_replica_damage, wiped_member_with_the_join_option_does_not_vote_either
 Test(meta_replica_damage, two_of_three_found_a_cluster_and_survive_a_power_loss) {
     static struct stage stage;
     stage_open(&stage, 3, 3, SEED);
-    stage_start(&stage, 2);
+    stage_start_initialized(&stage, 2);
     stage_pass(&stage, LONG_MS);
     stage_start(&stage, 3);
     stage_session(&stage, stage_leader(&stage), 77, 600000);
@@ -340,6 +340,12 @@ static void two_lose(struct stage *stage, void (*damage)(struct stage_node *)) {
     start_with(stage, 3, damage);
 }
 
+static void two_begin_anew(struct stage *stage) {
+    two_lose(stage, all_lose);
+    stage_crash(stage, 1, RT_SIM_KILL);
+    stage_start_initialized(stage, 1);
+}
+
 static void check_all_repaired(struct stage *stage, const char *name) {
     for (uint64_t id = 1; id <= 3; id++) check_repaired(stage, id, name);
 }
@@ -347,7 +353,7 @@ static void check_all_repaired(struct stage *stage, const char *name) {
 Test(meta_replica_damage, cluster_without_messages_gives_way_to_the_member_with_the_data) {
     static struct stage stage;
     for (unsigned is_initialized = 0; is_initialized < 2; is_initialized++) {
-        two_lose(&stage, all_lose);
+        two_begin_anew(&stage);
         for (unsigned i = 0; i < 4; i++) stage_lead(&stage, i % 2 ? 1 : 3);
         stage_session(&stage, 1, 78, 600000);
         if (is_initialized) {
@@ -368,7 +374,7 @@ Test(meta_replica_damage, cluster_without_messages_gives_way_to_the_member_with_
 
 Test(meta_replica_damage, two_clusters_with_data_keep_it_until_an_operator_chooses) {
     static struct stage stage;
-    two_lose(&stage, all_lose);
+    two_begin_anew(&stage);
     for (unsigned i = 0; i < 4; i++) stage_lead(&stage, i % 2 ? 1 : 3);
     stage_session(&stage, 1, 78, 600000);
     stage_fill(&stage.nodes[0], "new", 200);
@@ -394,18 +400,11 @@ static void files_empty(struct stage_node *node) {
     }
 }
 
-static void client_return(struct stage_node *node, void *argument) {
-    (void)argument;
-    meta_replica_expect_data(node->replica);
-}
-
-Test(meta_replica_damage, members_with_a_sign_of_earlier_data_wait_for_the_one_that_has_it) {
+Test(meta_replica_damage, members_without_data_wait_for_the_one_that_may_have_it) {
     static struct stage stage;
     void (*const losses[])(struct stage_node *) = {all_lose, all_but_identity_lose, files_empty};
     for (unsigned i = 0; i < 3; i++) {
         two_lose(&stage, losses[i]);
-        for (unsigned at = 0; at < 3 && losses[i] == all_lose; at += 2)
-            stage_run(&stage.nodes[at], client_return, NULL);
         stage_pass(&stage, LONG_MS);
         for (unsigned at = 0; at < 3; at += 2) {
             cr_assert_eq(stage.nodes[at].open_err, RT_OK, "%s", stage.nodes[at].why.text);

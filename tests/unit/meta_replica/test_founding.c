@@ -94,11 +94,11 @@ Test(meta_replica_founding, server_that_ran_alone_waits_for_a_majority_or_contin
     stage_close(&stage);
 }
 
-// Nodes 2 and 3 wait only a second for a server that may have data (initLimit).
+// An operator lets nodes 2 and 3 begin without the server that has data.
 Test(meta_replica_founding, late_server_with_its_own_data_does_not_join_the_cluster) {
     struct stage stage;
     open_one_of_three(&stage, SEED, 1000);
-    stage_start(&stage, 2);
+    stage_start_initialized(&stage, 2);
     stage_start(&stage, 3);
     stage_session(&stage, stage_leader(&stage), 78, 600000);
     stage_fill(&stage.nodes[1], "b", 1);
@@ -204,15 +204,6 @@ Test(meta_replica_founding, server_may_have_a_wildcard_address_in_its_own_server
     }
 }
 
-static void initialize_piece(struct stage_node *node, void *argument) {
-    struct rt_file *file;
-    struct rt_why why;
-    unsigned flags = RT_FILE_WRITE | RT_FILE_CREATE;
-    (void)argument;
-    cr_assert_eq(rt_file_open_now(node->machine, "data/initialize", flags, &file, &why), RT_OK);
-    rt_file_close_now(file);
-}
-
 Test(meta_replica_founding, without_autocreate_only_initialized_servers_found_a_cluster) {
     struct stage stage;
     stage_open(&stage, 3, 3, SEED);
@@ -220,8 +211,10 @@ Test(meta_replica_founding, without_autocreate_only_initialized_servers_found_a_
     stage_start_all(&stage);
     stage_pass(&stage, 30000);
     for (uint64_t id = 1; id <= 3; id++) cr_assert_not(is_serving(&stage, id));
-    stage_run(&stage.nodes[0], initialize_piece, NULL);
-    stage_run(&stage.nodes[1], initialize_piece, NULL);
+    for (uint64_t id = 1; id <= 2; id++) {
+        stage_crash(&stage, id, RT_SIM_KILL);
+        stage_start_initialized(&stage, id);
+    }
     stage_leader(&stage);
     stage_agree(&stage);
     stage_close(&stage);
@@ -289,7 +282,7 @@ Test(meta_replica_founding, member_of_another_cluster_is_not_admitted_and_keeps_
     stage_crash(&stage, 4, RT_SIM_KILL);
     node->options.members = stage.members;
     node->options.member_count = 3;
-    stage_start(&stage, 1);
+    stage_start_initialized(&stage, 1);
     stage_start(&stage, 2);
     stage_leader(&stage);
     stage_start(&stage, 3);
@@ -407,7 +400,7 @@ Test(meta_replica_founding, many_new_servers_do_not_found_a_second_cluster) {
         stage.nodes[i].options.members = stage.members;
         stage.nodes[i].options.member_count = 7;
         stage.nodes[i].options.founding_ms = 1000;
-        stage_start(&stage, i + 1);
+        stage_start_initialized(&stage, i + 1);
     }
     stage_pass(&stage, 5000);
     for (uint64_t id = 4; id <= 7; id++) cr_expect_not(is_serving(&stage, id), "%d", (int)id);
@@ -440,9 +433,9 @@ Test(meta_replica_founding, majority_that_founds_several_clusters_at_once_serves
         if (seed % 2) wildcards_set(&stage, lists, seed % 4 == 1 ? "0.0.0.0" : "[::]");
         for (unsigned i = 0; i < count; i++) stage.nodes[i].options.founding_ms = 3000;
         if (seed % 3 == 1) stage.nodes[2].options.founding_ms = LONG_MS;  // it joins either one
-        for (uint64_t id = 2; id <= majority; id++) stage_start(&stage, id);
+        for (uint64_t id = 2; id <= majority; id++) stage_start_initialized(&stage, id);
         stage_pass(&stage, 1970 + seed);
-        stage_start(&stage, 1);
+        stage_start_initialized(&stage, 1);
         check_serve_after_restart(&stage, majority, seed);
         stage_close(&stage);
     }
@@ -451,8 +444,9 @@ Test(meta_replica_founding, majority_that_founds_several_clusters_at_once_serves
 // Runs `id` in a majority until it has reached `term`. Then all stop; the others lose their disks.
 static void found_until(struct stage *stage, uint64_t id, uint64_t term) {
     uint64_t first = stage->count / 2 + 2;
-    stage_start(stage, id);
-    for (uint64_t other = first; other <= stage->count; other++) stage_start(stage, other);
+    stage_start_initialized(stage, id);
+    for (uint64_t other = first; other <= stage->count; other++)
+        stage_start_initialized(stage, other);
     while (stage_status(stage_node(stage, id)).raft.term < term) stage_pass(stage, 10);
     for (uint64_t other = first; other <= stage->count; other++) {
         stage_crash(stage, other, RT_SIM_KILL);
@@ -564,7 +558,7 @@ Test(meta_replica_founding, empty_cluster_gives_way_to_a_server_with_data_only_i
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct stage stage;
         open_with_data_in_log(&stage, seed, seed % 2);
-        stage_start(&stage, 2);
+        stage_start_initialized(&stage, 2);
         stage_start(&stage, 3);
         stage_leader(&stage);
         stage_start(&stage, 1);

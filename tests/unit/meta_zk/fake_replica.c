@@ -117,10 +117,6 @@ void meta_replica_sync_cancel(struct meta_replica *replica, struct meta_sync *sy
     rt_list_remove(&sync->link);
 }
 
-void meta_replica_expect_data(struct meta_replica *replica) {
-    (void)replica;
-}
-
 void meta_replica_touch(struct meta_replica *replica, int64_t session) {
     assert(session);
     replica->touched++;
