@@ -117,7 +117,8 @@ scaleInGuard:
 
 # Closes bookies, auto-recovery and metadata servers, which trust their network, to all pods but those of this release.
 networkPolicy:
-  enabled: false
+  # On with authentication, unless it is false
+  enabled: null
   # More peers, such as Prometheus: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
   from: []
   # With peers here, the brokers are closed to all others, too: these have to use the proxies.

@@ -21,3 +21,7 @@ chart lacks. Helm renders files in deeper folders first, so all other templates 
 {{- $_ := set $.Values $key (mergeOverwrite (index $.Values $key | default dict) $value) }}
 {{- end }}
 {{- end }}
+{{- /* Logins protect nothing while every pod can read the data from bookies and metadata servers. */}}
+{{- if and .Values.auth.authentication.enabled (kindIs "invalid" (.Values.networkPolicy).enabled) }}
+{{- $_ := set $.Values "networkPolicy" (mergeOverwrite (.Values.networkPolicy | default dict) (dict "enabled" true)) }}
+{{- end }}
