@@ -145,7 +145,7 @@ class TwoRegions(RegionsCase):
     def replication(self, at, topic):
         return self.regions[at].ask("GET", f"persistent/public/default/{topic}/stats")["replication"]
 
-    def test_cluster_that_leaves_the_list_of_a_topic_gets_nothing_more(self):
+    def test_cluster_that_leaves_the_list_of_a_topic_gets_nothing_until_it_returns(self):
         producer = self.clients[0].create_producer("l")
         producer.send(b"before")
         consumer = self.clients[1].subscribe("l", "s", initial_position=pulsar.InitialPosition.Earliest)
@@ -158,11 +158,14 @@ class TwoRegions(RegionsCase):
         path = "persistent/public/default/l/replication"
         self.regions[0].ask("POST", path, ["east"])
         wait_until("the replicator ends", lambda: not self.replication(0, "l")["west"]["connected"])
+        self.regions[0].ask("PUT", "persistent/public/default/l/unload")
         producer.send(b"meanwhile")
+        self.assertFalse(self.replication(0, "l").get("west", {}).get("connected"))
+        self.assertEqual(self.regions[1].ask("GET", "persistent/public/default/l/stats")["msgInCounter"], 1)
         self.regions[0].ask("POST", path, ["east", "west"])
-        wait_until("the replicator starts", lambda: self.replication(0, "l")["west"]["connected"])
+        wait_until("the replicator starts", lambda: self.replication(0, "l").get("west", {}).get("connected"))
         producer.send(b"after")
-        self.assertEqual(take(consumer, 1), ["after"])
+        self.assertEqual(take(consumer, 2), ["meanwhile", "after"])
 
     def test_messages_of_a_non_persistent_topic_arrive(self):
         topic = "non-persistent://public/default/n"

@@ -38,9 +38,9 @@ def get(region, path):
 class OpenRegion(KafkaStandalone):
     """Has ports for AMQP and for its metadata."""
 
-    def __init__(self, name):
+    def __init__(self, name, *lines):
         self.amqp_port, self.meta_port = free_ports(2)
-        super().__init__([*CONFIG, f"amqpListeners=amqp://127.0.0.1:{self.amqp_port}"], name)
+        super().__init__([*CONFIG, *lines, f"amqpListeners=amqp://127.0.0.1:{self.amqp_port}"], name)
 
     def command(self):
         command = super().command()
@@ -131,7 +131,9 @@ class Inherited(TopicCase):
 class Definitions(TopicCase):
     @classmethod
     def setUpClass(cls):
-        cls.east, cls.west = cls.regions = [cls.enterClassContext(OpenRegion(name)) for name in ("east", "west")]
+        # With this setting, a region can have records that the other one never gets.
+        cls.east, cls.west = cls.regions = [cls.enterClassContext(OpenRegion(name, "replicationStartAt=latest"))
+                                            for name in ("east", "west")]
         cls.server = cls.east
         introduce(cls.regions)
         replicate(cls.regions)

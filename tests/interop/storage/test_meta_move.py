@@ -290,7 +290,8 @@ class GuardsTest(Case):
 
     def test_server_that_does_not_answer_stops_the_import(self):
         """With a full backlog, the port neither accepts nor refuses."""
-        with socket.create_server(("127.0.0.1", 0), backlog=0) as silent, socket.create_connection(silent.getsockname()):
+        with socket.create_server(("127.0.0.1", 0), backlog=0) as silent:
+            self.enterContext(socket.create_connection(silent.getsockname()))
             address = f"127.0.0.1:{silent.getsockname()[1]}"
             self.assert_refused(self.run_import("--zookeeper", address), f"whether ZooKeeper runs on {address}")
 
