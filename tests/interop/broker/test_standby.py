@@ -26,7 +26,8 @@ from tests.interop.support.servers import free_ports, program, wait_until
 class StandbyTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.east, cls.west = cls.regions = [cls.enterClassContext(AllListeners(name=name)) for name in ("east", "west")]
+        cls.east, cls.west = cls.regions = [cls.enterClassContext(AllListeners(("replicationStartAt=latest",), name))
+                                            for name in ("east", "west")]
         introduce(cls.regions)
 
     def setUp(self):

@@ -156,6 +156,7 @@ static void config_load(struct broker *self, struct rt_machine *machine) {
         flags[count++] = store[i];
     for (unsigned i = 0; kafka_is_on() && i < COUNT_OF(kafka); i++) flags[count++] = kafka[i];
     if (has_trait(ROCKETMQ)) flags[count++] = "--rocketmqListeners=rocketmq://0.0.0.0:9876/" SPACE;
+    if (has_trait(STANDBY)) flags[count++] = "--replicationStartAt=latest";
     if (has_registry) flags[count++] = "--geminga.schemaRegistryPort=8081";
     count += trait_flags_add(flags + count);
     count += backup_flags_add(self->region, machine, flags + count);
