@@ -54,6 +54,7 @@ struct registry_call {
     void *caller;
 
     struct registry_server *server;
+    bool is_repaired;  // quotes were added to the text of the candidate
     struct registry_store *store;
     const struct registry_model *model;
     struct rt_arena arena;

@@ -199,14 +199,34 @@ static const json_t *version_find(const struct registry_call *call, bool counts_
     return found;
 }
 
+static const json_t *core_of(const struct registry_call *call, const json_t *version) {
+    return json_array_get(json_array_get(meaning_of(call, version), 0), PART_CORE);
+}
+
+// Whether Java's client also prints a version with other values than `found` as the candidate.
+static bool is_ambiguous(const struct registry_call *call, bool counts_deleted,
+                         const json_t *found) {
+    json_t *version;
+    size_t i;
+    json_array_foreach(json_object_get(call->model->subjects, call->subject), i, version) {
+        if ((!registry_is_deleted(version) || counts_deleted) && matches(call, version, MISREAD) &&
+            !json_equal(core_of(call, version), core_of(call, found)))
+            return true;
+    }
+    return false;
+}
+
 bool registry_version_match(struct registry_call *call, struct registry_search search,
                             registry_step *again, const json_t **version) {
     if (call->answer) meaning_keep(call);
     *version = version_find(call, search.counts_deleted, SAME_GUID);
-    if (*version) return true;
+    if (*version && !call->is_repaired) return true;
     if (!meanings_learn(call, search.counts_deleted, again)) return false;
     const enum match last = loosest_match(call, search);
-    for (enum match match = SAME_MEANING; !*version && match <= last; match++)
-        *version = version_find(call, search.counts_deleted, match);
+    enum match match = SAME_GUID;
+    while (!*version && match < last) *version = version_find(call, search.counts_deleted, ++match);
+    const bool is_guess = call->is_repaired || match == MISREAD;
+    if (*version && is_guess && is_ambiguous(call, search.counts_deleted, *version))
+        *version = NULL;
     return true;
 }

@@ -102,16 +102,18 @@ static void on_parsed_for_lookup(struct registry_call *call) {
     registry_version_answer(call, version);
 }
 
-// A registration does not repair the text, because Java's client may have altered the defaults too.
+// Only an invalid text is repaired. A registration does not repair it, because Java's client may
+// have altered the defaults too.
 static void java_candidate_parse(struct registry_call *call) {
     json_t *candidate = registry_candidate_of(call);
     struct rt_buf text = {0};
-    if (registry_has_text(candidate, "type", registry_protobuf.name)) {
-        registry_protobuf_defaults_quote(rt_bytes_of(broker_json_text_of(candidate, "schema")),
-                                         &text);
-        json_object_set_new(candidate, "schema", broker_json_text(rt_buf_bytes(&text)));
-    }
+    candidate_parse(call);
+    if (!call->err || !registry_has_text(candidate, "type", registry_protobuf.name)) return;
+    registry_schema_fini(&call->schema);
+    registry_protobuf_defaults_quote(rt_bytes_of(broker_json_text_of(candidate, "schema")), &text);
+    json_object_set_new(candidate, "schema", broker_json_text(rt_buf_bytes(&text)));
     rt_buf_fini(&text);
+    call->is_repaired = true;
     candidate_parse(call);
 }
 

@@ -193,7 +193,9 @@ class Api(Case):
         self.ask("PUT", "config/s", {"compatibility": "NONE"})
         exact = self.register("s", printed.replace("ÿ a]", '"ÿ a]"'), schemaType="PROTOBUF")
         self.assertNotEqual(exact, number)
-        self.assertEqual(self.look_up("s", printed, schemaType="PROTOBUF")["id"], exact)
+        self.refused(40403, self.look_up, "s", printed, schemaType="PROTOBUF")  # Java prints both versions so
+        self.assertEqual(self.look_up("s", printed.replace("ÿ a]", ' "ÿ a]"'), schemaType="PROTOBUF")["id"], exact)
+        self.refused(42201, self.look_up, "s", printed.replace("ÿ a]", 'ÿ" " a]'), schemaType="PROTOBUF")
 
         other = self.registry_of(f"{self.space}-2")
         other.headers["User-Agent"] = "Java/25"
@@ -201,6 +203,15 @@ class Api(Case):
         for default in "default = ÿ a]", '\n    default = ÿ a]\n  ', r"default = \377 a]":
             body = {"schema": text(r"é é \\303 €", default), "schemaType": "PROTOBUF"}
             self.assertEqual(other.ask("POST", "subjects/s", body)["id"], number)
+
+    def test_java_finds_neither_of_two_schemas_that_it_reads_alike(self):
+        text = 'message M {{ optional string s = 1 [default = "{}"]; }}'.format
+        self.registry.headers["User-Agent"] = "Java/25"
+        number = self.register("s", text(r"\303\251 u00e9"), schemaType="PROTOBUF")
+        self.assertEqual(self.look_up("s", text("Ã© u00e9"), schemaType="PROTOBUF")["id"], number)
+        self.ask("PUT", "config/s", {"compatibility": "NONE"})
+        self.assertNotEqual(self.register("s", text(r"Ã© \u00e9"), schemaType="PROTOBUF"), number)
+        self.refused(40403, self.look_up, "s", text("Ã© u00e9"), schemaType="PROTOBUF")
 
     def test_each_of_two_references_with_one_name_counts(self):
         for subject, kind in ("a", "bool"), ("b", "float"), ("last", "bytes"):

@@ -262,15 +262,23 @@ static struct rt_bytes bare_value_of(struct rt_bytes rest) {
     return RT_BYTES(rest.data, size && rest.data[size - 1] == ',' ? size - 1 : size);
 }
 
+// Whether the value has a quote without a backslash, which would end the literal around it.
+static bool has_bare_quote(struct rt_bytes value) {
+    for (size_t i = 0; i < value.size; i += value.data[i] == '\\' ? 2 : 1) {
+        if (value.data[i] == '"') return true;
+    }
+    return false;
+}
+
 void registry_protobuf_defaults_quote(struct rt_bytes text, struct rt_buf *out) {
     struct pb_tokens in;
     for (pb_tokens_start(&in, text, NULL); in.kind != PB_END;) {
         if (!pb_tokens_take(&in, "bytes")) {
             pb_tokens_next(&in);
         } else if (default_seek(&in) && rt_bytes_strip(&in.rest, " ") &&
-                   !rt_bytes_starts_with(in.rest, RT_BYTES_LITERAL("\"")) &&
                    !rt_bytes_starts_with(in.rest, RT_BYTES_LITERAL("'"))) {
             const struct rt_bytes value = bare_value_of(in.rest);
+            if (has_bare_quote(value)) continue;
             copy_until(&text, value.data, out);
             rt_buf_print(out, "\"%.*s\"", (int)value.size, (const char *)value.data);
             text = in.rest = rt_bytes_skip(text, value.size);
