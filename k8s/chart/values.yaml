@@ -117,7 +117,7 @@ scaleInGuard:
 
 # Closes bookies, auto-recovery and metadata servers, which trust their network, to all pods but those of this release.
 networkPolicy:
-  # On with authentication, unless it is false
+  # On with authentication in a release with brokers, unless it is false
   enabled: null
   # More peers, such as Prometheus: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
   from: []

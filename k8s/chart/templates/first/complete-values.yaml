@@ -21,7 +21,10 @@ chart lacks. Helm renders files in deeper folders first, so all other templates 
 {{- $_ := set $.Values $key (mergeOverwrite (index $.Values $key | default dict) $value) }}
 {{- end }}
 {{- end }}
-{{- /* Logins protect nothing while every pod can read the data from bookies and metadata servers. */}}
-{{- if and .Values.auth.authentication.enabled (kindIs "invalid" (.Values.networkPolicy).enabled) }}
+{{- /*
+Logins protect nothing while every pod can read the data from bookies and metadata servers. A release without brokers has all
+its clients outside, and the policy would cut them off.
+*/}}
+{{- if and .Values.auth.authentication.enabled .Values.components.broker (kindIs "invalid" (.Values.networkPolicy).enabled) }}
 {{- $_ := set $.Values "networkPolicy" (mergeOverwrite (.Values.networkPolicy | default dict) (dict "enabled" true)) }}
 {{- end }}
