@@ -181,6 +181,36 @@ class Backlogs(Regions):
             self.assertEqual(numbers(consumer, 5), [1, 2, 3, 4, 5])
 
 
+class Returns(Regions):
+    config = (*Regions.config, "replicationStartAt=latest")
+
+    def test_a_cluster_that_began_at_the_latest_message_gets_each_one_once_when_it_returns(self):
+        east, west, topic = self.east, self.west, "public/back/t"
+        for site in (east, west):
+            site.ask("PUT", "namespaces/public/back", {"replication_clusters": [site.name]})
+            site.subscribe(topic).close()
+        east.publish(topic, range(3))
+        east.ask("POST", "namespaces/public/back/replication", ["east", "west"])
+        wait_until("replication has begun", lambda: east.replication(topic))
+        for number in range(3, 12):  # more new connections than there is room for gaps
+            east.publish(topic, [number])
+            east.wait_sent(topic)
+            east.topic("PUT", topic, "/unload")
+        east.ask("POST", "namespaces/public/back/replication", ["east"])
+        wait_until("the cursor is gone",
+                   lambda: "pulsar.repl.west" not in east.topic("GET", topic, "/internalStats")["cursors"])
+        east.publish(topic, [12])
+        with open(f"{east.folder.name}/broker.conf", "a") as config:
+            config.write("\nreplicationStartAt=earliest\n")
+        east.kill()
+        east.start()
+        east.ask("POST", "namespaces/public/back/replication", ["east", "west"])
+        east.publish(topic, [13])
+        wait_until("replication has begun again", lambda: east.replication(topic).get("connected"))
+        east.wait_sent(topic)
+        self.assertEqual(sorted(west.content(topic)), list(range(14)))
+
+
 class Queues(Regions):
     def queue(self, name, settings):
         topic = self.namespace(name)

@@ -130,7 +130,19 @@ class Receiver(RegionPair):
         self.assertEqual(numbers(self.west.subscribe(topic), 101), list(range(101)))
 
 
-class Subscriptions(RegionPair):
+class Following(RegionPair):
+    def follow(self, topic, consumer, first, left):
+        """West consumes new messages until a snapshot has travelled, and east has so many left."""
+        for number in range(first, first + 3):
+            before = snapshot_count(self.west, topic)
+            self.west.publish(topic, [number])
+            self.assertEqual(numbers(consumer, 1), [number])
+            wait_for_snapshot(self.west, topic, before)
+        wait_until("the position arrives", lambda: self.east.unacknowledged(topic) <= left)
+        consumer.close()
+
+
+class Subscriptions(Following):
     def test_positions_in_a_former_log_with_the_same_ids_acknowledge_nothing(self):
         consumer = self.east.subscribe("t", replicate_subscription_state_enabled=True)
         self.east.publish("t", range(20))
@@ -196,16 +208,6 @@ class Subscriptions(RegionPair):
             return self.east.unacknowledged(topic) < 5
         wait_until("positions travel again", has_travelled)
 
-    def follow(self, topic, consumer, first, left):
-        """West consumes new messages until a snapshot has travelled, and east has so many left."""
-        for number in range(first, first + 3):
-            before = snapshot_count(self.west, topic)
-            self.west.publish(topic, [number])
-            self.assertEqual(numbers(consumer, 1), [number])
-            wait_for_snapshot(self.west, topic, before)
-        wait_until("the position arrives", lambda: self.east.unacknowledged(topic) <= left)
-        consumer.close()
-
     def test_messages_that_a_restored_region_has_lost_stay_in_the_other_one(self):
         topic = self.namespace("own")
         self.west.subscribe(topic, replicate_subscription_state_enabled=True).close()
@@ -223,17 +225,6 @@ class Subscriptions(RegionPair):
         self.assertEqual(self.east.unacknowledged(topic), 10)
         self.assertEqual(numbers(self.east.subscribe(topic), 10), list(range(5, 15)))
 
-    def test_messages_from_before_the_replication_stay_where_they_are(self):
-        topic = "public/older/t"
-        for site in (self.east, self.west):
-            site.ask("PUT", "namespaces/public/older", {"replication_clusters": [site.name]})
-        self.east.subscribe(topic, replicate_subscription_state_enabled=True).close()
-        self.east.publish(topic, range(5))
-        replicate([self.east, self.west], "public/older")
-        wait_until("the subscription is there", lambda: self.west.subscription(topic))
-        self.follow(topic, self.west.subscribe(topic, replicate_subscription_state_enabled=True), 5, 5)
-        self.assertEqual(self.east.unacknowledged(topic), 5)
-
     def test_cleared_backlog_stays_in_the_other_region(self):
         topic = self.namespace("cleared")
         self.east.subscribe(topic, replicate_subscription_state_enabled=True).close()
@@ -245,6 +236,21 @@ class Subscriptions(RegionPair):
         self.east.publish(topic, [10])
         wait_until("the next snapshot is asked for", lambda: self.west.replication(topic)["msgOutCount"] > received)
         self.assertEqual(numbers(self.west.subscribe(topic), 11), list(range(11)))
+
+
+class StartAtLatest(Following):
+    config = (*RegionPair.config, "replicationStartAt=latest")
+
+    def test_messages_from_before_the_replication_stay_where_they_are(self):
+        topic = "public/older/t"
+        for site in (self.east, self.west):
+            site.ask("PUT", "namespaces/public/older", {"replication_clusters": [site.name]})
+        self.east.subscribe(topic, replicate_subscription_state_enabled=True).close()
+        self.east.publish(topic, range(5))
+        replicate([self.east, self.west], "public/older")
+        wait_until("the subscription is there", lambda: self.west.subscription(topic))
+        self.follow(topic, self.west.subscribe(topic, replicate_subscription_state_enabled=True), 5, 5)
+        self.assertEqual(self.east.unacknowledged(topic), 5)
 
 
 if __name__ == "__main__":
