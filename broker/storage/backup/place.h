@@ -64,7 +64,6 @@ struct backup_listing {
     // ----
     const struct backup_object *objects;
     size_t count;
-    uint64_t enrolled;  // the highest number of a manifest in the instance's roster, or 0
     struct object_list list;           // its `why` explains an error
     const struct backup_place *place;  // private, as are all below
     size_t folder_size;
@@ -102,6 +101,7 @@ struct backup_save {
     void (*done)(struct backup_save *save, rt_err err);
     // ----
     struct rt_why why;
+    bool is_stored;  // after backup_save_enrolled, also if it has failed
     struct object_put put;  // private, as is the next
     rt_err err;
 };

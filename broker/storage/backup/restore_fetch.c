@@ -30,7 +30,7 @@ static void on_released(struct object_delete *release, rt_err err) {
 static void fetch_end(struct backup_restore *self, rt_err err, const struct rt_why *why) {
     self->err = err;
     if (why) self->why = *why;
-    if (!err || !self->hold.key || self->unheld.text[0]) return store_close(self);
+    if (!err || !self->hold.is_stored) return store_close(self);
     self->release =
         (struct object_delete){.keys = &self->hold.key, .key_count = 1, .done = on_released};
     object_delete(self->place.store, &self->release);

@@ -77,10 +77,7 @@ static void line_next(struct consulting *self) {
     struct backup_listing *listing = self->listing;
     while (self->lines.size) {
         const struct rt_bytes line = proto_text_take(&self->lines, '\n');
-        int64_t number;
         if (!is_name(line)) continue;
-        if (proto_decimal_read(line, &number) && number > (int64_t)listing->enrolled)
-            listing->enrolled = (uint64_t)number;
         const char *key = rt_arena_print(listing->arena, "%s%s/%s/%.*s", listing->place->prefix,
                                          folder_of(listing->kind), listing->instance,
                                          (int)line.size, (const char *)line.data);
@@ -103,7 +100,6 @@ void backup_roster_consult(struct backup_listing *listing,
                            void (*take)(struct backup_listing *, const struct object_entry *),
                            void (*done)(struct backup_listing *, rt_err)) {
     struct consulting *self = RT_NEW(struct consulting);
-    listing->enrolled = 0;
     *self = (struct consulting){.listing = listing,
                                 .take = take,
                                 .done = done,
@@ -118,26 +114,33 @@ struct enrolling {
     struct rt_arena arena;
     struct backup_listing listing;
     struct rt_buf lines;
-    struct backup_save roster;
+    struct backup_save roster, object;
 };
 
-// A locked bucket may refuse to replace the roster, and a full one may still take an empty hold.
-// The object is of use nevertheless. Pruning waits for a roster that names the newest manifest.
 static void enrolling_end(struct enrolling *self, rt_err err, const struct rt_why *why) {
-    const struct backup_place *place = self->listing.place;
     struct backup_save *save = self->save;
-    const bool goes_on =
-        !err || err == RT_EACCESS || (err == RT_ENOSPACE && self->listing.kind == BACKUP_HOLDS);
     save->why = *why;
     rt_buf_fini(&self->lines);
     rt_arena_fini(&self->arena);
     rt_free(self);
-    if (!goes_on) return save->done(save, err);
-    backup_save(place, save);
+    save->done(save, err);
+}
+
+static void roster_write(struct enrolling *self);
+
+static void on_stored(struct backup_save *object, rt_err err) {
+    struct enrolling *self = rt_container_of(object, struct enrolling, object);
+    self->save->is_stored = !err;
+    if (err || self->listing.kind == BACKUP_MANIFESTS) return enrolling_end(self, err, &object->why);
+    roster_write(self);
 }
 
 static void on_saved(struct backup_save *roster, rt_err err) {
-    enrolling_end(rt_container_of(roster, struct enrolling, roster), err, &roster->why);
+    struct enrolling *self = rt_container_of(roster, struct enrolling, roster);
+    if (err == RT_EACCESS)
+        rt_why_prepend(&roster->why, err, "Geminga must be able to overwrite %s", roster->key);
+    if (err || self->listing.kind == BACKUP_HOLDS) return enrolling_end(self, err, &roster->why);
+    backup_save(self->listing.place, &self->object);
 }
 
 static void line_add(struct enrolling *self, const char *key) {
@@ -154,14 +157,22 @@ static void on_listed(struct backup_listing *listing, rt_err err) {
     backup_save(listing->place, &self->roster);
 }
 
+static void roster_write(struct enrolling *self) {
+    backup_list(self->listing.place, &self->listing);
+}
+
 void backup_save_enrolled(const struct backup_place *place, struct backup_save *save,
                           enum backup_kind kind, const char *instance) {
     struct enrolling *self = RT_NEW(struct enrolling);
+    save->is_stored = false;
     self->save = save;
+    self->object = (struct backup_save){.key = save->key, .bytes = save->bytes, .done = on_stored};
     self->listing =
         (struct backup_listing){.kind = kind,
                                 .instance = rt_arena_optional_text(&self->arena, instance),
                                 .arena = &self->arena,
-                                .done = on_listed};
-    backup_list(place, &self->listing);
+                                .done = on_listed,
+                                .place = place};
+    if (kind == BACKUP_HOLDS) return backup_save(place, &self->object);
+    roster_write(self);
 }
