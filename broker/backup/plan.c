@@ -5,15 +5,11 @@
 
 #include "broker/names.h"
 #include "broker/own_names.h"
-#include "broker/parts/compaction/output.h"
-#include "broker/parts/compaction/ownership.h"
 #include "broker/pulsar_codes.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
 #include "meta/client/records_mount.h"
-#include "proto/decimal.h"
 #include "proto/pulsar/schema_records.h"
-#include "runtime/digest/siphash.h"
 
 #define TOPICS "/managed-ledgers/"
 #define SIDE_LOGS "/side-logs/"
@@ -33,14 +29,6 @@ struct mention {
     const char *needed_by;  // the path of a record that cannot do without the ledger, or NULL
 };
 
-// A ledger that the record of a compaction cursor names.
-struct compacted {
-    int64_t topic_hash;  // of the topic's path
-    int64_t id;
-    const struct backup_node *cursor;
-    bool is_replaced;
-};
-
 struct planning {
     struct backup_plan *plan;
     struct rt_buf nodes;     // const struct backup_node *: those of the snapshot
@@ -49,7 +37,6 @@ struct planning {
     struct rt_arena scratch, page_scratch;
     struct rt_why *why;
     const char *owner;        // the record whose rows are being noted; NULL: a shadow topic
-    struct rt_buf compacted;  // struct compacted
 };
 
 // Compares structs that begin with an id.
@@ -157,71 +144,8 @@ static void cursor_note(struct planning *self, const struct backup_node *node) {
     need_note(&self->mentions, cursor.cursor_ledger, node);
     if (strcmp(strrchr(node->path, '/'), "/" BROKER_COMPACTION_CURSOR) != 0) return;
     for (size_t i = 0; i < cursor.property_count; i++) {
-        if (!rt_bytes_equal(cursor.properties[i].name, RT_BYTES_LITERAL(BROKER_COMPACTION_NUMBER)))
-            continue;
-        const struct compacted named = {.topic_hash =
-                                            (int64_t)rt_siphash(0, 0, parent_of(node->path)),
-                                        .id = cursor.properties[i].value,
-                                        .cursor = node};
-        rt_buf_append(&self->compacted, RT_BYTES(&named, sizeof(named)));
-    }
-}
-
-// Whether the topic lists the ledger among those that a compaction may yet delete.
-static bool is_provisional(struct planning *self, const char *topic, int64_t id) {
-    const struct backup_node *node = backup_tree_find(&self->plan->cut->tree, topic);
-    struct broker_log_record record;
-    if (!node || broker_record_decode(rt_buf_bytes(&node->data), &self->scratch, &record))
-        return true;
-    const struct rt_bytes digits = rt_bytes_of(rt_arena_print(&self->scratch, "%" PRId64, id));
-    for (size_t i = 0; i < record.info.property_count; i++) {
-        const struct proto_ml_property *property = &record.info.properties[i];
-        if (!rt_bytes_equal(property->key, RT_BYTES_LITERAL(BROKER_COMPACTION_LEDGERS))) continue;
-        for (struct rt_bytes ids = property->value; ids.size;) {
-            if (rt_bytes_equal(proto_text_take(&ids, ','), digits)) return true;
-        }
-    }
-    return false;
-}
-
-static void successor_note(struct planning *self, const struct mention *ledger) {
-    struct proto_ledger_metadata metadata;
-    struct rt_buf full = {0}, path = {0};
-    struct broker_name name;
-    rt_arena_clear(&self->scratch);
-    if (proto_ledger_metadata_decode(rt_buf_bytes(&ledger->node->data), &self->scratch, &metadata,
-                                     &(struct rt_why){{0}}))
-        return;
-    const struct rt_bytes topic = managed_custom_value(&metadata, BROKER_COMPACTED_TOPIC_KEY);
-    if (!topic.size) return;
-    broker_name_complete(topic, &full);
-    if (!broker_name_parse(rt_buf_bytes(&full), &name)) {
-        rt_buf_print(&path, TOPICS);
-        broker_name_managed(&name, &path);
-        const int64_t hash = (int64_t)rt_siphash(0, 0, rt_buf_bytes(&path));
-        struct compacted *named =
-            bsearch(&hash, self->compacted.data, self->compacted.size / sizeof(*named),
-                    sizeof(*named), id_compare);
-        if (named && named->id < ledger->id &&
-            !is_provisional(self, rt_arena_text(&self->scratch, rt_buf_bytes(&path)), ledger->id))
-            named->is_replaced = true;
-    }
-    rt_buf_fini(&full);
-    rt_buf_fini(&path);
-}
-
-// After a crash the record of a cursor can lag behind the cursor's ledger, and name a compacted
-// ledger that was replaced. So that one is needed unless a later compaction has finished.
-static void compacted_require(struct planning *self) {
-    const struct mention *all = (const void *)self->mentions.data;
-    const struct compacted *named = (const void *)self->compacted.data;
-    if (!self->compacted.size) return;
-    sort(&self->compacted, sizeof(*named), id_compare);
-    for (size_t i = 0; i < self->mentions.size / sizeof(*all); i++) {
-        if (all[i].node) successor_note(self, &all[i]);
-    }
-    for (size_t i = 0; i < self->compacted.size / sizeof(*named); i++) {
-        if (!named[i].is_replaced) need_note(&self->mentions, named[i].id, named[i].cursor);
+        if (rt_bytes_equal(cursor.properties[i].name, RT_BYTES_LITERAL(BROKER_COMPACTION_NUMBER)))
+            need_note(&self->mentions, cursor.properties[i].value, node);
     }
 }
 
@@ -279,7 +203,6 @@ static rt_err nodes_sort_out(struct planning *self) {
                               "ledgers in BookKeeper's flat layout cannot be backed up");
         }
     }
-    compacted_require(self);
     return RT_OK;
 }
 
@@ -491,7 +414,6 @@ rt_err backup_plan_make(struct backup_plan *plan, struct rt_why *why) {
     rt_buf_fini(&self.nodes);
     rt_buf_fini(&self.mentions);
     rt_buf_fini(&self.jobs);
-    rt_buf_fini(&self.compacted);
     rt_arena_fini(&self.scratch);
     rt_arena_fini(&self.page_scratch);
     return err;

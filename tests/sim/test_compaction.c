@@ -177,6 +177,42 @@ static void check_keys(uint64_t number) {
                      (unsigned long long)number, i, world.seen[i], world.values[i]);
 }
 
+static struct managed_cursor *cursor_of_compaction(void) {
+    return broker_topic_subscription(world.topic, rt_bytes_of(BROKER_COMPACTION_CURSOR))->cursor;
+}
+
+// THE CURSOR'S RECORD, from which a backup learns of the compacted ledger
+
+static struct meta_record_op record_op;
+static struct rt_arena record_arena;
+static int64_t recorded;  // the ledger that it names
+
+static void on_record(struct meta_record_op *op, rt_err err) {
+    struct proto_ml_cursor record = {0};
+    cr_assert_eq(err, RT_OK);
+    cr_assert_eq(proto_pb_decode(&proto_ml_cursor_message, op->data, &record_arena, &record), RT_OK);
+    recorded = -1;
+    for (size_t i = 0; i < record.property_count; i++) {
+        if (rt_bytes_equal(record.properties[i].name, rt_bytes_of(BROKER_COMPACTION_NUMBER)))
+            recorded = record.properties[i].value;
+    }
+    rt_arena_fini(&record_arena);
+    world.is_over = true;
+}
+
+static void record_read(struct rt_task *task) {
+    const struct managed_cursor *cursor = cursor_of_compaction();
+    (void)task;
+    meta_record_follow(cursor->context->records, &record_op, rt_bytes_of(cursor->path),
+                       &record_arena, NULL, on_record);
+}
+
+static void check_record(uint64_t number) {
+    step(compacted_step(record_read));
+    cr_assert_eq(recorded, broker_compaction_figures(world.topic).ledger,
+                 "call %llu: the record names another ledger", (unsigned long long)number);
+}
+
 // Returns false if the second compaction makes fewer calls.
 static bool run(uint64_t seed, uint64_t number) {
     compacted_world_open(&world, seed, replay);
@@ -191,6 +227,7 @@ static bool run(uint64_t seed, uint64_t number) {
     uint64_t calls = world.calls;
     compacted_restart(&world);
     check_keys(number);
+    check_record(number);
     step(compacted_publish(&world, 10));
     step(compacted_compact(&world));
     step(compacted_trim(&world));
@@ -226,10 +263,6 @@ static void world_begin(void) {
     step(compacted_compact(&world));
 }
 
-static struct managed_cursor *cursor_of_compaction(void) {
-    return broker_topic_subscription(world.topic, rt_bytes_of(BROKER_COMPACTION_CURSOR))->cursor;
-}
-
 Test(sim_compaction, a_reader_gets_all_keys_while_the_log_is_trimmed) {
     world_begin();
     world.trims_at = 2;
@@ -246,6 +279,19 @@ static void on_lost(struct ledger_op *op, rt_err err) {
     world.is_over = true;
 }
 
+static void on_written(struct managed_op *op, rt_err err) {
+    (void)op;
+    cr_assert_eq(err, RT_OK);
+    world.is_over = true;
+}
+
+static void cursor_ledger_write(struct rt_task *task) {
+    static struct managed_op flush;
+    (void)task;
+    managed_cursor_changed(cursor_of_compaction());
+    managed_cursor_flush(cursor_of_compaction(), &flush, on_written);
+}
+
 static void cursor_ledger_lose(struct rt_task *task) {
     (void)task;
     ledger_delete(world.storage.access.ledgers, &deletion, cursor_of_compaction()->stored, on_lost);
@@ -256,6 +302,7 @@ Test(sim_compaction, the_compacted_ledger_is_found_without_the_ledger_of_the_cur
     step(compacted_publish(&world, 20));
     step(compacted_compact(&world));
     step(compacted_trim(&world));
+    step(compacted_step(cursor_ledger_write));
     cr_assert_geq(cursor_of_compaction()->stored, 0);
     step(compacted_step(cursor_ledger_lose));
     compacted_restart(&world);

@@ -6,6 +6,7 @@
 
 #include "broker/parts/compaction/cleanup_policy.h"
 #include "broker/parts/standby/standby.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/sessions_topic.h"
@@ -262,7 +263,6 @@ static void numbers_set(struct managed_cursor *cursor, const struct broker_compa
 // one on disk.
 static void on_new_open(struct broker_compacted_open *open, rt_err err) {
     struct broker_compaction *self = rt_container_of(open, struct broker_compaction, open);
-    size_t count;
     self->is_opening = false;
     if (!err && !self->cursor) {
         broker_compacted_drop(open->compacted);
@@ -275,10 +275,7 @@ static void on_new_open(struct broker_compacted_open *open, rt_err err) {
     self->is_storing = true;
     self->replaces_log = self->run->is_cleanup;
     numbers_set(cursor, self->run);
-    // This writes the cursor's record too, which has the numbers as well. Without them the
-    // compacted ledger would be lost with the cursor's ledger.
-    const struct proto_ml_property *properties = managed_cursor_properties(cursor, &count);
-    managed_cursor_set_properties(cursor, properties, count);
+    managed_cursor_pin_numbers(cursor);
     (void)broker_subscription_pass(self->cursor, self->run->stream.end);  // may be unchanged
     managed_cursor_flush(cursor, &self->op, on_stored);
     broker_topic_wake(self->part.topic);
@@ -463,7 +460,10 @@ static void compaction_opened(struct broker_subscription *subscription) {
         self->replaces_log |= broker_cleanup_number_read(&numbers[i], &self->summary);
     }
     broker_compaction_follow_policy(self);
-    if (self->named >= 0) named_open(self);
+    if (self->named < 0) return;
+    // After a crash of 0.4 or of Apache's broker the record may name an earlier ledger.
+    managed_cursor_pin_numbers(subscription->cursor);
+    named_open(self);
 }
 
 static void compaction_closes(struct broker_subscription *subscription, bool deletes) {

@@ -61,8 +61,9 @@ struct managed_cursor {
     // Counters of changes: `changes` were made, `writing` of them are being stored, `written` are
     // stored. `state_changed` is the last change of state that goes to the ledger,
     // `properties_changed` the last change of properties, which are only in the record.
+    // `pinned` is the last change that must not be stored in the ledger.
     uint64_t changes, writing, written;
-    uint64_t state_changed, properties_changed;
+    uint64_t state_changed, properties_changed, pinned;
     bool is_writing, is_closing, is_deleting;
     bool avoids_ledger;  // closing, and no ledger could be written
     bool avoids_record;  // closing, and the record could not be written

@@ -9,5 +9,8 @@ bool managed_cursor_number(const struct managed_cursor *cursor, const char *name
 // `value` NULL: removes the number. The other numbers stay.
 void managed_cursor_set_number(struct managed_cursor *cursor, const char *name,
                                const int64_t *value);
+// Makes the next write store the whole state in the cursor's record, which then names no ledger.
+// So the record and the ledger never disagree about the present numbers, even after a crash.
+void managed_cursor_pin_numbers(struct managed_cursor *cursor);
 
 #endif

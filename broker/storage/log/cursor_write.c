@@ -1,6 +1,7 @@
 // Stores the cursor's state: in its ledger while the cursor is active, in its record when it is
 // closed.
 #include "broker/storage/log/cursor_internal.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/thinning.h"
 #include "meta/client/size_limit.h"
@@ -253,6 +254,17 @@ static bool state_record(struct managed_cursor *cursor, meta_record_done_fn *don
     return true;
 }
 
+// Returns false if no change is pinned, or the state is too large for the record.
+static bool pinned_record(struct managed_cursor *cursor) {
+    return cursor->pinned > cursor->written && state_record(cursor, on_record);
+}
+
+void managed_cursor_pin_numbers(struct managed_cursor *cursor) {
+    if (cursor->stored == CURSOR_NO_LEDGER && cursor->changes == cursor->written) return;
+    managed_cursor_properties_changed(cursor);
+    cursor->pinned = cursor->changes;
+}
+
 // WRITING TO THE CURSOR'S LEDGER
 
 static void own_ledger_create(struct managed_cursor *cursor);
@@ -276,6 +288,7 @@ static void on_added(struct ledger_add *add, rt_err err) {
     if (err) return own_ledger_failed(cursor);  // a new ledger may get other bookies
     int64_t id = ledger_id(cursor->own_ledger);
     cursor->own_ledger_entries++;
+    if (pinned_record(cursor)) return;
     if (cursor->stored != id || cursor->properties_changed > cursor->written)
         return record_write(cursor, id);
     write_end(cursor);
@@ -435,6 +448,7 @@ void managed_cursor_write_now(struct managed_cursor *cursor) {
         cursor->writing = cursor->changes;
         return write_end(cursor);
     }
+    if (pinned_record(cursor)) return;
     if (cursor->state_changed <= cursor->written) {
         cursor->writing = cursor->changes;
         return record_write(cursor, cursor->stored);

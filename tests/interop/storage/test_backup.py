@@ -244,7 +244,7 @@ class Compacted(BackupCase):
     def settings(cls):
         return ()
 
-    def test_only_a_later_finished_compaction_replaces_a_compacted_ledger(self):
+    def test_a_backup_needs_the_compacted_ledger_that_the_cursor_names(self):
         meta = KazooClient(self.server.meta)
         meta.start()
         self.addCleanup(meta.close)
@@ -266,24 +266,14 @@ class Compacted(BackupCase):
             self.check(200, "GET", f"{topic}/stats")  # a later load would act on the records that the test forges
             digits = f"{ledger:010d}"
             path = f"/ledgers/{digits[:2]}/{digits[2:6]}/L{digits[6:]}"
-            return ledger, path, meta.get(path)[0], meta.get(cursor)[0]
+            return ledger, path, meta.get(path)[0]
 
-        def field(number, value):
-            return bytes([number << 3 | 2, len(value)]) + value
-
-        old, old_path, old_metadata, old_cursor = compact()
-        new, new_path, _, new_cursor = compact()
-        meta.set(cursor, old_cursor)
+        _, old_path, old_metadata = compact()
+        new, new_path, _ = compact()
         self.backup(*take)
-        with self.subTest("the later compaction is unfinished"):
-            listed = field(3, field(1, b"geminga.compaction") + field(2, b"%d," % new))
-            meta.set(record, meta.get(record)[0] + listed)
-            self.assertIn(f"ledger {old} of {cursor} has no metadata", self.backup(*take, status=1))
-        with self.subTest("an earlier ledger is left"):
-            meta.set(cursor, new_cursor)
-            meta.delete(new_path)
-            meta.create(old_path, old_metadata)
-            self.assertIn(f"ledger {new} of {cursor} has no metadata", self.backup(*take, status=1))
+        meta.delete(new_path)
+        meta.create(old_path, old_metadata)
+        self.assertIn(f"ledger {new} of {cursor} has no metadata", self.backup(*take, status=1))
 
 
 class Scheduled(BackupCase):
