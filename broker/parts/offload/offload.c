@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "broker/catalog/topic_policies/topic_policies.h"
+#include "broker/storage/log/intent.h"
+#include "broker/storage/offload/credentials.h"
 #include "broker/parts/offload/pressure.h"
 #include "broker/parts/offload/rules.h"
 #include "broker/parts/offsets/offsets.h"
@@ -345,6 +347,13 @@ static json_t *overrides(const struct broker_offload *self) {
     return record;
 }
 
+static void intents_equip(const struct broker_topic *topic, const json_t *policy) {
+    struct rt_buf text = {0};
+    if (offload_policy_has_credentials(policy)) broker_json_print(policy, &text);
+    managed_intent_policy_set(topic->log, rt_buf_bytes(&text));
+    rt_buf_fini(&text);
+}
+
 static void settings_take(struct broker_offload *self, struct rt_bytes space_record) {
     struct broker_topic *topic = self->part.topic;
     struct rt_buf full = {0};
@@ -358,6 +367,7 @@ static void settings_take(struct broker_offload *self, struct rt_bytes space_rec
     managed_ledger_offload_by(topic->log, self->settings,
                               self->settings->prefers_bookies ||
                                   topic->state == BROKER_TOPIC_LOADING);
+    intents_equip(topic, policy);
     folder_identify(self);
     rt_buf_fini(&full);
     json_decref(policy);

@@ -138,19 +138,21 @@ static struct rt_bytes namespace_of(const char *path) {
     return RT_BYTES(space, size > strlen(domain) ? size - strlen(domain) : 0);
 }
 
-// The namespace's policy may have the credentials. Without it, those of the broker are tried.
+// The policy of the topic or namespace may have the credentials. Otherwise the broker's are tried.
 static void on_namespace(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_objects *sweep = &self->objects;
-    json_t *record = NULL;
+    json_t *record = NULL, *policy = NULL;
     if (self->closed) return sweep->go_on(self);
     sweep->lacks_namespace = err == RT_ENOTFOUND;
     if (err || broker_json_parse(op->data, &record, NULL)) record = NULL;
+    if (broker_json_parse(sweep->policy, &policy, NULL)) policy = NULL;
     const char *tenant = sweep->topic_path + strlen(BROKER_TOPICS_ROOT "/");
-    const struct offload_layers layers = {.space = record,
-                                          .tenant = RT_BYTES(tenant, strcspn(tenant, "/"))};
+    const struct offload_layers layers = {
+        .topic = policy, .space = record, .tenant = RT_BYTES(tenant, strcspn(tenant, "/"))};
     sweep->settings = offload_settings_of(self->context->offload, &layers);
     json_decref(record);
+    json_decref(policy);
     sweep->is_named = rt_arena_zero(&self->arena, sweep->intent.ledger_count + 1, sizeof(bool));
     sweep->is_pending = false;
     self->awaits = BROKER_ORPHANS_AT_WALK;
@@ -188,6 +190,7 @@ static void on_intent(struct meta_record_op *op, rt_err err) {
         return intent_next(self);
     sweep->is_hopeless = age_ms / DAY_MS >= EXPIRY_DAYS;
     sweep->topic_path = intent_property(self, MANAGED_INTENT_RECORD);
+    sweep->policy = rt_bytes_of(intent_property(self, MANAGED_INTENT_POLICY));
     if (!namespace_of(sweep->topic_path).size ||
         proto_zk_path_check(rt_bytes_of(sweep->topic_path)))
         return intent_next(self);

@@ -1,5 +1,6 @@
 // The sweep over the pages of topics' records (broker/storage/log/pages/pages.h).
 #include "broker/parts/upkeep/orphans.h"
+#include "broker/storage/log/intent.h"
 #include "broker/storage/offload/custody.h"
 #include "proto/decimal.h"
 #include "proto/zookeeper/zookeeper_path.h"
@@ -19,6 +20,19 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
 
 // ONE PAGE OR TABLE that the record does not name
 
+static struct rt_bytes policy_path(struct broker_orphans *self) {
+    const struct rt_bytes folder = self->pages.folder;
+    return rt_bytes_of(rt_arena_print(&self->arena, "%.*s/" MANAGED_INTENT_POLICY, (int)folder.size,
+                                      (const char *)folder.data));
+}
+
+static void on_policy(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = orphans_of(op);
+    if ((err && err != RT_ENOTFOUND) || self->closed) return page_next(self);
+    if (!err) self->objects.policy = op->data;
+    broker_orphan_objects_erase(self);
+}
+
 // Pages that have outlived the root of all topics are what is left of lost metadata.
 static void on_root(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
@@ -29,7 +43,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
         return meta_record_delete(self->context->records, op, objects->path, -1, on_deleted);
     objects->topic_path = sweep->topic_path;
     objects->go_on = page_next;
-    broker_orphan_objects_erase(self);
+    meta_record_read(self->context->records, op, policy_path(self), &self->arena, NULL, on_policy);
 }
 
 // Whether no write of the topic's record can name the page any more.
@@ -96,6 +110,8 @@ static void on_children(struct meta_record_op *op, rt_err err) {
     struct meta_records *records = self->context->records;
     if (err || self->closed) return page_next(self);
     if (!op->name_count) return meta_record_delete(records, op, sweep->folder, -1, on_deleted);
+    if (op->name_count == 1 && rt_bytes_equal(op->names[0], rt_bytes_of(MANAGED_INTENT_POLICY)))
+        return meta_record_delete(records, op, policy_path(self), -1, on_deleted);
     sweep->children = (struct broker_orphan_names){op->names, op->name_count};
     meta_record_follow(records, op, rt_bytes_of(sweep->topic_path), &sweep->folder_arena, NULL,
                        on_topic);

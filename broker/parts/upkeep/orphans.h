@@ -101,6 +101,7 @@ struct broker_orphans {
         struct rt_bytes folder, path;                 // of the intent
         const char *topic_path;
         struct proto_ml_info intent;
+        struct rt_bytes policy;  // MANAGED_INTENT_POLICY
         bool *is_named;  // for each ledger of the intent: the topic has its objects
         void (*go_on)(struct broker_orphans *self);  // after this intent
         const struct offload_settings *settings;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/storage/log/managed_internal.h"
+#include "meta/client/records_mount.h"
 #include "runtime/log.h"
 
 // A long outage of a store leaves more intents than one listing can return.
@@ -66,11 +67,12 @@ static void intent_encode(const struct managed_ledger *ledger, const struct rt_b
     (void)snprintf(version, sizeof(version), "%d", ledger->version);
     const struct proto_ml_property properties[] = {
         {rt_bytes_of(MANAGED_INTENT_RECORD), rt_bytes_of(ledger->path)},
-        {rt_bytes_of(MANAGED_INTENT_VERSION), rt_bytes_of(version)}};
+        {rt_bytes_of(MANAGED_INTENT_VERSION), rt_bytes_of(version)},
+        {rt_bytes_of(MANAGED_INTENT_POLICY), rt_buf_bytes(&ledger->intent_policy)}};
     const struct proto_ml_info intent = {.ledgers = (const void *)dropped->data,
                                          .ledger_count = dropped->size / sizeof(*intent.ledgers),
                                          .properties = properties,
-                                         .property_count = 2};
+                                         .property_count = ledger->intent_policy.size ? 3 : 2};
     struct rt_writer w = rt_writer_into(out);
     proto_pb_encode(&proto_ml_info_message, &intent, &w);
     broker_record_compress(out, &ledger->options.record, ledger->info->compression);
@@ -116,10 +118,48 @@ static void restored_pages_note(const struct managed_ledger *ledger) {
     rt_buf_fini(&path);
 }
 
+static void on_policy_changed(struct meta_record_op *op, rt_err err) {
+    (void)err;  // of a creation and a write, one fails
+    rt_free(op);
+}
+
+static void policy_change(const struct managed_ledger *ledger, enum meta_record_verb verb) {
+    struct rt_buf path = {0};
+    broker_pages_folder(rt_bytes_of(ledger->name), &path);
+    rt_buf_print(&path, "/" MANAGED_INTENT_POLICY);
+    const struct meta_record_arguments change = {.verb = verb,
+                                                 .path = rt_buf_bytes(&path),
+                                                 .data = rt_buf_bytes(&ledger->intent_policy),
+                                                 .version = -1,
+                                                 .needs_parent = true};
+    meta_record_change(ledger->context->records, RT_NEW(struct meta_record_op), &change,
+                       on_policy_changed);
+    rt_buf_fini(&path);
+}
+
+void managed_intent_policy_set(struct managed_ledger *ledger, struct rt_bytes policy) {
+    const bool is_removed = ledger->intent_policy.size && !policy.size;
+    rt_buf_clear(&ledger->intent_policy);
+    if (policy.size) rt_buf_append(&ledger->intent_policy, policy);
+    if (is_removed) policy_change(ledger, META_RECORD_DELETE);
+}
+
+// Both changes are sent before the write of the record.
+static void pages_policy_note(const struct managed_ledger *ledger) {
+    const struct broker_directory *directory = &ledger->info->directory;
+    bool drops = false;
+    for (size_t i = 0; ledger->intent_policy.size && i < directory->count; i++)
+        drops |= !broker_directory_find(&ledger->work->directory, directory->pages[i].last_ledger);
+    if (!drops) return;
+    policy_change(ledger, META_RECORD_WRITE);
+    policy_change(ledger, META_RECORD_CREATE);
+}
+
 void managed_intent_store(struct managed_ledger *ledger, const struct proto_ml_info *next,
                           void (*intended)(struct managed_ledger *ledger)) {
     struct rt_buf dropped = {0}, encoded = {0};
     restored_pages_note(ledger);
+    pages_policy_note(ledger);
     dropped_find(ledger, next, &dropped);
     if (!dropped.size) return intended(ledger);
     assert(!ledger->work->intent);

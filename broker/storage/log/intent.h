@@ -14,6 +14,13 @@
 // Properties: the path of the topic's record, and the version of it that was to be replaced.
 #define MANAGED_INTENT_RECORD "record"
 #define MANAGED_INTENT_VERSION "version"
+// A topic's own offload policy ends with the topic. If it has credentials, intents have it as this
+// property. For dropped pages it is the record of this name in their folder.
+#define MANAGED_INTENT_POLICY "policy"
+
+struct managed_ledger;
+// Copies the policy, a JSON object. Empty: the topic has no credentials of its own.
+void managed_intent_policy_set(struct managed_ledger *ledger, struct rt_bytes policy);
 
 // Whether the record names the attempt that has written, or is writing, the ledger's objects.
 bool managed_info_has_attempt(const struct proto_ml_info *info,

@@ -49,6 +49,7 @@ static void managed_free(struct managed_ledger *ledger) {
     broker_ledger_list_fini(&ledger->ledger_list);
     managed_job_state_free(ledger);
     rt_free(ledger->ties);
+    rt_buf_fini(&ledger->intent_policy);
     rt_free(ledger->path);
     rt_free(ledger);
 }

@@ -151,6 +151,7 @@ struct managed_ledger {
     struct managed_options options;
     char *path;
     const char *name;  // points into `path`
+    struct rt_buf intent_policy;  // MANAGED_INTENT_POLICY
     struct managed_open *opening;
 
     // The topic's record in the metadata service.

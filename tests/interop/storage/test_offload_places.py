@@ -15,6 +15,8 @@ from pathlib import Path
 import pulsar
 
 from tests.interop.support.memory_bucket import MemoryBucket
+from tests.interop.support.ledger_pages import folder_of, page_of, page_path, paged_record, rows_of, summary_of
+from tests.interop.storage.test_copies import SWEEPS, metadata_of
 from tests.interop.storage.test_offload import PER_LEDGER, OffloadCase
 from tests.interop.listeners.test_pulsar_python import PATIENCE_MS, Standalone
 
@@ -224,6 +226,40 @@ class Stores(PlacesCase):
         self.assertNotIn(f"readers wait for an entry topic={self.space}", Path(self.server.log.name).read_text())
         store.is_awake.set()
         self.wait("the objects stay", lambda: not store.objects)
+
+
+class OwnCredentials(PlacesCase):
+    config = SWEEPS
+
+    def test_the_sweep_has_the_credentials_of_a_deleted_topic(self):
+        def notes(record):
+            """The intents and pages, which only the sweep removes after a failure."""
+            root = "/admin/offload-deletions"
+            folders = meta.get_children(root) if meta.exists(root) else []
+            return meta.exists(folder_of(record)) or any(meta.get_children(f"{root}/{name}") for name in folders)
+
+        meta = self.enterContext(metadata_of(self.server))
+        for is_paged in False, True:
+            with self.subTest(is_paged=is_paged):
+                store = self.enterContext(MemoryBucket("own"))
+                self.topic = f"{self.space}/t{is_paged}"
+                self.check(204, "PUT", f"persistent/{self.topic}")
+                self.check(204, "POST", f"persistent/{self.topic}/offloadPolicies", store.policy())
+                self.unload()
+                self.fill()
+                path = f"/managed-ledgers/{self.space}/persistent/t{is_paged}"
+                if is_paged:
+                    self.unload()
+                    data, stat = meta.get(path)
+                    rows = rows_of(data)
+                    meta.create(page_path(path, stat.version, 0), page_of(rows[:2]), makepath=True)
+                    meta.set(path, paged_record([summary_of(stat.version, 0, rows[:2])], page_of(rows[2:])))
+                store.denied = ("DELETE",)
+                self.check(204, "DELETE", f"persistent/{self.topic}?force=true")
+                self.assertTrue(notes(path))
+                store.denied = ()
+                self.wait("the sweep does not finish", lambda p=path: not notes(p))
+                self.assertEqual(store.objects, {})
 
 
 class Guarded(PlacesCase):
