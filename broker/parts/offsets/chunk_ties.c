@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "broker/parts/offsets/chunk_lookback.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/storage/log/managed_stats.h"
@@ -214,6 +215,7 @@ static uint64_t unnoted_limit(const struct broker_offsets *self, uint64_t passed
 
 uint64_t broker_chunk_ties_limit(const struct broker_offsets *self, uint64_t passed) {
     uint64_t limit = unnoted_limit(self, passed);
+    if (limit < broker_lookback_limit(self, passed)) limit = broker_lookback_limit(self, passed);
     for (size_t i = 0; i < count_of(self); i++) {
         const struct tie *tie = &self->ties->items[i];
         if (tie->before < limit && (tie->last > passed || tie->until_ms > now_of(self)))
@@ -250,6 +252,8 @@ static void on_read(struct managed_read *read, rt_err err) {
                     " err=%s",
                     topic->full, ledger_of(self, read->first), rt_err_name(err));
     unnoted->has_failed = has_failed;
+    if (is_ready && has_failed)
+        broker_lookback_start(self, reach_of(self, search->passed), search->passed);
     if (unnoted->upto >= unnoted->last) {
         unnoted->last = unnoted->from;
         unnoted->is_unsaved = true;

@@ -5,6 +5,7 @@
 #define GEMINGA_BROKER_PARTS_OFFSETS_STATE_H
 
 #include "broker/forms/offset_stamp.h"
+#include "broker/parts/offsets/chunk_lookback.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/offsets/segments.h"
 #include "broker/topic/entry.h"
@@ -55,6 +56,7 @@ struct broker_offsets {
         bool is_reading, is_unsaved;
         bool has_failed;  // the last read has; only the first failure in a row is logged
     } unnoted;
+    struct broker_lookback lookback;
 
     // Pages of ledgers (paged.h).
     bool has_counted_pages;  // the summary of one with counted entries may be left

@@ -529,6 +529,34 @@ Test(sim_compacted_chunks, a_failed_search_for_chunks_frees_nothing_and_is_repea
     reading_close();
 }
 
+static void on_ledger_lost(struct ledger_op *op, rt_err err) {
+    (void)op;
+    cr_assert_eq(err, RT_OK);
+}
+
+static void fourth_ledger_lose(void *argument) {
+    static struct ledger_op deletion;
+    const struct broker_topic *topic = argument;
+    const int64_t id = broker_position_of(managed_ledger_spans(topic->log), 35).ledger;
+    ledger_delete(topic->topics->storage->context.ledgers, &deletion, id, on_ledger_lost);
+}
+
+Test(sim_compacted_chunks, an_unreadable_ledger_keeps_only_the_messages_that_may_end_in_it) {
+    for (unsigned is_complete = 0; is_complete < 2; is_complete++) {
+        numbered_begin(LEDGER_ENTRIES + 2);
+        chunks_store('a', is_complete ? "012" : "001");
+        publish_numbers(0, 3 * LEDGER_ENTRIES);
+        bare_frontier_leave();
+        cluster_run(the_topic()->loop, fourth_ledger_lose, the_topic());
+        cluster_pass_ms(1000);
+        owner_crash();
+        const int64_t start = reading_offset_at(SIM_KAFKA_LATEST) - 21;
+        cr_assert_eq(reading_delete_below(start), start);
+        cr_expect_eq(entries_kept_after(GIVEN_UP_MS), is_complete ? 26 : 36);
+        reading_close();
+    }
+}
+
 static void save_and_search(void *topic) {
     struct broker_offsets *offsets = broker_offsets_of(topic);
     offsets->wants_save = true;
