@@ -15,6 +15,7 @@ static void finish(struct broker_compaction_run *self, rt_err err) {
     broker_survivors_free(self->survivors);
     rt_charge_end(&self->key_charge);
     broker_unit_rows_free(&self->units);
+    broker_snapshot_owners_fini(&self->owners);
     broker_entry_messages_fini(&self->messages);
     broker_cleanup_fini(&self->cleanup);
     broker_compaction_output_fini(&self->output);
@@ -82,6 +83,7 @@ static void message_look_at(struct broker_compaction_run *self,
     if (entry->is_chunk && !entry->is_last_chunk) return;
     if (message->has_key && broker_chunks_is_headless(&self->chunks, number)) return;
     if (!counts(self, message)) return;
+    if (message->has_key && broker_snapshot_is_orphan(&self->owners, message->key)) return;
     if (self->is_by_event_time)  // like Pulsar, which treats equal times in batches differently
         broker_survivors_event_time(survivors, message->event_time_ms,
                                     entry->form == BROKER_ENTRY_SINGLE);
@@ -280,6 +282,13 @@ static void ended(struct broker_compaction_stream *stream, rt_err err) {
     rt_defer(stream->topic->loop, &self->task);
 }
 
+static void on_owners(struct broker_snapshot_owners *owners) {
+    struct broker_compaction_run *self =
+        rt_container_of(owners, struct broker_compaction_run, owners);
+    if (self->stream.is_cancelled) return finish(self, RT_ECANCELED);
+    broker_compaction_stream_begin(&self->stream);
+}
+
 void broker_compaction_run_begin(struct broker_compaction_run *self) {
     struct rt_loop *loop = self->stream.topic->loop;
     uint64_t seed[2];
@@ -291,10 +300,12 @@ void broker_compaction_run_begin(struct broker_compaction_run *self) {
     self->output = (struct broker_compaction_output){
         .topic = self->stream.topic, .ready = on_ready, .done = on_output, .id = -1};
     self->began_ns = rt_loop_now(loop);
-    broker_compaction_stream_begin(&self->stream);
+    self->owners.done = on_owners;
+    if (!broker_snapshot_owners_list(&self->owners, self->stream.topic)) on_owners(&self->owners);
 }
 
 void broker_compaction_run_cancel(struct broker_compaction_run *self) {
     self->stream.is_cancelled = true;
+    broker_snapshot_owners_cancel(&self->owners);
     broker_compaction_stream_go(&self->stream);
 }

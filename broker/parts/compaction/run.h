@@ -14,6 +14,7 @@
 #include "broker/parts/compaction/cleanup.h"
 #include "broker/parts/compaction/messages.h"
 #include "broker/parts/compaction/output.h"
+#include "broker/parts/compaction/snapshot_owners.h"
 #include "broker/parts/compaction/stream.h"
 #include "broker/parts/compaction/survivors.h"
 #include "broker/parts/replication/settling.h"
@@ -46,6 +47,7 @@ struct broker_compaction_run {
     // Of the topic with the ownership table of bundles: rows that all brokers drop must not replace
     // others.
     struct broker_unit_row *units;
+    struct broker_snapshot_owners owners;
     struct broker_chunks chunks;
     struct broker_entry_messages messages;
     struct rt_buf bytes;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/parts/compaction/compaction.h"
 #include "broker/parts/transactions/buffer.h"
 #include "proto/pulsar/pulsar.h"
 #include "tests/sim/queues/split/driver.h"
@@ -313,5 +314,26 @@ Test(sim_txn_segments, the_snapshot_of_a_deleted_topic_says_nothing_about_a_new_
     cr_assert(replays_all());
     txns_run(100);
     cr_assert_eq(segments_stored(), 0);
+    driver_close();
+}
+
+static uint64_t compacted_entries(void) {
+    static const char name[] = "persistent://public/default/__transaction_buffer_snapshot";
+    compact();
+    return broker_compaction_figures(cluster_topic(cluster_owner(name), name)).ledger_entries;
+}
+
+Test(sim_txn_segments, a_compaction_drops_only_the_snapshots_of_deleted_topics) {
+    static struct write left;
+    topic_open(TXNS);
+    const uint64_t entries = compacted_entries();
+    cr_assert_gt(entries, 1);
+    for (unsigned i = 0; i < test.write_count; i++) {
+        left = test.writes[i];
+        left.key[left.key_size++] = '2';
+        step(write_run, &left);
+    }
+    cr_assert_eq(compacted_entries(), entries);
+    cr_assert_not(replays_all());
     driver_close();
 }
