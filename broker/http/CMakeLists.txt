@@ -11,8 +11,8 @@ gem_library(gem_broker_admin
         cluster/amqp.c cluster/decisions.c cluster/kafka.c cluster/listener_call.c
         cluster/mqtt.c cluster/offload_scan.c cluster/resource_groups.c cluster/users.c
         functions/multipart.c functions/package_call.c functions/package_download.c
-        functions/package_metadata.c functions/package_store.c functions/package_upload.c
-        functions/packages.c functions/workers.c
+        functions/package_metadata.c functions/package_removal.c functions/package_store.c
+        functions/package_upload.c functions/packages.c functions/workers.c
         cluster/accounts.c metrics/group_metrics.c metrics/load_metrics.c metrics/metric_rows.c metrics/metrics.c
         metrics/offload_metrics.c metrics/otlp.c metrics/otlp_topics.c metrics/telemetry.c
         metrics/telemetry_settings.c metrics/topic_metrics.c metrics/totals_only.c metrics/transaction_metrics.c

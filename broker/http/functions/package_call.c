@@ -14,15 +14,13 @@ enum { CALLS_MAX = 128, ROLE_CALLS_MAX = 32, FILE_NAME_SIZE_MAX = 255 };
 
 // Returns NULL for an unknown type. Pulsar ignores the case.
 static const char *type_of(const char *given) {
-    static const char *const types[] = {"function", "sink", "source"};
-    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
-        if (strcasecmp(given, types[i]) == 0) return types[i];
+    for (size_t i = 0; i < PACKAGE_TYPES; i++) {
+        if (strcasecmp(given, package_types[i]) == 0) return package_types[i];
     }
     return NULL;
 }
 
-// Whether the text is the name of exactly one folder below its parent.
-static bool is_folder_name(const char *text) {
+bool package_is_folder_name(const char *text) {
     size_t size = strlen(text);
     if (!size || size > FILE_NAME_SIZE_MAX || rt_utf8_valid_size(rt_bytes_of(text)) != size)
         return false;
@@ -40,7 +38,7 @@ static bool names_take(struct package_call *self) {
     for (size_t i = 0; path && i < sizeof(parameters) / sizeof(parameters[0]); i++) {
         const char *part = rt_http_param(call->http, parameters[i]);
         if (!part) break;
-        if (!is_folder_name(part)) return false;
+        if (!package_is_folder_name(part)) return false;
         path = rt_arena_print(call->arena, "%s/%s", path, part);
         self->name = rt_arena_print(call->arena, "%s%s%s", self->name, separators[i], part);
     }
@@ -61,13 +59,17 @@ static bool has_too_many(const struct admin_call *call) {
     return all > CALLS_MAX || (own > ROLE_CALLS_MAX && !admin_is_superuser(call));
 }
 
+struct package_access package_access_of(struct admin_call *call) {
+    const char *root = call->site->config->functions.packages_path;
+    return (struct package_access){.machine = rt_loop_machine(call->admin->loop),
+                                   .root = rt_arena_text(call->arena, rt_bytes_of(root)),
+                                   .broker = admin_broker_id(call->admin)};
+}
+
 struct package_call *package_call_begin(struct admin_call *call) {
     struct package_call *self = rt_container_of(call, struct package_call, call);
     const struct broker_config_functions *config = &call->site->config->functions;
-    self->access = (struct package_access){
-        .machine = rt_loop_machine(call->admin->loop),
-        .root = rt_arena_text(call->arena, rt_bytes_of(config->packages_path)),
-        .broker = admin_broker_id(call->admin)};
+    self->access = package_access_of(call);
     if (!config->stores_packages)
         admin_refuse(call, 503, "Package Management Service is not enabled in the broker.");
     else if (admin_is_closing(call->admin))

@@ -34,6 +34,7 @@ struct package_upload {
     int status;  // of the first reason to refuse the upload; 0: none
     const char *reason;
     rt_err store_err;
+    int64_t space_zxid;  // the creation of the namespace; 0: it did not exist at the start
 };
 
 struct package_download {
@@ -42,6 +43,9 @@ struct package_download {
     rt_err open_err;
 };
 
+// Whether the text is the name of exactly one folder below its parent.
+bool package_is_folder_name(const char *text);
+struct package_access package_access_of(struct admin_call *call);  // still without a path
 // Checks the names in the path. Returns NULL after refusing the call.
 struct package_call *package_call_begin(struct admin_call *call);
 void package_call_run(struct package_call *self, package_job *job, package_step *next);

@@ -8,6 +8,8 @@
 #define SCRATCH ".scratch"
 enum { SCRATCH_AGE_MAX_S = 24 * 3600, READ_SIZE = 512 << 10 };
 
+const char *const package_types[PACKAGE_TYPES] = {"function", "sink", "source"};
+
 // PATHS
 
 static const char *joined(struct package_access *a, const char *folder, const char *name) {
@@ -130,15 +132,32 @@ rt_err package_metadata_replace_now(struct package_access *a) {
     return err;
 }
 
+static rt_err folder_delete(struct package_access *a) {
+    rt_err err = scratch_create(a);
+    if (!err) err = rt_path_rename_now(a->machine, folder_of(a), joined(a, a->scratch, "deleted"));
+    if (!err) err = rt_dir_sync_now(a->machine, parent_of(a));
+    RT_IGNORE(package_release_now(a));  // never fails
+    return err;
+}
+
 // Also removes an archive without metadata, which would block an upload of its version.
 rt_err package_delete_now(struct package_access *a) {
     const char *folder = folder_of(a);
     rt_err err = version_find(a, folder);
     if (err == RT_ENOTFOUND) err = path_find(a, joined(a, folder, "data"));
-    if (!err) err = scratch_create(a);
-    if (!err) err = rt_path_rename_now(a->machine, folder, joined(a, a->scratch, "deleted"));
-    if (!err) err = rt_dir_sync_now(a->machine, parent_of(a));
-    RT_IGNORE(package_release_now(a));  // never fails
+    return err ? err : folder_delete(a);
+}
+
+rt_err package_owner_delete_now(struct package_access *a) {
+    const char *owner = a->path;
+    rt_err err = RT_OK;
+    for (size_t i = 0; i < PACKAGE_TYPES && !err; i++) {
+        a->path = joined(a, package_types[i], owner);
+        err = path_find(a, folder_of(a));
+        if (!err) err = folder_delete(a);
+        if (err == RT_ENOTFOUND) err = path_find(a, a->root);
+    }
+    a->path = owner;
     return err;
 }
 

@@ -12,6 +12,9 @@
 #include "runtime/arena.h"
 #include "runtime/file.h"
 
+enum { PACKAGE_TYPES = 3 };
+extern const char *const package_types[PACKAGE_TYPES];
+
 // The state of one operation. It begins zeroed but for the first four fields.
 struct package_access {
     struct rt_machine *machine;
@@ -41,6 +44,8 @@ void package_access_fini(struct package_access *access);
 rt_err package_metadata_read_now(struct package_access *access);
 rt_err package_metadata_replace_now(struct package_access *access);
 rt_err package_delete_now(struct package_access *access);
+// Deletes all packages of `path`, which is TENANT or TENANT/NAMESPACE here, without a type.
+rt_err package_owner_delete_now(struct package_access *access);
 rt_err package_versions_list_now(struct package_access *access);
 rt_err package_names_list_now(struct package_access *access);
 

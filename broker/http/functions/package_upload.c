@@ -33,10 +33,47 @@ static void on_released(struct package_call *package, rt_err err) {
     admin_refuse(&package->call, self->status, "%s", self->reason);
 }
 
-// The result of the commit counts, also if the broker has begun to stop meanwhile.
+// THE NAMESPACE. Its deletion marks it before the packages go, so an upload that finds no mark
+// after its commit is either deleted with them or comes before the deletion.
+
+static struct package_upload *upload_of_steps(struct broker_steps *steps) {
+    return rt_container_of(steps, struct package_upload, package.call.steps);
+}
+
+static bool is_marked(struct rt_bytes record) {
+    json_t *value = NULL;
+    if (broker_json_parse(record, &value, NULL)) return false;
+    const bool is_deleted = json_is_true(json_object_get(value, "deleted"));
+    json_decref(value);
+    return is_deleted;
+}
+
+static void on_withdrawn(struct package_call *package, rt_err err) {
+    if (err && err != RT_ENOTFOUND) package_call_log_failure(package, err);
+    on_released(package, RT_OK);
+}
+
+static void on_space_again(struct broker_steps *steps, rt_err err) {
+    struct package_upload *self = upload_of_steps(steps);
+    if (err && err != RT_ENOTFOUND)
+        refusal_note(self, 503, "The namespace could not be read; repeat the upload");
+    else if (err || steps->record.made_zxid != self->space_zxid || is_marked(steps->record.data))
+        refusal_note(self, 404, "The namespace was deleted during the upload");
+    if (self->status) return package_call_run(&self->package, package_delete_now, on_withdrawn);
+    on_released(&self->package, RT_OK);
+}
+
+static void on_commit_released(struct package_call *package, rt_err err) {
+    struct package_upload *self = upload_of(package);
+    if (self->store_err || !self->space_zxid) return on_released(package, err);
+    broker_steps_read_current(&package->call.steps, on_space_again);
+}
+
+// THE NEXT JOB
+
 static void on_committed(struct package_call *package, rt_err err) {
     upload_of(package)->store_err = err;
-    package_call_run(package, package_release_now, on_released);
+    package_call_run(package, package_release_now, on_commit_released);
 }
 
 static void form_check(struct package_upload *self) {
@@ -137,10 +174,12 @@ static void on_begun(struct package_call *package, rt_err err) {
     on_written(package, err);
 }
 
-void package_upload_start(struct admin_call *call) {
-    struct package_call *package = package_call_begin(call);
-    if (!package) return;
-    struct package_upload *self = upload_of(package);
+static void on_space(struct broker_steps *steps, rt_err err) {
+    struct package_upload *self = upload_of_steps(steps);
+    struct package_call *package = &self->package;
+    struct admin_call *call = &package->call;
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    self->space_zxid = err ? 0 : steps->record.made_zxid;
     const char *type = rt_http_header(call->http, "content-type");
     uint64_t size = rt_http_body_size(call->http);
     if (size != RT_HTTP_SIZE_UNKNOWN && is_too_large(self, size))
@@ -149,4 +188,12 @@ void package_upload_start(struct admin_call *call) {
         return admin_refuse(call, 415, "An upload has to be multipart/form-data with a boundary");
     call->cancel = upload_cancel;
     package_call_run(package, package_upload_begin_now, on_begun);
+}
+
+// The steps keep the path for the second read.
+void package_upload_start(struct admin_call *call) {
+    if (package_call_begin(call) &&
+        admin_path(call, "/admin/policies/%s/%s", admin_param(call, "tenant"),
+                   admin_param(call, "namespace")))
+        broker_steps_read_current(&call->steps, on_space);
 }

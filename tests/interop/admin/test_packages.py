@@ -147,6 +147,27 @@ class Packages(PackageCase):
         self.assertEqual(peer.recv(12), b"HTTP/1.1 409")
         self.assertEqual(self.ask("GET", "function/t/race/f/1"), (200, b"archive"))
 
+    def admin(self, method, path, body=None):
+        return ask(self.server.http_port, method, f"/admin/v2/{path}", body, {"Content-Type": "application/json"})[0]
+
+    def test_packages_are_deleted_with_their_namespace_or_tenant(self):
+        self.assertEqual(self.admin("PUT", "tenants/gone", b'{"allowedClusters": ["standalone"]}'), 204)
+        self.assertEqual(self.admin("PUT", "namespaces/gone/n"), 204)
+        for path in "function/gone/n", "sink/gone/n", "source/gone/n", "sink/gone/n2", "sink/gone2/n":
+            self.assertEqual(self.upload(f"{path}/p/1"), 204)
+        peer, rest = self.half_upload("function/gone/n/late/1")
+        self.assertEqual((self.admin("DELETE", "namespaces/gone/n"), self.admin("PUT", "namespaces/gone/n")), (204, 204))
+        peer.sendall(rest)
+        self.assertIn(b" 404 ", peer.recv(100))
+        self.assertEqual([self.get(f"{kind}/gone/n") for kind in ("function", "sink", "source")], [[], [], []])
+        self.assertEqual(self.get("sink/gone/n2"), ["p"])
+        away = self.root.rename(self.outer / "away")
+        status = self.admin("DELETE", "namespaces/gone/n")
+        away.rename(self.root)
+        self.assertEqual(status, 503)
+        self.assertEqual((self.admin("DELETE", "namespaces/gone/n"), self.admin("DELETE", "tenants/gone")), (204, 204))
+        self.assertEqual((list(self.root.glob("*/gone")), self.scratch(), self.get("sink/gone2/n")), ([], [], ["p"]))
+
     def test_a_missing_folder_is_an_error_and_not_an_empty_store(self):
         self.root.rename(self.outer / "away")
         self.addCleanup((self.outer / "away").rename, self.root)

@@ -1,0 +1,14 @@
+// Deletes the packages of a namespace or tenant that is being deleted.
+//
+// Loop: the call's.
+#ifndef GEMINGA_BROKER_HTTP_FUNCTIONS_PACKAGE_REMOVAL_H
+#define GEMINGA_BROKER_HTTP_FUNCTIONS_PACKAGE_REMOVAL_H
+
+#include "broker/http/call/call.h"
+
+// `space` NULL: those of the whole tenant. If the folder fails, refuses the call instead of calling
+// `next`, which may run at once.
+void admin_packages_remove(struct admin_call *call, const char *tenant, const char *space,
+                           admin_step *next);
+
+#endif
