@@ -4,6 +4,7 @@
 
 #include "broker/catalog/policies/standby.h"
 #include "broker/catalog/policies/topic_claims.h"
+#include "broker/storage/topic_creation.h"
 #include "broker/half_names.h"
 #include "broker/partitions.h"
 #include "broker/topic/deleted_partitions.h"
@@ -137,6 +138,7 @@ static void log_open(struct broker_topic *topic) {
     broker_name_managed(&topic->name, &name);
     rt_buf_append(&name, RT_BYTES("", 1));
     options.creates = topic->creates;
+    options.record_create = broker_topic_record_create;
     options.is_automatic = !topic->is_explicit && !broker_topic_is_system(topic);
     options.spares_unfinished = topic->loading->only_held;
     if (topic->loading->shadow_source.size)
@@ -324,7 +326,8 @@ static void on_policies(struct broker_topic *topic, rt_err err) {
         broker_topic_fail(topic, err,
                           err == RT_ETIMEDOUT ? "Failed to load topic within timeout"
                                               : "its policies could not be read");
-        return loaded(topic);
+        if (!topic->loading->is_forced || err == RT_ECANCELED) return loaded(topic);
+        topic->creates = topic->loading->takes_shared_partitions = false;
     }
     broker_topic_override(topic, &topic->settings);
     if (topic->name.partition < 0) creation_check_name(topic);

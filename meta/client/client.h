@@ -160,6 +160,10 @@ void meta_client_sync(struct meta_client *client, struct meta_client_op *op, str
                       meta_client_done_fn *done);
 void meta_client_multi(struct meta_client *client, struct meta_client_op *op,
                        const struct proto_zk_op *ops, size_t count, meta_client_done_fn *done);
+// Creates a persistent node if `guard` has this version. Otherwise BADVERSION or NONODE.
+void meta_client_create_guarded(struct meta_client *client, struct meta_client_op *op,
+                                struct rt_bytes path, struct rt_bytes data, struct rt_bytes guard,
+                                int32_t version, meta_client_done_fn *done);
 // Deletes a node if its parent has had exactly `creates` children so far. Otherwise NONODE.
 void meta_client_delete_sole(struct meta_client *client, struct meta_client_op *op,
                              struct rt_bytes path, int32_t version, int32_t creates,

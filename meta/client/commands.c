@@ -81,6 +81,16 @@ void meta_client_multi(struct meta_client *client, struct meta_client_op *op,
     meta_client_send(client, op, &request, NULL, done);
 }
 
+void meta_client_create_guarded(struct meta_client *client, struct meta_client_op *op,
+                                struct rt_bytes path, struct rt_bytes data, struct rt_bytes guard,
+                                int32_t version, meta_client_done_fn *done) {
+    const struct proto_zk_op ops[] = {
+        {.opcode = PROTO_ZK_OP_CHECK, .versioned = {guard, version}},
+        {.opcode = PROTO_ZK_OP_CREATE,
+         .create = {.path = path, .data = data, .acl = {.items = open_acl, .count = 1}}}};
+    meta_client_multi(client, op, ops, sizeof(ops) / sizeof(ops[0]), done);
+}
+
 // ZooKeeper can compare only versions. But the name of a sequential node ends with the number of
 // creations before it. So one is created, and deleted by the name that it has to get.
 void meta_client_delete_sole(struct meta_client *client, struct meta_client_op *op,

@@ -57,6 +57,18 @@ static void verify_step(struct meta_record_request *request) {
 
 static void parent_step(struct meta_record_request *request);
 
+static void create_send(struct meta_record_request *request, struct rt_bytes path,
+                        struct rt_bytes data, int32_t mode) {
+    struct meta_retry_op *retry = &request->retry;
+    if (!meta_retry_op_has_client(retry)) return;
+    if (!request->guard_size)
+        return meta_client_create(retry->client, &retry->op, path, data, mode, NULL,
+                                  meta_retry_op_replied);
+    meta_client_create_guarded(retry->client, &retry->op, path, data,
+                               RT_BYTES(request->path.data, request->guard_size),
+                               request->guard_version, meta_retry_op_replied);
+}
+
 static void parent_answered(struct meta_record_request *request, int32_t zk_err,
                             const struct proto_zk_reply *reply) {
     (void)reply;
@@ -71,10 +83,7 @@ static void parent_answered(struct meta_record_request *request, int32_t zk_err,
 
 static void parent_step(struct meta_record_request *request) {
     request->answered = parent_answered;
-    if (!meta_retry_op_has_client(&request->retry)) return;
-    meta_client_create(request->retry.client, &request->retry.op,
-                       RT_BYTES(request->path.data, request->parent_size), RT_BYTES(NULL, 0), 0,
-                       NULL, meta_retry_op_replied);
+    create_send(request, RT_BYTES(request->path.data, request->parent_size), RT_BYTES(NULL, 0), 0);
 }
 
 static void create_answered(struct meta_record_request *request, int32_t zk_err,
@@ -88,6 +97,7 @@ static void create_answered(struct meta_record_request *request, int32_t zk_err,
         return meta_request_go(request, parent_step);
     }
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
+    if (request->guard_size) return meta_request_end(request, RT_OK);
     request->version = reply->body.stat.version;
     request->made_zxid = reply->body.stat.czxid;
     meta_request_end(request, RT_OK);
@@ -95,11 +105,8 @@ static void create_answered(struct meta_record_request *request, int32_t zk_err,
 
 static void create_step(struct meta_record_request *request) {
     request->answered = create_answered;
-    if (!meta_retry_op_has_client(&request->retry)) return;
-    meta_client_create(request->retry.client, &request->retry.op, rt_buf_bytes(&request->path),
-                       rt_buf_bytes(&request->data),
-                       request->is_ephemeral ? PROTO_ZK_MODE_EPHEMERAL : 0, NULL,
-                       meta_retry_op_replied);
+    create_send(request, rt_buf_bytes(&request->path), rt_buf_bytes(&request->data),
+                request->is_ephemeral ? PROTO_ZK_MODE_EPHEMERAL : 0);
 }
 
 // Without bytes the data are "". NULL is another value, with which Pulsar's brokers fail.
@@ -108,17 +115,18 @@ static void data_keep(struct meta_record_request *request, struct rt_bytes data)
     rt_buf_append(&request->data, data);
 }
 
-enum creation { WITH_PARENTS, EPHEMERAL, CHILD_ONLY };
-
-static void create(struct meta_records *records, struct meta_record_op *op, struct rt_bytes path,
-                   struct rt_bytes data, enum creation creation, meta_record_done_fn *done) {
-    assert(path.size > 1 && path.data[0] == '/');
-    struct meta_record_request *request = meta_request_new(records, op, path, done);
-    data_keep(request, data);
+static void create(struct meta_records *records, struct meta_record_op *op,
+                   const struct meta_record_arguments *arguments, bool is_ephemeral) {
+    assert(arguments->path.size > 1 && arguments->path.data[0] == '/');
+    struct meta_record_request *request =
+        meta_request_new(records, op, arguments->path, arguments->done);
+    data_keep(request, arguments->data);
     request->version = -1;
     request->verify = verify_step;
-    request->is_ephemeral = creation == EPHEMERAL;
-    request->needs_parent = creation == CHILD_ONLY;
+    request->is_ephemeral = is_ephemeral;
+    request->needs_parent = arguments->needs_parent;
+    request->guard_size = arguments->guard_size;
+    request->guard_version = arguments->version;
     meta_request_go(request, create_step);
 }
 
@@ -126,19 +134,22 @@ void meta_record_create(struct meta_records *records, struct meta_record_op *op,
                         struct rt_bytes path, struct rt_bytes data, meta_record_done_fn *done) {
     const struct meta_record_arguments arguments = {META_RECORD_CREATE, path, data, .done = done};
     if (meta_records_mount_start(records, op, &arguments)) return;
-    create(records, op, path, data, WITH_PARENTS, done);
+    create(records, op, &arguments, false);
 }
 
 void meta_record_create_child(struct meta_records *records, struct meta_record_op *op,
                               struct rt_bytes path, struct rt_bytes data,
                               meta_record_done_fn *done) {
-    create(records, op, path, data, CHILD_ONLY, done);
+    const struct meta_record_arguments arguments = {META_RECORD_CREATE, path, data, .done = done,
+                                                    .needs_parent = true};
+    create(records, op, &arguments, false);
 }
 
 void meta_record_create_ephemeral(struct meta_records *records, struct meta_record_op *op,
                                   struct rt_bytes path, struct rt_bytes data,
                                   meta_record_done_fn *done) {
-    create(records, op, path, data, EPHEMERAL, done);
+    const struct meta_record_arguments arguments = {META_RECORD_CREATE, path, data, .done = done};
+    create(records, op, &arguments, true);
 }
 
 // WRITING AND DELETING. ZooKeeper compares only versions, which begin at 0 in each new record. So
@@ -176,6 +187,21 @@ static void delete_step(struct meta_record_request *request) {
                        request->version, meta_retry_op_replied);
 }
 
+static void version_answered(struct meta_record_request *request, int32_t zk_err,
+                             const struct proto_zk_reply *reply) {
+    (void)reply;
+    meta_request_end(request, zk_err ? meta_err_from_zk(zk_err) : RT_OK);
+}
+
+// The leader answers a transaction, so no server that lags can confirm an old version.
+static void version_step(struct meta_record_request *request) {
+    const struct proto_zk_op check = {
+        .opcode = PROTO_ZK_OP_CHECK, .versioned = {rt_buf_bytes(&request->path), request->version}};
+    request->answered = version_answered;
+    if (!meta_retry_op_has_client(&request->retry)) return;
+    meta_client_multi(request->retry.client, &request->retry.op, &check, 1, meta_retry_op_replied);
+}
+
 // Leaves `step` as it is, so that the check is repeated with the change.
 static void check_answered(struct meta_record_request *request, int32_t zk_err,
                            const struct proto_zk_reply *reply) {
@@ -198,14 +224,13 @@ void meta_record_change(struct meta_records *records, struct meta_record_op *op,
     arguments.done = done;
     assert(change->verb >= META_RECORD_CREATE);
     if (meta_records_mount_start(records, op, &arguments)) return;
-    if (change->verb == META_RECORD_CREATE)
-        return create(records, op, change->path, change->data,
-                      change->needs_parent ? CHILD_ONLY : WITH_PARENTS, done);
+    if (change->verb == META_RECORD_CREATE) return create(records, op, &arguments, false);
     struct meta_record_request *request = meta_request_new(records, op, change->path, done);
     data_keep(request, change->data);
     request->version = change->version;
     request->made_zxid = change->made_zxid;
     request->change = change->verb == META_RECORD_WRITE ? write_step : delete_step;
+    if (change->verb == META_RECORD_CHECK) request->change = version_step;
     if (change->verb == META_RECORD_WRITE && change->version >= 0) request->verify = verify_step;
     meta_request_go(request, change->made_zxid ? check_step : request->change);
 }

@@ -26,6 +26,8 @@ struct meta_record_request {
     bool is_too_big;     // the change cannot be sent again
     bool needs_parent;   // create no parent
     size_t parent_size;  // length of the path of the parent that is being created
+    size_t guard_size;   // as in struct meta_record_arguments
+    int32_t guard_version;
     size_t name_room;    // list: capacity of op->names
     struct rt_buf path, data;
 };

@@ -13,7 +13,8 @@ enum meta_record_verb {
     META_RECORD_LIST,
     META_RECORD_CREATE,
     META_RECORD_WRITE,
-    META_RECORD_DELETE
+    META_RECORD_DELETE,
+    META_RECORD_CHECK  // a write that changes nothing
 };
 
 // The arguments of an operation of records.h. The bytes are borrowed for the call.
@@ -28,6 +29,9 @@ struct meta_record_arguments {
     // any. RT_EAGAIN if it was deleted and created again, which its version does not show.
     int64_t made_zxid;
     bool needs_parent;  // create: a missing parent gives RT_ENOTFOUND
+    // Create: the ancestor whose path has this size must have `version`, or neither the record nor
+    // a parent is created, with RT_EAGAIN. The result has no version or zxid. 0: no condition.
+    size_t guard_size;
 };
 
 struct meta_records_mount {
@@ -45,7 +49,7 @@ void meta_records_mount(struct meta_records *records, struct meta_records_mount 
 // Sends the operations on `root` and below it to `other`. Borrows both.
 void meta_records_delegate(struct meta_records *records, const char *root,
                            struct meta_records *other);
-// Starts the create, write or delete that `change` describes, but completes with `done`.
+// Starts the create, write, delete or check that `change` describes, but completes with `done`.
 void meta_record_change(struct meta_records *records, struct meta_record_op *op,
                         const struct meta_record_arguments *change, meta_record_done_fn *done);
 // Like meta_record_read, but always from the service of `records` itself.

@@ -190,7 +190,8 @@ static int64_t recorded;  // the ledger that it names
 static void on_record(struct meta_record_op *op, rt_err err) {
     struct proto_ml_cursor record = {0};
     cr_assert_eq(err, RT_OK);
-    cr_assert_eq(proto_pb_decode(&proto_ml_cursor_message, op->data, &record_arena, &record), RT_OK);
+    cr_assert_eq(proto_pb_decode(&proto_ml_cursor_message, op->data, &record_arena, &record),
+                 RT_OK);
     recorded = -1;
     for (size_t i = 0; i < record.property_count; i++) {
         if (rt_bytes_equal(record.properties[i].name, rt_bytes_of(BROKER_COMPACTION_NUMBER)))

@@ -6,9 +6,12 @@
 #include <string.h>
 
 #include "broker/catalog/policies/standby.h"
+#include "broker/http/functions/package_removal.h"
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/machine_names.h"
 #include "broker/service/manage/table_edits.h"
+#include "broker/storage/offload/credentials.h"
+#include "broker/storage/topic_creation.h"
 
 enum { TRIES_MAX = 10, PAUSE_MS = 20 };  // pauses grow with the square, to 5.7 s in all
 
@@ -18,7 +21,7 @@ enum children {
     DELETED,              // are deleted
     FOLDER,               // are deleted many at a time, since there may be a million
     SCHEMAS,              // are schemas, whose ledgers are deleted first
-    NOTED,                // as END_DELETION, but the time of the deletion is stored first
+    NOTED,                // as END_DELETION, but packages go, and the time is stored, first
     OWNERS,               // as END_DELETION, but their brokers get time to close the bundles
     KEPT,                 // belong to other namespaces of the same cluster, so the record is kept
 };
@@ -69,19 +72,9 @@ static bool space_path(struct namespace_call *self) {
 
 // MARKING AS DELETED
 
-static bool has_credentials(const json_t *record) {
-    static const char *const members[] = {"s3ManagedLedgerOffloadCredentialSecret",
-                                          "s3ManagedLedgerOffloadRole", "managedLedgerOffloadRole",
-                                          "gcsManagedLedgerOffloadServiceAccountKeyFile"};
-    const json_t *policy = json_object_get(record, "offload_policies");
-    for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++) {
-        if (json_string_length(json_object_get(policy, members[i]))) return true;
-    }
-    return false;
-}
-
 static bool mark(struct admin_call *call, json_t *record) {
-    namespace_call_of(call)->has_credentials = has_credentials(record);
+    namespace_call_of(call)->has_credentials =
+        offload_policy_has_credentials(json_object_get(record, "offload_policies"));
     json_object_set_new(record, "deleted", json_true());
     return true;
 }
@@ -273,10 +266,16 @@ static void end_note(struct namespace_call *self) {
     broker_table_edit_start(&self->end_edit, broker_service_tables(call->steps.service));
 }
 
-static void objects_gone(struct admin_call *call, rt_err err) {
+static void packages_gone(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err) return self->removed(call, err);
     end_note(self);
+}
+
+static void objects_gone(struct admin_call *call, rt_err err) {
+    struct namespace_call *self = namespace_call_of(call);
+    if (err) return self->removed(call, err);
+    admin_packages_remove(call, self->tenant, self->space, packages_gone);
 }
 
 static void records_delete(struct namespace_call *self) {
@@ -285,7 +284,7 @@ static void records_delete(struct namespace_call *self) {
         return self->removed(&self->topic.call, RT_OK);
     if (children == SCHEMAS && has_cluster(self)) return schemas_of_topics(self);
     if (children == NOTED && self->has_credentials) return space_objects_await(self, objects_gone);
-    if (children == NOTED) return end_note(self);
+    if (children == NOTED) return objects_gone(&self->topic.call, RT_OK);
     if (children == END_DELETION || children == OWNERS || children == KEPT ||
         (children == DELETED_WITH_TOPICS && !self->deletes_topics))
         return record_delete(self);
@@ -323,12 +322,27 @@ enum { TOPIC_LISTS = sizeof(topic_lists) / sizeof(topic_lists[0]) };
 
 static void topics_look_at(struct namespace_call *self);
 
+static bool root_touch(struct admin_call *call, json_t *record) {
+    (void)call;
+    (void)record;
+    return true;
+}
+
+// A new version of each root stops the creations that have read the namespace before its mark.
+static void root_next(struct admin_call *call, rt_err err) {
+    struct namespace_call *self = namespace_call_of(call);
+    if (err && err != RT_ENOTFOUND) return self->removed(call, err);
+    if (self->at == BROKER_TOPIC_ROOTS) return removal_repeat(self);
+    if (admin_path(call, "%s", broker_topic_roots[self->at++]))
+        admin_update(call, root_touch, root_next);
+}
+
 static void marked(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err) return self->removed(call, err);
     self->is_marked = true;
-    if (self->is_forced) return topics_delete(self);
-    topics_list(self);
+    self->at = 0;
+    root_next(call, RT_OK);
 }
 
 static void space_mark(struct namespace_call *self) {

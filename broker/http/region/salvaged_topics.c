@@ -61,7 +61,9 @@ static void record_create(struct admin_call *call, const struct proto_pb_message
     struct rt_buf record = {0};
     struct rt_writer w = rt_writer_into(&record);
     proto_pb_encode(message, value, &w);
-    broker_steps_create(&call->steps, rt_buf_bytes(&record), next);
+    const bool is_topic = message == &proto_ml_info_message;
+    (is_topic ? broker_steps_create_topic : broker_steps_create)(&call->steps,
+                                                                 rt_buf_bytes(&record), next);
     rt_buf_fini(&record);
 }
 
@@ -272,7 +274,8 @@ static bool whole_path(struct admin_call *call) {
     return is_valid;
 }
 
-static void on_whole_created(struct admin_call *call, rt_err err) {
+static void on_whole_created(struct broker_steps *steps, rt_err err) {
+    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
     if (err == RT_EEXIST) return answer(call, "exists");
     if (err) return admin_refuse_err(call, err, NULL);
     log_read(call);
@@ -290,7 +293,11 @@ static void on_plain(struct admin_call *call, rt_err err) {
         field_text(properties, BROKER_OFFSETS_MARK, RT_BYTES_LITERAL("true"));
         field_text(properties, BROKER_LOG_CONFIG_PREFIX "retention.ms", RT_BYTES_LITERAL("-1"));
     }
-    if (whole_path(call)) admin_create(call, record, on_whole_created);
+    struct rt_buf text = {0};
+    broker_json_print(record, &text);
+    if (whole_path(call))
+        broker_steps_create_topic(&call->steps, rt_buf_bytes(&text), on_whole_created);
+    rt_buf_fini(&text);
     json_decref(record);
 }
 

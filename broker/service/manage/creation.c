@@ -142,7 +142,7 @@ static void on_plain_topic(struct broker_steps *steps, rt_err err) {
     broker_json_print(record, &text);
     json_decref(record);
     if (manage_partitions_path(job))
-        new_topics_create_record(job, rt_buf_bytes(&text), on_record_created);
+        broker_steps_create_topic(steps, rt_buf_bytes(&text), on_record_created);
     rt_buf_fini(&text);
 }
 

@@ -1,6 +1,5 @@
 #include "broker/service/manage/new_topics.h"
 
-#include "broker/catalog/policies/deletion_mark.h"
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/half_names.h"
 #include "broker/storage/log/shadow_record.h"
@@ -105,63 +104,6 @@ void new_topics_check_limit(struct manage_job *job, uint32_t added, manage_fn *n
     if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
 }
 
-// A TOPIC'S RECORD. The deletion of a namespace marks it, and then deletes its folders of topics
-// when they are empty. So it finds each record that is created in an existing folder. A missing
-// folder is created, and used only if the namespace has no mark afterwards. The same check in front
-// of that keeps empty folders from being left behind.
-
-static void record_send(struct manage_job *job);
-
-static void space_read(struct manage_job *job, broker_step_fn *next) {
-    if (manage_namespace_path(job)) broker_steps_read_current(&job->steps, next);
-}
-
-// Returns false after ending the creation.
-static bool space_lives(struct manage_job *job, rt_err err) {
-    err = broker_steps_namespace_err(&job->steps, job->space, err);
-    if (!err && broker_namespace_record_is_deleted(job->steps.record.data)) err = RT_ENOTFOUND;
-    if (err) new_topics_of(job)->record.next(&job->steps, err);
-    return !err;
-}
-
-static void on_space_again(struct broker_steps *steps, rt_err err) {
-    if (space_lives(manage_job_of(steps), err)) record_send(manage_job_of(steps));
-}
-
-static void on_folder(struct broker_steps *steps, rt_err err) {
-    struct manage_job *job = manage_job_of(steps);
-    if (err && err != RT_EEXIST) return new_topics_of(job)->record.next(steps, err);
-    space_read(job, on_space_again);
-}
-
-static void on_space(struct broker_steps *steps, rt_err err) {
-    struct manage_job *job = manage_job_of(steps);
-    const char *path = new_topics_of(job)->record.path;
-    if (space_lives(job, err) &&
-        broker_steps_path(steps, "%.*s", (int)(strrchr(path, '/') - path), path))
-        broker_steps_create(steps, RT_BYTES(NULL, 0), on_folder);
-}
-
-static void on_record(struct broker_steps *steps, rt_err err) {
-    struct manage_job *job = manage_job_of(steps);
-    if (err == RT_ENOTFOUND) return space_read(job, on_space);
-    new_topics_of(job)->record.next(steps, err);
-}
-
-static void record_send(struct manage_job *job) {
-    const struct new_record *record = &new_topics_of(job)->record;
-    if (broker_steps_path(&job->steps, "%s", record->path))
-        broker_steps_create_child(&job->steps, record->bytes, on_record);
-}
-
-void new_topics_create_record(struct manage_job *job, struct rt_bytes record,
-                              broker_step_fn *next) {
-    new_topics_of(job)->record =
-        (struct new_record){rt_arena_text(job->arena, rt_bytes_of(job->steps.path)),
-                            rt_arena_copy(job->arena, record), next};
-    broker_steps_create_child(&job->steps, record, on_record);
-}
-
 // THE LOGS OF PARTITIONS. That of a shadow topic's partition names the partition that it follows.
 
 void new_topics_note_source(struct manage_job *job, const json_t *properties) {
@@ -177,7 +119,7 @@ void new_topics_create_log(struct manage_job *job, struct proto_ml_property *pro
     struct rt_buf record = {0};
     struct rt_writer w = rt_writer_into(&record);
     proto_pb_encode(&proto_ml_info_message, &info, &w);
-    new_topics_create_record(job, rt_buf_bytes(&record), next);
+    broker_steps_create_topic(&job->steps, rt_buf_bytes(&record), next);
     rt_buf_fini(&record);
 }
 

@@ -13,11 +13,6 @@ struct new_topics_job {
     const char *shadow_role;     // NULL: it has no BROKER_SHADOW_ROLE
     uint32_t added, topics_max;  // private from here
     struct log_window *window;
-    struct new_record {
-        const char *path;
-        struct rt_bytes bytes;
-        broker_step_fn *next;
-    } record;
 };
 static inline struct new_topics_job *new_topics_of(struct manage_job *job) {
     return rt_container_of(job, struct new_topics_job, job);
@@ -36,10 +31,7 @@ void new_topics_check_limit(struct manage_job *job, uint32_t added, manage_fn *n
 void new_topics_note_source(struct manage_job *job, const json_t *properties);
 // Creates an empty log for each of job->partitions that has none.
 void new_topics_create_logs(struct manage_job *job, manage_fn *next);
-// Creates a topic's record at the path of the steps. Gives RT_ENOTFOUND if a deletion of the
-// namespace would leave it behind.
-void new_topics_create_record(struct manage_job *job, struct rt_bytes record, broker_step_fn *next);
-// The same for a log without ledgers that has these properties.
+// Creates the record at the path of the steps: a log without ledgers that has these properties.
 void new_topics_create_log(struct manage_job *job, struct proto_ml_property *properties,
                            size_t count, broker_step_fn *next);
 

@@ -1,5 +1,6 @@
 #include "broker/service/manage/steps.h"
 #include "broker/storage/shared_store.h"
+#include "broker/storage/topic_creation.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -230,11 +231,14 @@ void broker_steps_create(struct broker_steps *steps, struct rt_bytes record, bro
     change_start(steps, (struct meta_record_arguments){META_RECORD_CREATE, .data = record}, next);
 }
 
-void broker_steps_create_child(struct broker_steps *steps, struct rt_bytes record,
+void broker_steps_create_topic(struct broker_steps *steps, struct rt_bytes record,
                                broker_step_fn *next) {
-    const struct meta_record_arguments change = {META_RECORD_CREATE, .data = record,
-                                                 .needs_parent = true};
-    change_start(steps, change, next);
+    struct meta_records *records = step_begin(steps, next);
+    if (!records) return;
+    const struct rt_bytes path = rt_bytes_of(steps->path);
+    broker_topic_record_create(records, &steps->record, path, record,
+                               meta_records_are_current(records, path) ? on_record
+                                                                       : on_doubtful_change);
 }
 
 void broker_steps_create_json(struct broker_steps *steps, const json_t *value,

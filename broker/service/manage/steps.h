@@ -58,8 +58,8 @@ void broker_steps_read(struct broker_steps *steps, broker_step_fn *next);
 void broker_steps_read_current(struct broker_steps *steps, broker_step_fn *next);
 void broker_steps_list(struct broker_steps *steps, broker_step_fn *next);
 void broker_steps_create(struct broker_steps *steps, struct rt_bytes record, broker_step_fn *next);
-// The same, but a missing parent gives RT_ENOTFOUND.
-void broker_steps_create_child(struct broker_steps *steps, struct rt_bytes record,
+// The same for a topic. RT_ENOTFOUND: its namespace is deleted, or being deleted.
+void broker_steps_create_topic(struct broker_steps *steps, struct rt_bytes record,
                                broker_step_fn *next);
 // A value of NULL makes an empty record.
 void broker_steps_create_json(struct broker_steps *steps, const json_t *value,

@@ -2,7 +2,6 @@
 // provided that the query permits it and the namespace's policies make new topics partitioned.
 #include <assert.h>
 
-#include "broker/catalog/policies/deletion_mark.h"
 #include "broker/catalog/policies/standby.h"
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/config/config.h"
@@ -10,8 +9,8 @@
 #include "broker/partitions.h"
 #include "broker/service/queue_names.h"
 #include "broker/service/resolve.h"
+#include "broker/storage/topic_creation.h"
 #include "broker/topic/topic.h"
-#include "meta/client/records_mount.h"
 #include "runtime/text/suffix.h"
 
 // NAMES
@@ -44,7 +43,7 @@ struct broker_partitions_search {
     struct broker_namespace_wait space;
     struct broker_deadline deadline;
     struct rt_arena arena;
-    bool creates, needs_room, has_folder;
+    bool creates, needs_room;
     uint32_t partitions;  // of a new topic; 0: not partitioned
     struct rt_buf full;   // `name` borrows from it
     struct broker_name name;
@@ -93,48 +92,11 @@ static void record_read(struct broker_partitions_search *search);
 
 // WITHOUT A RECORD the topic is not partitioned, or does not exist
 
-static void record_create(struct broker_partitions_search *search);
-static void space_read(struct broker_partitions_search *search);
-
-static void on_folder(struct meta_record_op *op, rt_err err) {
-    struct broker_partitions_search *search =
-        rt_container_of(op, struct broker_partitions_search, op);
-    if ((err && err != RT_EEXIST) || !search->query) return fail(search, err);
-    search->has_folder = true;
-    space_read(search);
-}
-
-// A missing folder is created between two reads of the namespace, as in manage/new_topics.c.
-static void on_space_read(struct meta_record_op *op, rt_err err) {
-    struct broker_partitions_search *search =
-        rt_container_of(op, struct broker_partitions_search, op);
-    struct rt_buf path = {0};
-    if ((err && err != RT_ENOTFOUND) || !search->query) return fail(search, err);
-    if (err ? !broker_namespace_needs_no_record(search->name.space)
-            : broker_namespace_record_is_deleted(op->data))
-        return search_finish(search, RT_ENOTFOUND, "Namespace not found", 0);
-    if (search->has_folder) return record_create(search);
-    broker_partitions_path(&search->name, &path);
-    while (path.data[--path.size] != '/') {
-    }
-    meta_record_create(broker_service_records(search->service), op, rt_buf_bytes(&path),
-                       RT_BYTES(NULL, 0), on_folder);
-    rt_buf_fini(&path);
-}
-
-static void space_read(struct broker_partitions_search *search) {
-    const struct rt_bytes space = broker_name_namespace(&search->name);
-    const char *path = rt_arena_print(&search->arena, "/admin/policies/%.*s", (int)space.size,
-                                      (const char *)space.data);
-    meta_record_follow(broker_service_records(search->service), &search->op, rt_bytes_of(path),
-                       &search->arena, NULL, on_space_read);
-}
-
 static void on_created(struct meta_record_op *op, rt_err err) {
     struct broker_partitions_search *search =
         rt_container_of(op, struct broker_partitions_search, op);
-    search->has_folder = false;
-    if (err == RT_ENOTFOUND && search->query) return space_read(search);
+    if (err == RT_ENOTFOUND && search->query)
+        return search_finish(search, RT_ENOTFOUND, "Namespace not found", 0);
     if (err == RT_EEXIST && search->query) return record_read(search);  // another query was faster
     if (err) return fail(search, err);
     succeed(search, search->partitions);
@@ -144,9 +106,8 @@ static void record_create(struct broker_partitions_search *search) {
     struct rt_buf path = {0}, record = {0};
     broker_partitions_path(&search->name, &path);
     rt_buf_print(&record, "{\"partitions\":%u,\"deleted\":false}", search->partitions);
-    const struct meta_record_arguments change = {META_RECORD_CREATE, rt_buf_bytes(&path),
-                                                 rt_buf_bytes(&record), .needs_parent = true};
-    meta_record_change(broker_service_records(search->service), &search->op, &change, on_created);
+    broker_topic_record_create(broker_service_records(search->service), &search->op,
+                               rt_buf_bytes(&path), rt_buf_bytes(&record), on_created);
     rt_buf_fini(&path);
     rt_buf_fini(&record);
 }

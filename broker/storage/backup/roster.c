@@ -131,7 +131,8 @@ static void roster_write(struct enrolling *self);
 static void on_stored(struct backup_save *object, rt_err err) {
     struct enrolling *self = rt_container_of(object, struct enrolling, object);
     self->save->is_stored = !err;
-    if (err || self->listing.kind == BACKUP_MANIFESTS) return enrolling_end(self, err, &object->why);
+    if (err || self->listing.kind == BACKUP_MANIFESTS)
+        return enrolling_end(self, err, &object->why);
     roster_write(self);
 }
 

@@ -88,6 +88,9 @@ struct managed_options {
     struct broker_record_codec record, cursor_record;
     size_t page_ledgers;  // [0: none are made] ledgers in a page (pages/README.md)
     bool creates;         // create the topic if it does not exist
+    // Creates its record; NULL: meta_record_create.
+    void (*record_create)(struct meta_records *records, struct meta_record_op *op,
+                          struct rt_bytes path, struct rt_bytes data, meta_record_done_fn *done);
     // A record that a restore has yet to fill counts as missing, since opening would write it.
     bool spares_unfinished;
     bool is_automatic;  // if the topic is created, it gets MANAGED_AUTOMATIC_MARK

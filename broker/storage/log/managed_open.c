@@ -234,8 +234,9 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     if (err == RT_ENOTFOUND && ledger->options.creates) {
         struct rt_buf first = {0};
         first_record_encode(ledger, &first);
-        meta_record_create(ledger->context->records, &managed_job_state(ledger)->record,
-                           rt_bytes_of(ledger->path), rt_buf_bytes(&first), on_created);
+        (ledger->options.record_create ? ledger->options.record_create : meta_record_create)(
+            ledger->context->records, &managed_job_state(ledger)->record, rt_bytes_of(ledger->path),
+            rt_buf_bytes(&first), on_created);
         return rt_buf_fini(&first);
     }
     if (err)

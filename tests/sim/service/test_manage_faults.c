@@ -475,6 +475,34 @@ Test(manage, a_broker_without_the_store_does_not_say_that_a_new_topic_is_gone) {
     cluster_close();
 }
 
+// POLICIES THAT CANNOT BE READ
+
+static void events_damage(void *argument) {
+    struct root *root = argument;
+    meta_record_create(broker_service_records(cluster_service(0, 0)), &root->op,
+                       rt_bytes_of(root->path), RT_BYTES_LITERAL("\x0a\xff"), on_root);
+}
+
+Test(manage, force_deletes_a_topic_whose_policies_cannot_be_read) {
+    struct root events = {.path = "/managed-ledgers/public/default/persistent/__change_events"};
+    cluster_open(7, flags);
+    cluster_stop(1);
+    EXPECT_OK(REQUEST(CREATE, .topic = "t"));
+    cluster_run(cluster_service(0, 0)->loop, events_damage, &events);
+    cluster_await(&events.is_done);
+    cluster_stop(0);
+    cluster_start(0);
+    EXPECT_ERROR(UNAVAILABLE, REQUEST(DELETE, .topic = "t"));
+    EXPECT_OK(REQUEST(DESCRIBE, .topic = "t"));
+    struct managing deletion = *REQUEST(DELETE, .topic = "t", .request.is_forced = true);
+    cluster_run(cluster_service(0, 0)->loop, start, &deletion);
+    cluster_pass_ms(100000);
+    cluster_await(&deletion.is_done);
+    EXPECT_ERROR(NOT_FOUND, REQUEST(DESCRIBE, .topic = "t"));
+    cr_expect(strstr(deletion.why, "The topic is deleted, but"), "%s", deletion.why);
+    cluster_close();
+}
+
 // NAMESPACES
 
 static void slow_owner_open(void) {
@@ -533,6 +561,74 @@ Test(manage, a_forced_deletion_of_a_namespace_names_the_folder_that_it_cannot_em
     cluster_close();
 }
 
+static void on_folder_sought(struct meta_record_op *op, rt_err err) {
+    struct root *folder = rt_container_of(op, struct root, op);
+    cr_assert_eq(err, RT_ENOTFOUND, "%s exists", folder->path);
+    folder->is_done = true;
+}
+
+static void folder_seek(void *argument) {
+    struct root *folder = argument;
+    meta_record_follow(broker_service_records(cluster_service(0, 0)), &folder->op,
+                       rt_bytes_of(folder->path), NULL, NULL, on_folder_sought);
+}
+
+// Another creation that stalls would put its topic into such a folder.
+static void expect_no_folders(void) {
+    static const char *const paths[] = {"/managed-ledgers/public/n",
+                                        "/admin/partitioned-topics/public/n"};
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        struct root folder = {.path = paths[i]};
+        cluster_run(cluster_service(0, 0)->loop, folder_seek, &folder);
+        cluster_await(&folder.is_done);
+    }
+}
+
+struct loading {
+    struct broker_wait wait;
+    struct broker_name name;
+    struct broker_service *service;
+    bool is_done;
+};
+
+static void on_loaded(struct broker_wait *wait, rt_err err) {
+    (void)err;
+    rt_container_of(wait, struct loading, wait)->is_done = true;
+}
+
+static void load_start(void *argument) {
+    struct loading *self = argument;
+    self->wait.done = on_loaded;
+    broker_topic_get(self->service->topics, &self->name, &self->wait, true);
+}
+
+// The owner stands still until its session has ended, so the deletion does not wait for it.
+Test(manage, no_topic_that_is_being_loaded_outlives_its_namespace) {
+    unsigned overtaken = 0;
+    for (unsigned i = 0; i < 12; i++) {
+        struct loading loading = {0};
+        cluster_open(7, flags);
+        cluster_stop(0);
+        change(1, "PUT", "/admin/v2/namespaces/public/n", "{}");
+        change(1, "GET", "/lookup/v2/topic/persistent/public/n/t", NULL);
+        cluster_start(0);
+        cr_assert(!broker_name_parse(RT_BYTES_LITERAL("persistent://public/n/t"), &loading.name));
+        loading.service = broker_service_of_topic(cluster_service(1, 0), &loading.name);
+        cluster_run(loading.service->loop, load_start, &loading);
+        rt_sim_run_for(cluster.world.sim, i * i * RT_NS_PER_MS / 8);
+        rt_sim_pause(cluster.brokers[1].sim_node);
+        overtaken += !loading.is_done;
+        cluster_pass_ms(SESSION_END_MS);
+        change(0, "DELETE", "/admin/v2/namespaces/public/n?force=true", NULL);
+        rt_sim_resume(cluster.brokers[1].sim_node);
+        cluster_await(&loading.is_done);
+        cluster_pass_ms(2000);
+        expect_no_folders();
+        cluster_close();
+    }
+    cr_assert_gt(overtaken, 4);
+}
+
 // The second broker stands still at some moment of the creation, for the whole deletion.
 Test(manage, no_topic_outlives_the_forced_deletion_of_its_namespace) {
     static const char space[] = "/admin/v2/namespaces/public/n";
@@ -552,6 +648,7 @@ Test(manage, no_topic_outlives_the_forced_deletion_of_its_namespace) {
         overtaken += !creation.is_done;
         rt_sim_resume(cluster.brokers[1].sim_node);
         cluster_await(&creation.is_done);
+        expect_no_folders();
     }
     cr_assert_gt(overtaken, 8);
     cluster_close();

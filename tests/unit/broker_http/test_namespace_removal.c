@@ -48,7 +48,8 @@ void __wrap_admin_update(struct admin_call *call, admin_change *change, admin_st
     if (!is_ours(call)) return __real_admin_update(call, change, next);
     json_t *record = json_object();
     cr_expect(change(call, record));
-    is_marked = json_is_true(json_object_get(record, "deleted"));
+    if (strcmp(call->steps.path, "/admin/policies/t/n") == 0)
+        is_marked = json_is_true(json_object_get(record, "deleted"));
     json_decref(record);
     next(call, RT_OK);
 }
@@ -70,7 +71,8 @@ static void on_removed(struct admin_call *call, rt_err err) {
 }
 
 static rt_err removal(unsigned refusals, bool is_used) {
-    static const struct broker_admin_site site;
+    static const struct broker_config config;
+    static const struct broker_admin_site site = {.config = &config};
     struct rt_arena arena = {0};
     self = (struct namespace_call){
         .topic.call = {.site = &site, .arena = &arena, .steps.arena = &arena},
