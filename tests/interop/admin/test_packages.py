@@ -156,7 +156,7 @@ class Packages(PackageCase):
         for path in "function/gone/n", "sink/gone/n", "source/gone/n", "sink/gone/n2", "sink/gone2/n":
             self.assertEqual(self.upload(f"{path}/p/1"), 204)
         peer, rest = self.half_upload("function/gone/n/late/1")
-        self.assertEqual((self.admin("DELETE", "namespaces/gone/n"), self.admin("PUT", "namespaces/gone/n")), (204, 204))
+        self.assertEqual([self.admin(method, "namespaces/gone/n") for method in ("DELETE", "PUT")], [204, 204])
         peer.sendall(rest)
         self.assertIn(b" 404 ", peer.recv(100))
         self.assertEqual([self.get(f"{kind}/gone/n") for kind in ("function", "sink", "source")], [[], [], []])

@@ -229,37 +229,34 @@ class Stores(PlacesCase):
 
 
 class OwnCredentials(PlacesCase):
-    config = SWEEPS
+    config = (*SWEEPS, "geminga.claimIntervalSeconds=1")
 
     def test_the_sweep_has_the_credentials_of_a_deleted_topic(self):
-        def notes(record):
-            """The intents and pages, which only the sweep removes after a failure."""
-            root = "/admin/offload-deletions"
-            folders = meta.get_children(root) if meta.exists(root) else []
-            return meta.exists(folder_of(record)) or any(meta.get_children(f"{root}/{name}") for name in folders)
-
-        meta = self.enterContext(metadata_of(self.server))
-        for is_paged in False, True:
-            with self.subTest(is_paged=is_paged):
-                store = self.enterContext(MemoryBucket("own"))
-                self.topic = f"{self.space}/t{is_paged}"
-                self.check(204, "PUT", f"persistent/{self.topic}")
-                self.check(204, "POST", f"persistent/{self.topic}/offloadPolicies", store.policy())
-                self.unload()
-                self.fill()
-                path = f"/managed-ledgers/{self.space}/persistent/t{is_paged}"
-                if is_paged:
-                    self.unload()
-                    data, stat = meta.get(path)
-                    rows = rows_of(data)
-                    meta.create(page_path(path, stat.version, 0), page_of(rows[:2]), makepath=True)
-                    meta.set(path, paged_record([summary_of(stat.version, 0, rows[:2])], page_of(rows[2:])))
-                store.denied = ("DELETE",)
-                self.check(204, "DELETE", f"persistent/{self.topic}?force=true")
-                self.assertTrue(notes(path))
-                store.denied = ()
-                self.wait("the sweep does not finish", lambda p=path: not notes(p))
-                self.assertEqual(store.objects, {})
+        stores = {name: self.enterContext(MemoryBucket(name)) for name in ("plain", "paged")}
+        for name, store in stores.items():
+            self.topic = f"{self.space}/{name}"
+            self.check(204, "PUT", f"persistent/{self.topic}")
+            self.check(204, "POST", f"persistent/{self.topic}/offloadPolicies", store.policy())
+            self.unload()
+            self.fill()
+            store.denied = ("DELETE",)
+        self.unload()
+        path = f"/managed-ledgers/{self.space}/persistent/paged"
+        with metadata_of(self.server) as meta:
+            data, stat = meta.get(path)
+            rows = rows_of(data)
+            meta.create(page_path(path, stat.version, 0), page_of(rows[:2]), makepath=True)
+            meta.set(path, paged_record([summary_of(stat.version, 0, rows[:2])], page_of(rows[2:])))
+        self.check(204, "DELETE", f"namespaces/{self.space}?force=true")
+        self.assertEqual(self.server.end(signal.SIGTERM), 0)
+        for store in stores.values():
+            self.assertTrue(store.objects)
+            store.denied = ()
+        self.server.start()
+        for name, store in stores.items():
+            self.wait(f"the objects of {name} stay", lambda s=store: not s.objects)
+        with metadata_of(self.server) as meta:
+            self.wait("the credentials stay", lambda: not meta.exists(folder_of(path)))
 
 
 class Guarded(PlacesCase):

@@ -71,7 +71,7 @@ static void on_removed(struct admin_call *call, rt_err err) {
 }
 
 static rt_err removal(unsigned refusals, bool is_used) {
-    static const struct broker_config config;
+    static struct broker_config config;
     static const struct broker_admin_site site = {.config = &config};
     struct rt_arena arena = {0};
     self = (struct namespace_call){
