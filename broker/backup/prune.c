@@ -323,9 +323,24 @@ static void manifests_deleted(struct backup_prune *self) {
     list(self, HOLDS, on_holds_again);
 }
 
+// A place of 0.4 has no roster until the next backup is stored, and may need room for that one.
+static bool roster_lags(const struct backup_prune *self) {
+    const struct backup_listing *manifests = &self->lists[MANIFESTS];
+    const uint64_t newest = self->newest && self->newest->snapshot_size ? self->newest->id : 0;
+    if (!manifests->enrolled) return newest > self->spared_up_to;
+    return manifests->enrolled < newest || manifests->enrolled < backup_listing_last(manifests);
+}
+
 void backup_prune_go_on(struct backup_prune *self, rt_err err) {
     const struct backup_listing *manifests = &self->lists[MANIFESTS];
     if (err) return finish(self, err, NULL);
+    if (roster_lags(self)) {
+        struct rt_why why;
+        rt_why_write(&why,
+                     "%srosters/%s/manifests lacks the newest backup; let the broker overwrite it",
+                     self->place->prefix, self->instance);
+        return finish(self, RT_EACCESS, &why);
+    }
     self->is_kept = rt_arena_zero(&self->arena, manifests->count + 1, sizeof(bool));
     backup_keeping_apply(self->keeping, manifests, self->is_kept);
     for (size_t i = 0; i < manifests->count; i++) {

@@ -6,6 +6,7 @@
 //
 // - A manifest that cannot be deleted, as in a locked bucket, counts as kept.
 // - A manifest that the listing omits is asked for before a snapshot or pack of its backup goes.
+// - Nothing is deleted while the roster of manifests lags, since a listing may omit later ones.
 // - A kept manifest that cannot be read keeps all packs up to its id, since it names no later one.
 //
 // Loop: that of the place's store.

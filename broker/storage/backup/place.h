@@ -64,6 +64,7 @@ struct backup_listing {
     // ----
     const struct backup_object *objects;
     size_t count;
+    uint64_t enrolled;  // the highest number of a manifest in the instance's roster, or 0
     struct object_list list;           // its `why` explains an error
     const struct backup_place *place;  // private, as are all below
     size_t folder_size;

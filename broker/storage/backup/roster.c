@@ -77,7 +77,10 @@ static void line_next(struct consulting *self) {
     struct backup_listing *listing = self->listing;
     while (self->lines.size) {
         const struct rt_bytes line = proto_text_take(&self->lines, '\n');
+        int64_t number;
         if (!is_name(line)) continue;
+        if (proto_decimal_read(line, &number) && number > (int64_t)listing->enrolled)
+            listing->enrolled = (uint64_t)number;
         const char *key = rt_arena_print(listing->arena, "%s%s/%s/%.*s", listing->place->prefix,
                                          folder_of(listing->kind), listing->instance,
                                          (int)line.size, (const char *)line.data);
@@ -100,6 +103,7 @@ void backup_roster_consult(struct backup_listing *listing,
                            void (*take)(struct backup_listing *, const struct object_entry *),
                            void (*done)(struct backup_listing *, rt_err)) {
     struct consulting *self = RT_NEW(struct consulting);
+    listing->enrolled = 0;
     *self = (struct consulting){.listing = listing,
                                 .take = take,
                                 .done = done,
@@ -136,12 +140,15 @@ static void on_stored(struct backup_save *object, rt_err err) {
     roster_write(self);
 }
 
+// A bucket with a retention policy refuses to replace the roster. The manifest is stored anyway,
+// and pruning waits for a roster that names the newest one.
 static void on_saved(struct backup_save *roster, rt_err err) {
     struct enrolling *self = rt_container_of(roster, struct enrolling, roster);
+    if (self->listing.kind == BACKUP_MANIFESTS && (!err || err == RT_EACCESS))
+        return backup_save(self->listing.place, &self->object);
     if (err == RT_EACCESS)
         rt_why_prepend(&roster->why, err, "Geminga must be able to overwrite %s", roster->key);
-    if (err || self->listing.kind == BACKUP_HOLDS) return enrolling_end(self, err, &roster->why);
-    backup_save(self->listing.place, &self->object);
+    enrolling_end(self, err, &roster->why);
 }
 
 static void line_add(struct enrolling *self, const char *key) {

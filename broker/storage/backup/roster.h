@@ -14,9 +14,9 @@
 #include "broker/storage/backup/place.h"
 
 // Like backup_save, for a manifest or a hold. It also writes the roster anew, with the objects that
-// exist and this one, and fails if it cannot. A manifest is stored only after that. A hold is
-// stored first, since it protects its backup in most stores without the roster. `place` is borrowed
-// until done, and its store stays open until then.
+// exist and this one. A manifest is stored after that, even if the store denies that write. A hold
+// is stored first, since it protects its backup in most stores without the roster, whose error is
+// then the result. `place` is borrowed until done, and its store stays open until then.
 void backup_save_enrolled(const struct backup_place *place, struct backup_save *save,
                           enum backup_kind kind, const char *instance);
 

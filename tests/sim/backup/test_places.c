@@ -77,18 +77,23 @@ Test(places, a_backup_of_which_nothing_is_listed_keeps_the_packs_of_a_deleted_on
     stage_end();
 }
 
-// A backup that neither a listing nor the roster names would lose the packs of the first one.
-Test(places, no_backup_is_stored_while_the_roster_cannot_be_replaced) {
+// The roster names only the first backup, whose pack the unlisted second one needs.
+Test(places, nothing_is_deleted_while_the_roster_cannot_be_replaced) {
     stage_begin(1);
-    stage.options.keeping.newest = 1;
+    stage.options.keeping.newest = 2;
     backups_expect(1, 20);
     struct object *roster = bucket_object("rosters", 0);
     roster->is_locked = true;
+    cr_assert_eq(backup_take(first), RT_OK, "%s", first->why.text);
+    struct object *manifest = newest("manifests"), *snapshot = newest("snapshots");
+    manifest->is_unlisted = snapshot->is_unlisted = true;
+    stage.options.keeping.newest = 1;
     ledgers_replace(20);
-    result_expect(RT_EACCESS, "must be able to overwrite");
-    cr_assert_eq(bucket_count("manifests"), 1);
-    bucket_check(0);
-    roster->is_locked = false;
+    cr_assert_eq(backup_take(first), RT_OK, "%s", first->why.text);
+    cr_assert(bucket_count("manifests") == 3 && bucket_count("packs") == 2);
+    cr_expect(strstr(first->why.text, "rosters/"), "%s", first->why.text);
+    roster->is_locked = manifest->is_unlisted = snapshot->is_unlisted = false;
+    cr_expect_eq(bucket_check(stage.step_count), 0);
     backup_expect(first);
     cr_expect_eq(bucket_count("manifests"), 1);
     stage_end();
