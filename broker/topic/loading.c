@@ -326,8 +326,7 @@ static void on_policies(struct broker_topic *topic, rt_err err) {
         broker_topic_fail(topic, err,
                           err == RT_ETIMEDOUT ? "Failed to load topic within timeout"
                                               : "its policies could not be read");
-        if (!topic->loading->is_forced || err == RT_ECANCELED) return loaded(topic);
-        topic->creates = topic->loading->takes_shared_partitions = false;
+        return loaded(topic);  // even for a forced deletion: the policies may name shadow topics
     }
     broker_topic_override(topic, &topic->settings);
     if (topic->name.partition < 0) creation_check_name(topic);

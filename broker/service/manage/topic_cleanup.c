@@ -39,10 +39,6 @@ static void on_space(struct broker_steps *steps, rt_err err) {
 
 static void on_policies(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (err == RT_ETIMEDOUT)
-        return manage_refuse(job, BROKER_MANAGE_UNAVAILABLE,
-                             "The topic is deleted, but its policies and permissions are not. "
-                             "Repeat the deletion when __change_events can be read");
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     if (manage_namespace_path(job)) broker_steps_read(steps, on_space);
 }

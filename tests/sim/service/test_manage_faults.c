@@ -483,7 +483,8 @@ static void events_damage(void *argument) {
                        rt_bytes_of(root->path), RT_BYTES_LITERAL("\x0a\xff"), on_root);
 }
 
-Test(manage, force_deletes_a_topic_whose_policies_cannot_be_read) {
+// The policies may name shadow topics, which read this topic's ledgers.
+Test(manage, force_spares_a_topic_until_its_unreadable_policies_are_deleted) {
     struct root events = {.path = "/managed-ledgers/public/default/persistent/__change_events"};
     cluster_open(7, flags);
     cluster_stop(1);
@@ -492,14 +493,11 @@ Test(manage, force_deletes_a_topic_whose_policies_cannot_be_read) {
     cluster_await(&events.is_done);
     cluster_stop(0);
     cluster_start(0);
-    EXPECT_ERROR(UNAVAILABLE, REQUEST(DELETE, .topic = "t"));
+    EXPECT_ERROR(UNAVAILABLE, REQUEST(DELETE, .topic = "t", .request.is_forced = true));
     EXPECT_OK(REQUEST(DESCRIBE, .topic = "t"));
-    struct managing deletion = *REQUEST(DELETE, .topic = "t", .request.is_forced = true);
-    cluster_run(cluster_service(0, 0)->loop, start, &deletion);
-    cluster_pass_ms(100000);
-    cluster_await(&deletion.is_done);
+    EXPECT_OK(REQUEST(DELETE, .topic = "__change_events", .request.is_forced = true));
+    EXPECT_OK(REQUEST(DELETE, .topic = "t"));
     EXPECT_ERROR(NOT_FOUND, REQUEST(DESCRIBE, .topic = "t"));
-    cr_expect(strstr(deletion.why, "The topic is deleted, but"), "%s", deletion.why);
     cluster_close();
 }
 
