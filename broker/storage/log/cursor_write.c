@@ -256,7 +256,10 @@ static bool state_record(struct managed_cursor *cursor, meta_record_done_fn *don
 
 // Returns false if no change is pinned, or the state is too large for the record.
 static bool pinned_record(struct managed_cursor *cursor) {
-    return cursor->pinned > cursor->written && state_record(cursor, on_record);
+    const uint64_t writing = cursor->writing;
+    if (cursor->pinned > cursor->written && state_record(cursor, on_record)) return true;
+    cursor->writing = writing;  // an entry that was just appended lacks later changes
+    return false;
 }
 
 void managed_cursor_pin_numbers(struct managed_cursor *cursor) {
