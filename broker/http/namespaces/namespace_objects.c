@@ -67,11 +67,13 @@ static void on_looked(struct admin_call *call, rt_err err) {
     const struct look *look = self->looks;
     if (err && err != RT_ENOTFOUND) return self->gone(call, err);
     const size_t count = err || look->kind == INTENT ? 0 : record->name_count;
-    if ((look->kind == PAGE_FOLDER && count) ||
+    const bool has_only_policy =
+        count == 1 && rt_bytes_equal(record->names[0], rt_bytes_of(MANAGED_INTENT_POLICY));
+    if ((look->kind == PAGE_FOLDER && count && !has_only_policy) ||
         (look->kind == INTENT && !err && is_own_intent(self, record->data)))
         return objects_await(self);
     self->looks = look->next;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && look->kind != PAGE_FOLDER; i++) {
         const struct rt_bytes name = record->names[i];
         const char *path = rt_arena_print(call->arena, "%s/%.*s", look->path, (int)name.size,
                                           (const char *)name.data);

@@ -329,9 +329,10 @@ static bool root_touch(struct admin_call *call, json_t *record) {
 }
 
 // A new version of each root stops the creations that have read the namespace before its mark.
+// RT_EAGAIN: other deletions have written the root at every attempt, which has the same effect.
 static void root_next(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
-    if (err && err != RT_ENOTFOUND) return self->removed(call, err);
+    if (err && err != RT_ENOTFOUND && err != RT_EAGAIN) return self->removed(call, err);
     if (self->at == BROKER_TOPIC_ROOTS) return removal_repeat(self);
     if (admin_path(call, "%s", broker_topic_roots[self->at++]))
         admin_update(call, root_touch, root_next);

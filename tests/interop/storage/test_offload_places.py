@@ -125,6 +125,13 @@ class Stores(PlacesCase):
         self.wait("the namespace stays", lambda: self.ask("DELETE", f"/admin/v2/{path}")[0] == 204)
         self.assertEqual(store.objects, {})
 
+    def test_the_credentials_of_deleted_pages_do_not_keep_their_namespace(self):
+        self.choose(self.enterContext(MemoryBucket("own")).policy())
+        folder = folder_of(f"/managed-ledgers/{self.space}/persistent/t")
+        with metadata_of(self.server) as meta:
+            meta.create(f"{folder}/policy", b"{}", makepath=True)
+        self.check(204, "DELETE", f"namespaces/{self.space}?force=true")
+
     def test_a_namespace_whose_objects_cannot_be_deleted_goes_without_its_policy(self):
         store = self.enterContext(MemoryBucket("own"))
         self.choose(store.policy())

@@ -20,7 +20,7 @@ void __real_broker_table_edit_start(struct broker_table_edit *edit, struct broke
 static struct namespace_call self;
 static bool is_marked, has_topic, is_end_stored, owner_lags;
 static unsigned busy, ended;  // refused deletions that are left; calls of on_removed
-static rt_err result;
+static rt_err result, root_err;
 
 static bool is_ours(const struct admin_call *call) {
     return call == &self.topic.call;
@@ -48,10 +48,10 @@ void __wrap_admin_update(struct admin_call *call, admin_change *change, admin_st
     if (!is_ours(call)) return __real_admin_update(call, change, next);
     json_t *record = json_object();
     cr_expect(change(call, record));
-    if (strcmp(call->steps.path, "/admin/policies/t/n") == 0)
-        is_marked = json_is_true(json_object_get(record, "deleted"));
+    const bool is_space = strcmp(call->steps.path, "/admin/policies/t/n") == 0;
+    if (is_space) is_marked = json_is_true(json_object_get(record, "deleted"));
     json_decref(record);
-    next(call, RT_OK);
+    next(call, is_space ? RT_OK : root_err);
 }
 
 struct broker_tables *__wrap_broker_service_tables(const struct broker_service *service) {
@@ -93,6 +93,13 @@ Test(broker_namespace_removal, begins_again_if_a_record_has_new_children) {
     cr_expect_eq(removal(3, false), RT_OK);
     cr_expect(is_marked);
     cr_expect(is_end_stored);
+}
+
+Test(broker_namespace_removal, goes_on_if_other_deletions_keep_writing_the_roots) {
+    root_err = RT_EAGAIN;
+    cr_expect_eq(removal(0, false), RT_OK);
+    root_err = RT_ETIMEDOUT;
+    cr_expect_eq(removal(0, false), RT_ETIMEDOUT);
 }
 
 Test(broker_namespace_removal, does_not_mark_a_namespace_with_topics) {
