@@ -164,6 +164,26 @@ void meta_client_multi(struct meta_client *client, struct meta_client_op *op,
 void meta_client_create_guarded(struct meta_client *client, struct meta_client_op *op,
                                 struct rt_bytes path, struct rt_bytes data, struct rt_bytes guard,
                                 int32_t version, meta_client_done_fn *done);
+// Copies nodes of another tree: carries out PROTO_ZK_OP_PUT and PROTO_ZK_OP_DELETE in their order,
+// all or none, with the results of a multi. After a lost reply the request may be sent again.
+//
+// A put creates or replaces a persistent node below an existing parent; a delete accepts a missing
+// node. Neither changes the parent's pzxid or its number for sequential names. The node reads back
+// with the given stat, except that `children` counts its children in this tree; cversion differs by
+// as many, as it is twice the number for sequential names less the children. The zxids of all later
+// changes are above those that were put, and so may be above the zxid in the header of a reply.
+// Watches fire as for other writes. If a put was made while a client was disconnected, all its
+// one-time watches on existing nodes fire.
+//
+// Errors in zk_err:
+//   NODEEXISTS     the path is that of an ephemeral node
+//   BADARGUMENTS   the path is within /zookeeper, or the stat has an owner or an impossible zxid
+//   NOAUTH         the servers have logins or a super user, and the client is not the super user;
+//                  or an ACL forbids the change
+//   UNIMPLEMENTED  the service is Apache ZooKeeper, or one of its members is too old. Before the
+//                  first putNodes of a cluster, a member that is away counts as too old.
+void meta_client_put_nodes(struct meta_client *client, struct meta_client_op *op,
+                           const struct proto_zk_op *ops, size_t count, meta_client_done_fn *done);
 // Deletes a node if its parent has had exactly `creates` children so far. Otherwise NONODE.
 void meta_client_delete_sole(struct meta_client *client, struct meta_client_op *op,
                              struct rt_bytes path, int32_t version, int32_t creates,

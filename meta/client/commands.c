@@ -93,6 +93,13 @@ void meta_client_create_guarded(struct meta_client *client, struct meta_client_o
 
 // ZooKeeper can compare only versions. But the name of a sequential node ends with the number of
 // creations before it. So one is created, and deleted by the name that it has to get.
+void meta_client_put_nodes(struct meta_client *client, struct meta_client_op *op,
+                           const struct proto_zk_op *ops, size_t count, meta_client_done_fn *done) {
+    struct proto_zk_request request = {
+        .op = {.opcode = PROTO_ZK_OP_PUT_NODES}, .ops = ops, .op_count = count};
+    meta_client_send(client, op, &request, NULL, done);
+}
+
 void meta_client_delete_sole(struct meta_client *client, struct meta_client_op *op,
                              struct rt_bytes path, int32_t version, int32_t creates,
                              meta_client_done_fn *done) {

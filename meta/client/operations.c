@@ -138,7 +138,7 @@ void meta_client_pump(struct meta_client *client) {
 // All other opcodes begin with a path, which is relative to the chroot.
 static bool has_path(int32_t opcode) {
     return opcode != PROTO_ZK_OP_WHO_AM_I && opcode != PROTO_ZK_OP_RECONFIG &&
-           opcode != PROTO_ZK_OP_MULTI && opcode != PROTO_ZK_OP_MULTI_READ;
+           !proto_zk_opcode_is_multi(opcode);
 }
 
 static bool is_for_callers(int32_t opcode) {
@@ -151,6 +151,7 @@ static bool is_for_callers(int32_t opcode) {
 
 static_assert(offsetof(struct proto_zk_op, path) == offsetof(struct proto_zk_op, create.path) &&
                   offsetof(struct proto_zk_op, path) == offsetof(struct proto_zk_op, read.path) &&
+                  offsetof(struct proto_zk_op, path) == offsetof(struct proto_zk_op, put.path) &&
                   offsetof(struct proto_zk_op, path) == offsetof(struct proto_zk_op, watch.path),
               "a path comes first in every operation that has one");
 
@@ -217,6 +218,7 @@ static void watch_prepare(struct meta_client_op *op, struct proto_zk_request *re
 
 static size_t data_size(const struct proto_zk_op *op) {
     if (is_create(op->opcode)) return op->create.data.size;
+    if (op->opcode == PROTO_ZK_OP_PUT) return op->put.data.size;
     return op->opcode == PROTO_ZK_OP_SET_DATA ? op->set_data.data.size : 0;
 }
 
@@ -341,7 +343,7 @@ static int32_t multi_err(const struct proto_zk_reply *reply) {
 static void op_answered(struct meta_client *client, struct meta_client_op *op,
                         struct proto_zk_reply *reply) {
     op->zk_err = reply->header.err;
-    if (op->zk_err == PROTO_ZK_ERR_OK && op->opcode == PROTO_ZK_OP_MULTI)
+    if (op->zk_err == PROTO_ZK_ERR_OK && op->opcode != PROTO_ZK_OP_MULTI_READ)
         op->zk_err = multi_err(reply);
     watch_register(client, op, reply);
     watches_unregister(client, op, reply);

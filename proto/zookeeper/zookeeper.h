@@ -103,6 +103,15 @@ struct proto_zk_set_watches {
     struct proto_zk_strings persistent, persistent_recursive;  // setWatches2
 };
 
+// Geminga's operation putNodes copies nodes of another tree. It is encoded like a multi, and has
+// deletes and puts. meta_client_put_nodes() has its rules.
+//   put: string path, buffer data, vector acl, Stat
+struct proto_zk_put {
+    struct rt_bytes path, data;
+    struct proto_zk_acls acl;
+    struct proto_zk_stat stat;
+};
+
 // One operation: a request, or one part of a multi.
 struct proto_zk_op {
     int32_t opcode;
@@ -138,6 +147,7 @@ struct proto_zk_op {
             int32_t type;  // addWatch: enum proto_zk_watch_mode, else enum proto_zk_watch_type
         } watch;           // addWatch, checkWatches, removeWatches
         struct proto_zk_set_watches set_watches;
+        struct proto_zk_put put;
         struct {
             int32_t type;  // ignored
             struct rt_bytes scheme, auth;
@@ -152,9 +162,12 @@ struct proto_zk_op {
 struct proto_zk_request {
     int32_t xid;
     struct proto_zk_op op;
-    const struct proto_zk_op *ops;  // multi and multiRead
+    const struct proto_zk_op *ops;  // multi, multiRead and putNodes
     size_t op_count;
 };
+
+// True for multi, multiRead and putNodes, which consist of repeated headers and records.
+bool proto_zk_opcode_is_multi(int32_t opcode);
 
 // RT_EPROTO: no valid header; close the connection. After the other errors xid and opcode are set.
 // RT_EUNSUPPORTED: clients may not use this opcode; answer UNIMPLEMENTED with zxid -1, then close.
@@ -204,7 +217,7 @@ struct proto_zk_result {
 struct proto_zk_reply {
     struct proto_zk_reply_header header;
     struct proto_zk_body body;
-    const struct proto_zk_result *results;  // multi and multiRead
+    const struct proto_zk_result *results;  // multi, multiRead and putNodes
     size_t result_count;
 };
 

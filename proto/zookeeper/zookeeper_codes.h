@@ -40,6 +40,8 @@ enum proto_zk_use {
     PROTO_ZK_ALONE = 1 << 0,
     PROTO_ZK_IN_MULTI = 1 << 1,
     PROTO_ZK_IN_MULTI_READ = 1 << 2,
+    PROTO_ZK_IN_PUT_NODES = 1 << 3,
+    PROTO_ZK_ANY_WRITE = PROTO_ZK_ALONE | PROTO_ZK_IN_MULTI | PROTO_ZK_IN_PUT_NODES,
     PROTO_ZK_ALONE_OR_MULTI = PROTO_ZK_ALONE | PROTO_ZK_IN_MULTI,
     PROTO_ZK_ALONE_OR_MULTI_READ = PROTO_ZK_ALONE | PROTO_ZK_IN_MULTI_READ,
     PROTO_ZK_INTERNAL = 0
@@ -49,7 +51,7 @@ enum proto_zk_use {
 #define PROTO_ZK_OPS(X)                                                                  \
     X(NOTIFICATION, 0, "notification", CONN, INTERNAL, nothing, nothing)                 \
     X(CREATE, 1, "create", WRITE, ALONE_OR_MULTI, create, path)                          \
-    X(DELETE, 2, "delete", WRITE, ALONE_OR_MULTI, path_version, nothing)                 \
+    X(DELETE, 2, "delete", WRITE, ANY_WRITE, path_version, nothing)                      \
     X(EXISTS, 3, "exists", READ, ALONE, path_watch, stat)                                \
     X(GET_DATA, 4, "getData", READ, ALONE_OR_MULTI_READ, path_watch, data_stat)          \
     X(SET_DATA, 5, "setData", WRITE, ALONE_OR_MULTI, set_data, stat)                     \
@@ -77,6 +79,8 @@ enum proto_zk_use {
     X(SET_WATCHES2, 105, "setWatches2", READ, ALONE, set_watches2, nothing)              \
     X(ADD_WATCH, 106, "addWatch", READ, ALONE, path_type, number)                        \
     X(WHO_AM_I, 107, "whoAmI", READ, ALONE, nothing, ids)                                \
+    X(PUT_NODES, 0x4701, "putNodes", WRITE, ALONE, nothing, nothing)                     \
+    X(PUT, 0x4702, "put", WRITE, IN_PUT_NODES, put, nothing)                             \
     X(CREATE_SESSION, -10, "createSession", WRITE, INTERNAL, nothing, nothing)           \
     X(CLOSE_SESSION, -11, "closeSession", WRITE, ALONE, nothing, nothing)
 

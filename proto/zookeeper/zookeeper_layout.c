@@ -22,6 +22,9 @@ static const struct zk_field request_create_ttl[] = {
     OP(BYTES, create.path), OP(BYTES, create.data),  OP(ACLS, create.acl),
     OP(INT, create.flags),  OP(LONG, create.ttl_ms), END,
 };
+static const struct zk_field request_put[] = {
+    OP(BYTES, put.path), OP(BYTES, put.data), OP(ACLS, put.acl), OP(STAT, put.stat), END,
+};
 static const struct zk_field request_path_version[] = {OP(BYTES, versioned.path),
                                                        OP(INT, versioned.version), END};
 static const struct zk_field request_path_watch[] = {OP(BYTES, read.path), OP(BOOL, read.watch),
@@ -88,10 +91,12 @@ const struct zk_field *proto_zk_reply_layout(int32_t opcode) {
 }
 
 bool proto_zk_opcode_is_multi(int32_t opcode) {
-    return opcode == PROTO_ZK_OP_MULTI || opcode == PROTO_ZK_OP_MULTI_READ;
+    return opcode == PROTO_ZK_OP_MULTI || opcode == PROTO_ZK_OP_MULTI_READ ||
+           opcode == PROTO_ZK_OP_PUT_NODES;
 }
 
 enum proto_zk_use proto_zk_multi_use(int32_t opcode) {
     assert(proto_zk_opcode_is_multi(opcode));
+    if (opcode == PROTO_ZK_OP_PUT_NODES) return PROTO_ZK_IN_PUT_NODES;
     return opcode == PROTO_ZK_OP_MULTI ? PROTO_ZK_IN_MULTI : PROTO_ZK_IN_MULTI_READ;
 }

@@ -26,10 +26,7 @@ struct zk_field {
 const struct zk_field *proto_zk_request_layout(int32_t opcode);
 const struct zk_field *proto_zk_reply_layout(int32_t opcode);
 
-// True for multi and multiRead. Their layout is empty: they consist of repeated headers and
-// records.
-bool proto_zk_opcode_is_multi(int32_t opcode);
-// The use that an opcode must allow to be part of this kind of multi.
+// The use that an opcode must allow to be part of this kind of multi, whose own layout is empty.
 enum proto_zk_use proto_zk_multi_use(int32_t opcode);
 
 #endif

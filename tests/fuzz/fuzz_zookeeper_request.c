@@ -31,7 +31,7 @@ static bool request_pass(struct rt_bytes bytes, int32_t opcode, struct rt_buf *o
 }
 
 static bool op_pass(struct rt_bytes bytes, int32_t opcode, struct rt_buf *out) {
-    if (opcode == PROTO_ZK_OP_MULTI || opcode == PROTO_ZK_OP_MULTI_READ) return false;
+    if (proto_zk_opcode_is_multi(opcode)) return false;
     struct rt_arena arena = {0};
     struct proto_zk_op op = {.opcode = opcode};
     struct rt_reader r = rt_reader_over(bytes);

@@ -31,6 +31,7 @@ gem_sim_test(append_service SOURCES test_append_service.c DEPENDS gem_example ge
 gem_sim_test(meta
     SOURCES
         meta/test_meta_client.c meta/test_meta_cluster.c meta/test_meta_drill.c meta/test_meta_history.c meta/test_meta_resize.c
+        meta/test_meta_puts.c
         meta/clients.c meta/history.c meta/nodes.c meta/settle.c meta/world.c
     DEPENDS gem_meta_node gem_meta_client gem_sim gem_runtime
     TIMEOUT 1500)

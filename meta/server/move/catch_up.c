@@ -4,6 +4,7 @@
 #include "meta/server/move/copy.h"
 #include "meta/server/move/zk_log.h"
 #include "meta/server/move/zk_snapshot.h"
+#include "meta/server/tree/acl.h"
 #include "runtime/hash.h"
 #include "runtime/log.h"
 

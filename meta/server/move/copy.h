@@ -64,8 +64,6 @@ void meta_copy_compare_digest(struct meta_copy *copy, int32_t version, uint64_t 
 
 // CONVERSIONS
 
-rt_err meta_acl_import(const struct proto_zk_acls *acls, struct rt_arena *arena,
-                       struct rt_bytes *stored, struct rt_why *why);
 struct meta_znode meta_znode_import(const struct proto_zk_stored_stat *stat, struct rt_bytes data,
                                     struct rt_bytes acl);
 struct proto_zk_stored_stat meta_znode_export(const struct meta_znode *node);

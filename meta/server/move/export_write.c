@@ -125,6 +125,10 @@ rt_err export_write_now(struct meta_store *store, struct rt_file *const *files, 
                               .result = result};
     struct meta_view view;
     result->totals = meta_store_totals(store);
+    if ((int64_t)result->totals.applied.index + result->totals.zxid_lead > result->zxid)
+        return rt_why_set(why, RT_EUNSUPPORTED,
+                          "nodes that were copied from another cluster have higher zxids than "
+                          "ZooKeeper would go on with: restore a backup, and export that cluster");
     rt_err err = meta_store_view_now(store, &view);
     if (!err) err = meta_view_walk_now(&view, &writing.walk);
     if (!err) err = sessions_write(&writing);

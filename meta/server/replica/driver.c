@@ -46,8 +46,19 @@ static bool is_released(const struct meta_replica *replica, struct raft_needs ne
     return needs.hard_state <= replica->done.hard_state && needs.log <= replica->done.log;
 }
 
+// An old version would skip a putNodes in the log, and go on with another tree.
+static bool may_follow(struct meta_replica *replica, uint64_t peer) {
+    if (!meta_store_totals(replica->store).put_index) return true;
+    const enum meta_peer_puts puts = meta_peers_puts(replica->peers, peer);
+    if (puts == META_PEER_PUTS_TOO_OLD && rt_log_allows(&replica->refusal_limit, "meta"))
+        rt_log_warn("meta", "a member is too old for this cluster's data: update it peer=%llu",
+                    (unsigned long long)peer);
+    return puts == META_PEER_PUTS_TAKEN;
+}
+
 static void message_send(struct meta_replica *replica, const struct raft_message *message) {
     if (!meta_peers_is_connected(replica->peers, message->to)) return;  // Raft repeats it
+    if (!may_follow(replica, message->to)) return;
     frame_begin(replica);
     meta_wire_encode(replica->identity.cluster, message, &replica->frame);
     if (is_released(replica, message->needs)) {

@@ -6,7 +6,7 @@
 //          sender's cluster (doubt.c), 32 the sender understands DIGEST, 64 and PROGRESS,
 //          128 the sender's tree has data (founding.c); cluster, from, to, last
 //          index, last term (u64 each), address of the sender (u8 size and bytes). First frame in
-//          both directions of every connection. The accepting side sends nothing else but PONG.
+//          both directions of every connection. The accepting side sends only answers.
 //          Sent again when the sender has learned its cluster.
 // RAFT     a message of the Raft core (proto/raft.h)
 // FORWARD  the term (u64) in which the receiver leads, as far as the sender knows, and an encoded
@@ -15,7 +15,9 @@
 //          would have a gap.
 // REFUSED  empty: the receiver's forwarded commands are not, or no longer, being proposed; or the
 //          ticket (u64) of the single command that was refused
-// TOUCH    count (u16), ids (u64 each) of sessions that were active since the last TOUCH
+// TOUCH    count (u16), ids (u64 each) of sessions that were active since the last TOUCH. An empty
+//          TOUCH follows the hellos and asks whether the receiver applies putNodes; it answers with
+//          the same frame. Older versions ignore it, whereas they refuse a longer hello.
 // MEMBERS_ASK     an encoded command: a client's reconfig request, for the leader
 // MEMBERS_ANSWER  its ticket (u64), the error for the client (i32), the configuration index (u64)
 // WISH     ticket (u64), kind (u8), id (u64), address (u8 size and bytes): an operator's request to
@@ -56,6 +58,7 @@ enum { META_PEER_TOUCHES_MAX = 4096, META_PEER_FRAME_MAX = 36 << 20 };
 struct meta_peer_hello {
     bool has_no_history, is_answer, is_invited, takes_wishes, is_newcomer, takes_digests;
     bool takes_progress, has_data;
+    bool takes_puts;   // not encoded: the sender answers an empty TOUCH
     uint64_t cluster;  // 0: unknown, the sender wants to join one
     uint64_t from, to;
     struct raft_position last;

@@ -33,6 +33,7 @@ struct peer {
     bool dialing;  // from connecting until on_closed
     bool greeted;  // it has answered the hello
     bool takes_wishes, takes_digests, takes_progress;
+    enum meta_peer_puts puts;
     bool announced;  // a failed connection attempt has been logged
     uint64_t established_ms, sent;
 };
@@ -44,6 +45,7 @@ struct incoming {
     uint64_t from;    // 0: no hello received yet
     unsigned silent;  // pulses since its last frame
     bool is_secure;
+    bool takes_puts;  // as in the hello that has answered the peer's
     uint64_t received, requests;
 };
 
@@ -59,6 +61,9 @@ struct meta_peers {
     struct rt_task *closed;
     struct rt_log_limit limit;
 };
+
+static const uint8_t empty_touch[] = {META_PEER_TOUCH, 0, 0};
+#define PUTS_FRAME RT_BYTES(empty_touch, sizeof(empty_touch))
 
 static void peer_dial(struct peer *peer);
 
@@ -78,7 +83,8 @@ static void conn_send(struct rt_conn *conn, struct rt_bytes frame) {
     rt_conn_send(conn, frame);
 }
 
-static void hello_send(struct meta_peers *peers, struct rt_conn *conn, uint64_t to, bool answer) {
+// Returns takes_puts of the hello.
+static bool hello_send(struct meta_peers *peers, struct rt_conn *conn, uint64_t to, bool answer) {
     struct meta_peer_hello hello = {.from = peers->options.self, .to = to, .is_answer = answer};
     struct rt_buf frame = {0};
     struct rt_writer w = rt_writer_into(&frame);
@@ -86,6 +92,7 @@ static void hello_send(struct meta_peers *peers, struct rt_conn *conn, uint64_t 
     meta_peer_hello_encode(&hello, &w);
     conn_send(conn, rt_buf_bytes(&frame));
     rt_buf_fini(&frame);
+    return hello.takes_puts;
 }
 
 // OUTGOING CONNECTIONS
@@ -103,14 +110,21 @@ static void peer_on_open(struct rt_conn *conn) {
     hello_send(peer->peers, conn, peer->id, false);
 }
 
-// Handles the answer to the hello, then the pongs.
+// Handles the answer to the hello, then those to the empty TOUCH and to pings, in this order.
 static void peer_on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     struct peer *peer = rt_container_of(conn, struct peer, conn);
     struct meta_peers_events *events = peer->peers->options.events;
     struct rt_bytes bytes = rt_frame_bytes(frame, 0, frame->size);
     struct meta_peer_hello hello;
     peer->unanswered = 0;
-    if (peer->greeted && bytes.size == 1 && bytes.data[0] == META_PEER_PONG) return;
+    if (peer->greeted && bytes.size == 1 && bytes.data[0] == META_PEER_PONG) {
+        if (peer->puts == META_PEER_PUTS_UNKNOWN) peer->puts = META_PEER_PUTS_TOO_OLD;
+        return;
+    }
+    if (peer->greeted && rt_bytes_equal(bytes, PUTS_FRAME)) {
+        peer->puts = META_PEER_PUTS_TAKEN;
+        return;
+    }
     rt_err err = meta_peer_hello_decode(bytes, &hello);
     bool sound = !err && hello.is_answer && hello.from == peer->id && !peer->greeted;
     if (!sound || !events->greeted(events, &hello)) {
@@ -121,6 +135,8 @@ static void peer_on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     peer->takes_wishes = hello.takes_wishes;
     peer->takes_digests = hello.takes_digests;
     peer->takes_progress = hello.takes_progress;
+    peer->puts = META_PEER_PUTS_UNKNOWN;
+    conn_send(conn, PUTS_FRAME);
     peer->established_ms = rt_machine_wall_ns(rt_loop_machine(conn->loop)) / RT_NS_PER_MS;
     peer->sent = 0;
     peer->retry_ms = RETRY_MIN_MS;
@@ -266,6 +282,11 @@ bool meta_peers_takes_progress(const struct meta_peers *peers, uint64_t id) {
     return peer && peer->greeted && peer->takes_progress;
 }
 
+enum meta_peer_puts meta_peers_puts(const struct meta_peers *peers, uint64_t id) {
+    const struct peer *peer = peer_find(peers, id);
+    return peer && peer->greeted ? peer->puts : META_PEER_PUTS_UNKNOWN;
+}
+
 unsigned meta_peers_connected(const struct meta_peers *peers) {
     unsigned count = 0;
     rt_list_each (node, &peers->peers) {
@@ -389,7 +410,7 @@ static void incoming_greet(struct incoming *incoming, struct rt_bytes bytes) {
         return;
     }
     // Answer in either case, so that the peer can log the mismatch.
-    hello_send(peers, conn, hello.from, true);
+    incoming->takes_puts = hello_send(peers, conn, hello.from, true);
     if (events->greeted(events, &hello))
         incoming->from = hello.from;
     else
@@ -408,6 +429,8 @@ static void incoming_on_frame(struct rt_conn *conn, const struct rt_frame *frame
     incoming->silent = 0;
     if (!incoming->from) return incoming_greet(incoming, bytes);
     if (bytes.size == 1 && bytes.data[0] == META_PEER_PING) return pong_send(conn);
+    if (incoming->takes_puts && rt_bytes_equal(bytes, PUTS_FRAME))
+        return conn_send(conn, PUTS_FRAME);
     incoming->received++;
     incoming->requests += bytes.size && bytes.data[0] == META_PEER_FORWARD;
     rt_err err = bytes.size ? events->received(events, incoming->from, bytes) : RT_EPROTO;

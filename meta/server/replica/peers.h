@@ -1,5 +1,5 @@
 // Connections between the members. Each member opens a connection to every other member and sends
-// only on that one. On an accepted connection it receives, and sends only HELLO and PONG. Private
+// only on that one. On an accepted connection it receives, and sends only answers. Private
 // to the replica.
 //
 // If only one side has lost a connection (a lost reset, a firewall that dropped its state),
@@ -50,6 +50,9 @@ bool meta_peers_is_connected(const struct meta_peers *peers, uint64_t id);
 bool meta_peers_takes_wishes(const struct meta_peers *peers, uint64_t id);
 bool meta_peers_takes_digests(const struct meta_peers *peers, uint64_t id);   // META_PEER_DIGEST
 bool meta_peers_takes_progress(const struct meta_peers *peers, uint64_t id);  // META_PEER_PROGRESS
+enum meta_peer_puts { META_PEER_PUTS_UNKNOWN, META_PEER_PUTS_TAKEN, META_PEER_PUTS_TOO_OLD };
+// Whether the peer applies putNodes. Known soon after it is connected.
+enum meta_peer_puts meta_peers_puts(const struct meta_peers *peers, uint64_t id);
 unsigned meta_peers_connected(const struct meta_peers *peers);
 // Returns false if the frame was dropped: not connected, or too much queued.
 bool meta_peers_send(struct meta_peers *peers, uint64_t to, struct rt_bytes frame);

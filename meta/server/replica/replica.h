@@ -148,6 +148,8 @@ void meta_replica_status(const struct meta_replica *replica, struct meta_replica
 const struct raft_status *meta_replica_raft_status(const struct meta_replica *replica);
 const struct raft_config *meta_replica_config(const struct meta_replica *replica);
 bool meta_replica_reaches(const struct meta_replica *replica, uint64_t id);  // has a connection
+// Whether a putNodes may be submitted: no member is too old to apply it. Logs the reason if not.
+bool meta_replica_takes_puts(struct meta_replica *replica);
 bool meta_replica_peer_status(const struct meta_replica *replica, uint64_t id,
                               struct raft_peer_status *status);
 

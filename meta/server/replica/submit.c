@@ -243,6 +243,26 @@ static bool is_too_big(struct meta_replica *replica, uint64_t origin, size_t siz
     return true;
 }
 
+// After the first putNodes an old member gets no entries (driver.c), so members may be away.
+bool meta_replica_takes_puts(struct meta_replica *replica) {
+    const struct raft_config *config =
+        replica->raft && !replica->closing ? raft_config(replica->raft) : NULL;
+    const bool is_first = !meta_store_totals(replica->store).put_index;
+    for (unsigned i = 0; config && i < config->count; i++) {
+        const uint64_t id = config->members[i].id;
+        if (id == replica->options.node_id) continue;
+        const enum meta_peer_puts puts = meta_peers_puts(replica->peers, id);
+        if (puts == META_PEER_PUTS_TAKEN || (puts == META_PEER_PUTS_UNKNOWN && !is_first)) continue;
+        if (rt_log_allows(&replica->refusal_limit, "meta"))
+            rt_log_warn("meta", "refused putNodes, as a member %s peer=%llu",
+                        puts == META_PEER_PUTS_UNKNOWN ? "has not told its version"
+                                                       : "is of an older version: update it",
+                        (unsigned long long)id);
+        return false;
+    }
+    return config != NULL;
+}
+
 static void enqueue(struct meta_replica *replica, struct rt_buf *command) {
     struct replica_queued_command *box = box_new(replica);
     box->bytes = *command;

@@ -211,3 +211,17 @@ int32_t meta_acl_fix(const struct proto_zk_acls *asked, const struct proto_zk_id
     meta_acl_encode(&fixed, arena, stored);
     return PROTO_ZK_ERR_OK;
 }
+
+rt_err meta_acl_import(const struct proto_zk_acls *acls, struct rt_arena *arena,
+                       struct rt_bytes *stored, struct rt_why *why) {
+    bool fits = acls->count <= UINT16_MAX;
+    for (size_t i = 0; fits && i < acls->count; i++) {
+        const struct proto_zk_id *id = &acls->items[i].id;
+        fits = id->scheme.size <= UINT16_MAX && id->id.size <= UINT16_MAX;
+    }
+    *stored = (struct rt_bytes){0};  // in ZooKeeper, an empty list allows everything
+    if (!fits)
+        return rt_why_set(why, RT_ETOOBIG, "an ACL has more than 65535 entries, or bytes in an id");
+    if (acls->count) meta_acl_encode(acls, arena, stored);
+    return RT_OK;
+}

@@ -17,6 +17,9 @@ int32_t meta_acl_fix(const struct proto_zk_acls *asked, const struct proto_zk_id
 void meta_acl_decode(struct rt_bytes stored, struct rt_arena *arena, struct proto_zk_acls *acls);
 void meta_acl_encode(const struct proto_zk_acls *acls, struct rt_arena *arena,
                      struct rt_bytes *stored);
+// Encodes the list of another tree as it is, without validation. RT_ETOOBIG: it does not fit.
+rt_err meta_acl_import(const struct proto_zk_acls *acls, struct rt_arena *arena,
+                       struct rt_bytes *stored, struct rt_why *why);
 // Whether an entry with one of `perms` matches one of the ids. The scheme "super" has all
 // permissions.
 bool meta_acl_allows(struct rt_bytes stored, int32_t perms, const struct proto_zk_ids *ids);

@@ -47,7 +47,7 @@ static int32_t err_of_decode(rt_err err) {
 static void request_answer(struct apply *apply, const struct proto_zk_request *request,
                            struct proto_zk_reply *reply) {
     view_take(apply, request);
-    if (request->op.opcode == PROTO_ZK_OP_MULTI) {
+    if (request->op.opcode == PROTO_ZK_OP_MULTI || request->op.opcode == PROTO_ZK_OP_PUT_NODES) {
         apply_multi(apply, request, reply);
     } else {
         reply->header.err = apply_op(apply, &request->op, &reply->body);
@@ -81,7 +81,7 @@ static void session_open(struct apply *apply, const struct meta_command *command
     if (taken) return;
     struct meta_session session = {.id = command->session,
                                    .timeout_ms = command->open.timeout_ms,
-                                   .attachment = (uint64_t)apply->zxid,
+                                   .attachment = apply->index,
                                    .created_ms = apply->time_ms};
     memcpy(session.password, command->open.password, PROTO_ZK_PASSWORD_SIZE);
     meta_store_session_put(apply->store, &session);
@@ -94,7 +94,7 @@ static void session_attach(struct apply *apply, const struct meta_command *comma
     if (!known || memcmp(known->password, command->open.password, PROTO_ZK_PASSWORD_SIZE) != 0)
         return;
     struct meta_session session = *known;
-    session.attachment = (uint64_t)apply->zxid;
+    session.attachment = apply->index;
     session.timeout_ms = command->open.timeout_ms;
     meta_store_session_put(apply->store, &session);
     outcome->verdict = META_SESSION_OPENED;
@@ -196,7 +196,8 @@ void meta_apply(struct meta_store *store, struct meta_position at, struct rt_byt
                           .ids = command.kind == META_REQUEST ? command.request.ids
                                                               : (struct proto_zk_ids){0},
                           .flags = command.flags,
-                          .zxid = (int64_t)at.index,
+                          .index = at.index,
+                          .zxid = (int64_t)at.index + meta_store_totals(store).zxid_lead,
                           .time_ms = time_of(store, command.time_ms),
                           .session = command.session};
     outcome->origin = command.origin;

@@ -2,8 +2,8 @@
 //
 // Every committed entry has an outcome, whatever its bytes are, and the outcome is the same on
 // every member. So this code reads neither the clock nor local settings; both are part of the
-// command. The zxid is the log index. After a disk failure (meta_store_failure()) the outcome is
-// invalid and must not be sent to anybody.
+// command. The zxid is the log index; in nodes it may lead the index (apply_put.c). After a disk
+// failure (meta_store_failure()) the outcome is invalid and must not be sent to anybody.
 //
 // Errors are checked in the order of docs/protocols/zookeeper.md, 11, which tests compare with
 // Apache ZooKeeper.

@@ -11,7 +11,9 @@ struct apply {
     struct rt_arena *arena;
     struct proto_zk_ids ids;
     unsigned flags;
-    int64_t zxid, time_ms, session;
+    uint64_t index;
+    int64_t zxid;  // for the nodes that change: the index and the store's lead
+    int64_t time_ms, session;
     bool session_is_gone;  // checked by each operation in its turn
     struct meta_change *changes;
     size_t change_count, change_capacity;
@@ -31,6 +33,9 @@ int32_t apply_set_acl(struct apply *apply, const struct proto_zk_op *op,
 int32_t apply_check(struct apply *apply, const struct proto_zk_op *op);
 // Runs one of the operations above, by opcode. Returns -6 for other opcodes.
 int32_t apply_op(struct apply *apply, const struct proto_zk_op *op, struct proto_zk_body *body);
+// Runs one operation of a putNodes.
+int32_t apply_put_op(struct apply *apply, const struct proto_zk_op *op);
+// Runs a multi or a putNodes.
 void apply_multi(struct apply *apply, const struct proto_zk_request *request,
                  struct proto_zk_reply *reply);
 void apply_close_session(struct apply *apply, int64_t session);

@@ -1,4 +1,5 @@
-// multi: all or nothing, with one zxid. Each operation sees the changes of those before it.
+// multi and putNodes: all or nothing, with one zxid. Each operation sees the changes of those
+// before it.
 #include "meta/server/tree/apply_internal.h"
 
 static void results_of_failure(struct proto_zk_result *results, size_t count, size_t failed,
@@ -49,7 +50,9 @@ void apply_multi(struct apply *apply, const struct proto_zk_request *request,
     for (; done < count && !err; done++) {
         const struct proto_zk_op *op = &request->ops[done];
         results[done].opcode = proto_zk_result_opcode(op);
-        err = apply_op(apply, op, &results[done].body);
+        err = request->op.opcode == PROTO_ZK_OP_PUT_NODES
+                  ? apply_put_op(apply, op)
+                  : apply_op(apply, op, &results[done].body);
     }
     if (err) {
         meta_store_rollback(apply->store);

@@ -1,5 +1,6 @@
 // APPLIED, the value of "applied" in the column default (big-endian): version (u8, 1), index, term,
-// time ms, digest, znodes, ephemerals, data bytes (u64 each).
+// time ms, digest, znodes, ephemerals, data bytes (u64 each). A store that has applied a putNodes
+// has version 2, which adds put index and zxid lead (u64 each).
 #include "meta/server/tree/store.h"
 
 #include <assert.h>
@@ -9,7 +10,7 @@
 #include "meta/server/tree/store_internal.h"
 #include "runtime/mem.h"
 
-enum { APPLIED_VERSION = 1 };
+enum { APPLIED_VERSION = 1, APPLIED_VERSION_WITH_PUTS = 2 };
 
 #define KIB ((size_t)1 << 10)
 #define MIB ((size_t)1 << 20)
@@ -35,7 +36,7 @@ struct rt_bytes meta_applied_key(void) {
 }
 
 void meta_applied_encode(const struct meta_store_totals *totals, struct rt_writer *w) {
-    rt_write_u8(w, APPLIED_VERSION);
+    rt_write_u8(w, totals->put_index ? APPLIED_VERSION_WITH_PUTS : APPLIED_VERSION);
     rt_write_be64(w, totals->applied.index);
     rt_write_be64(w, totals->applied.term);
     rt_write_be64(w, (uint64_t)totals->time_ms);
@@ -43,12 +44,16 @@ void meta_applied_encode(const struct meta_store_totals *totals, struct rt_write
     rt_write_be64(w, totals->nodes);
     rt_write_be64(w, totals->ephemerals);
     rt_write_be64(w, totals->data_bytes);
+    if (!totals->put_index) return;
+    rt_write_be64(w, totals->put_index);
+    rt_write_be64(w, (uint64_t)totals->zxid_lead);
 }
 
 rt_err meta_applied_decode(struct rt_bytes value, struct meta_store_totals *totals) {
     struct rt_reader r = rt_reader_over(value);
     *totals = (struct meta_store_totals){0};
-    if (rt_read_u8(&r) != APPLIED_VERSION) return RT_ECORRUPT;
+    const uint8_t version = rt_read_u8(&r);
+    if (version != APPLIED_VERSION && version != APPLIED_VERSION_WITH_PUTS) return RT_ECORRUPT;
     totals->applied.index = rt_read_be64(&r);
     totals->applied.term = rt_read_be64(&r);
     totals->time_ms = (int64_t)rt_read_be64(&r);
@@ -56,6 +61,10 @@ rt_err meta_applied_decode(struct rt_bytes value, struct meta_store_totals *tota
     totals->nodes = rt_read_be64(&r);
     totals->ephemerals = rt_read_be64(&r);
     totals->data_bytes = rt_read_be64(&r);
+    if (version == APPLIED_VERSION_WITH_PUTS) {
+        totals->put_index = rt_read_be64(&r);
+        totals->zxid_lead = (int64_t)rt_read_be64(&r);
+    }
     return rt_reader_done(&r) ? RT_OK : RT_ECORRUPT;
 }
 
@@ -174,6 +183,13 @@ void meta_store_set_applied(struct meta_store *store, struct meta_position at, i
     assert(at.index >= store->totals.applied.index);
     store->totals.applied = at;
     store->totals.time_ms = time_ms;
+    store->is_changed = true;
+}
+
+void meta_store_set_put(struct meta_store *store, uint64_t index, int64_t zxid_lead) {
+    assert(index && zxid_lead >= store->totals.zxid_lead);
+    store->totals.put_index = index;
+    store->totals.zxid_lead = zxid_lead;
     store->is_changed = true;
 }
 

@@ -51,9 +51,13 @@ struct meta_store_totals {
     int64_t time_ms;                         // latest time stamp of an applied entry
     uint64_t nodes, ephemerals, data_bytes;  // data_bytes: paths and data
     uint64_t digest;  // of all znodes and sessions: equal on all members at the same `applied`
+    // Both are 0 until a putNodes is applied (apply_put.c).
+    uint64_t put_index;  // of the last putNodes
+    int64_t zxid_lead;   // the zxid that a change gives to its nodes, less the index of its entry
 };
 struct meta_store_totals meta_store_totals(const struct meta_store *store);
 void meta_store_set_applied(struct meta_store *store, struct meta_position at, int64_t time_ms);
+void meta_store_set_put(struct meta_store *store, uint64_t index, int64_t zxid_lead);
 
 // ZNODES. The caller keeps the tree consistent: the parent of a node must exist and count the node
 // in `children`. The store relies on it and does not search for children of a childless node.

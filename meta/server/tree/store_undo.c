@@ -83,6 +83,8 @@ void meta_store_rollback(struct meta_store *store) {
             session_restore(store, image);
         }
     }
+    store->totals.put_index = undo->totals.put_index;
+    store->totals.zxid_lead = undo->totals.zxid_lead;
     assert(store->totals.digest == undo->totals.digest);
     assert(store->totals.nodes == undo->totals.nodes);
     assert(store->totals.data_bytes == undo->totals.data_bytes);

@@ -139,6 +139,16 @@ bool meta_conn_may_ask(const struct meta_conn *conn, int32_t opcode) {
     return is_authenticated(conn);
 }
 
+// Without authentication, ACLs alone protect the nodes, as from other writes.
+bool meta_conn_may_put(const struct meta_conn *conn) {
+    const struct meta_server_options *options = &conn->server->options;
+    bool may = options->skip_acl || !(options->super_digest || options->x509_super_user ||
+                                      options->sasl_users || options->enforce_auth);
+    for (size_t i = 0; i < conn->id_count && !may; i++)
+        may = rt_bytes_equal(conn->ids[i].scheme, rt_bytes_of(scheme_super));
+    return may;
+}
+
 // SASL
 
 static bool sasl_user_add(struct meta_conn *conn, const char *name) {

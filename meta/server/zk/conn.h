@@ -270,6 +270,7 @@ int32_t meta_conn_authenticate(struct meta_conn *conn, struct rt_bytes scheme,
 // connection closes, or appends the reply's token.
 int32_t meta_conn_sasl(struct meta_conn *conn, struct rt_bytes token, struct rt_buf *reply);
 bool meta_conn_may_ask(const struct meta_conn *conn, int32_t opcode);  // enforces authentication
+bool meta_conn_may_put(const struct meta_conn *conn);  // has the privilege for putNodes
 void meta_conn_who_am_i(struct meta_conn *conn, const struct meta_asked *asked,
                         const struct proto_zk_ids *ids);
 

@@ -474,12 +474,23 @@ static bool read_only_refuse(struct meta_conn *conn, const struct meta_asked *as
     return true;
 }
 
+static void put_nodes_take(struct meta_conn *conn, const struct meta_asked *asked,
+                           struct rt_bytes payload) {
+    if (!meta_conn_may_put(conn))
+        answer_in_place(conn, asked, PROTO_ZK_ERR_NOAUTH, NULL, false);
+    else if (!meta_replica_takes_puts(conn->server->replica))
+        answer_in_place(conn, asked, PROTO_ZK_ERR_UNIMPLEMENTED, NULL, false);
+    else
+        command_ask(conn, asked, payload);
+}
+
 static void take(struct meta_conn *conn, const struct meta_asked *asked,
                  const struct proto_zk_request *request, struct rt_bytes payload) {
     if (conn->is_read_only && read_only_refuse(conn, asked)) return;
     switch (asked->opcode) {
     case PROTO_ZK_OP_AUTH: auth_take(conn, asked, &request->op); return;
     case PROTO_ZK_OP_CLOSE_SESSION: close_session_ask(conn, asked); return;
+    case PROTO_ZK_OP_PUT_NODES: put_nodes_take(conn, asked, payload); return;
     case PROTO_ZK_OP_SYNC: sync_take(conn, asked, payload); return;
     default: break;
     }

@@ -175,13 +175,24 @@ static void tell(struct catch_up *catch_up, enum proto_zk_event_type type, struc
     server->event.is_encoded = false;
 }
 
+// Whether the change with this zxid of a node may have come after the client's last reply. A put
+// sets any zxid, so after one every node may have changed. The zxid of the configuration is the
+// plain index of its entry.
+static bool is_unseen(const struct catch_up *catch_up, struct rt_bytes path, int64_t zxid) {
+    const struct meta_store_totals totals = meta_store_totals(catch_up->conn->server->store);
+    if (!totals.put_index || rt_bytes_equal(path, RT_BYTES_LITERAL("/zookeeper/config")))
+        return zxid > catch_up->since_zxid;
+    return (int64_t)totals.put_index > catch_up->since_zxid ||
+           zxid - totals.zxid_lead > catch_up->since_zxid;
+}
+
 typedef void catch_up_fn(struct catch_up *catch_up, struct rt_bytes path);
 
 static void catch_up_data(struct catch_up *catch_up, struct rt_bytes path) {
     const struct meta_znode *node = look_up(catch_up, path);
     if (!node) {
         tell(catch_up, PROTO_ZK_EVENT_NODE_DELETED, path, node);
-    } else if (node->mzxid > catch_up->since_zxid) {
+    } else if (is_unseen(catch_up, path, node->mzxid)) {
         tell(catch_up, PROTO_ZK_EVENT_NODE_DATA_CHANGED, path, node);
     } else {
         meta_conn_watch(catch_up->conn, path, META_WATCH_DATA);
@@ -200,7 +211,7 @@ static void catch_up_child(struct catch_up *catch_up, struct rt_bytes path) {
     const struct meta_znode *node = look_up(catch_up, path);
     if (!node) {
         tell(catch_up, PROTO_ZK_EVENT_NODE_DELETED, path, node);
-    } else if (node->pzxid > catch_up->since_zxid) {
+    } else if (is_unseen(catch_up, path, node->pzxid)) {
         tell(catch_up, PROTO_ZK_EVENT_NODE_CHILDREN_CHANGED, path, node);
     } else {
         meta_conn_watch(catch_up->conn, path, META_WATCH_CHILD);

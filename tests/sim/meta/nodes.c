@@ -52,6 +52,7 @@ static void config_fill(struct world_node *self) {
     text_set(&config->values.data_dir, "data");
     text_set(&config->values.data_log_dir, "");
     text_set(&config->values.words, "*");
+    if (options->super_digest) text_set(&config->values.super_digest, options->super_digest);
     config->values.client_port = 2181;
     config->values.tick_ms = options->tick_ms ? options->tick_ms : 500;
     config->values.admin_enabled = false;

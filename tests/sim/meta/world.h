@@ -85,6 +85,7 @@ struct world_options {
     uint64_t pace_us;          // longest pause between the operations of a lane; 0: 40000
     size_t log_segment_bytes;  // 0: 1 MiB
     uint64_t log_entries_kept;
+    const char *super_digest;  // NULL: none
     const char *replay;
 };
 

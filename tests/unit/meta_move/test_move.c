@@ -5,6 +5,7 @@
 
 #include "meta/server/log/manifest.h"
 #include "meta/server/move/export.h"
+#include "meta/server/move/export_internal.h"
 #include "meta/server/move/import.h"
 #include "meta/server/move/marks.h"
 #include "meta/server/move/zk_snapshot.h"
@@ -245,6 +246,23 @@ Test(meta_move, export_that_ends_at_any_call_leaves_all_or_nothing_and_can_be_re
 }
 
 // CLUSTERS OF THREE
+
+static void leading_export_run(struct stage_node *node, void *argument) {
+    struct job *job = argument;
+    struct meta_export_result result = {.zxid = 1LL << 32};
+    struct meta_store *store;
+    cr_assert(!meta_store_open_now(node->machine, &(struct meta_store_options){.path = "copied"},
+                                   &store, &job->why));
+    meta_store_set_put(store, 1, 2LL << 32);
+    job->err = export_write_now(store, NULL, 0, &result, &job->why);
+    meta_store_close_now(store);
+}
+
+Test(meta_move, export_refuses_nodes_with_zxids_above_its_own) {
+    struct stage *stage = stage_new(1, 1);
+    cr_assert_eq(job_run(with_files(stage, 1, 1), leading_export_run).err, RT_EUNSUPPORTED);
+    stage_free(stage);
+}
 
 Test(meta_move, empty_members_wait_for_the_imported_one_and_sessions_get_their_time_anew) {
     for (uint64_t seed = 1; seed <= 12; seed++) {

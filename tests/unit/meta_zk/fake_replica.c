@@ -135,6 +135,11 @@ const struct raft_config *meta_replica_config(const struct meta_replica *replica
     return &replica->config;
 }
 
+bool meta_replica_takes_puts(struct meta_replica *replica) {
+    (void)replica;
+    return true;
+}
+
 bool meta_replica_reaches(const struct meta_replica *replica, uint64_t id) {
     (void)replica, (void)id;
     return false;

@@ -31,6 +31,10 @@ static const struct proto_zk_op writes[] = {
     {.opcode = PROTO_ZK_OP_SET_DATA, .set_data = {TEXT("/a"), TEXT(""), 1}},
     {.opcode = PROTO_ZK_OP_CHECK, .versioned = {TEXT("/a"), 2}},
 };
+static const struct proto_zk_op copies[] = {
+    {.opcode = PROTO_ZK_OP_PUT, .put = {TEXT("/a"), TEXT("x"), OF(acl), STAT_SAMPLE}},
+    {.opcode = PROTO_ZK_OP_DELETE, .versioned = {TEXT("/a"), -1}},
+};
 static const struct proto_zk_op reads[] = {
     {.opcode = PROTO_ZK_OP_GET_DATA, .read = {.path = TEXT("/a"), .watch = false}},
     {.opcode = PROTO_ZK_OP_GET_CHILDREN, .read = {.path = TEXT("/a"), .watch = true}},
@@ -96,6 +100,10 @@ const struct request_sample request_samples[] = {
      HEADER("0000006a") "00000001 2f 00000001"},
     {{REQUEST(PROTO_ZK_OP_WHO_AM_I)}, HEADER("0000006b")},
     {{REQUEST(PROTO_ZK_OP_CLOSE_SESSION)}, HEADER("fffffff5")},
+    {{REQUEST(PROTO_ZK_OP_PUT_NODES), .ops = copies, .op_count = 2},
+     HEADER("00004701")  //
+     "00004702 00 ffffffff 00000002 2f61 00000001 78" ACL_HEX STAT_HEX
+     "00000002 00 ffffffff 00000002 2f61 ffffffff" MULTI_END},
     {{REQUEST(PROTO_ZK_OP_MULTI)}, HEADER("0000000e") MULTI_END},
     {{REQUEST(PROTO_ZK_OP_MULTI), .ops = writes, .op_count = 5},
      HEADER("0000000e")  //
