@@ -5,36 +5,14 @@
 
 #define PLACEHOLDER "in-backup-"
 
-static const struct proto_ledger_custom *note_find(const struct proto_ledger_metadata *metadata) {
-    for (size_t i = 0; i < metadata->custom_count; i++) {
-        if (rt_bytes_equal(metadata->custom[i].key, RT_BYTES_LITERAL(LEDGER_ARCHIVE_KEY)))
-            return &metadata->custom[i];
-    }
-    return NULL;
-}
-
 bool ledger_is_archived(const struct proto_ledger_metadata *metadata) {
-    return metadata->state == PROTO_LEDGER_CLOSED && note_find(metadata);
+    return metadata->state == PROTO_LEDGER_CLOSED &&
+           ledger_custom_find(metadata, LEDGER_ARCHIVE_KEY);
 }
 
 struct rt_bytes ledger_archive_note(const struct proto_ledger_metadata *metadata) {
-    const struct proto_ledger_custom *note = note_find(metadata);
-    return note ? note->value : RT_BYTES(NULL, 0);
-}
-
-void ledger_archive_note_set(struct proto_ledger_metadata *metadata, const struct rt_bytes *note,
-                             struct rt_arena *arena) {
-    const struct proto_ledger_custom *old = note_find(metadata);
-    struct proto_ledger_custom *custom =
-        rt_arena_zero(arena, metadata->custom_count + 1, sizeof(*custom));
-    size_t count = 0;
-    for (size_t i = 0; i < metadata->custom_count; i++) {
-        if (&metadata->custom[i] != old) custom[count++] = metadata->custom[i];
-    }
-    if (note)
-        custom[count++] = (struct proto_ledger_custom){RT_BYTES_LITERAL(LEDGER_ARCHIVE_KEY), *note};
-    metadata->custom = custom;
-    metadata->custom_count = count;
+    const struct rt_bytes *note = ledger_custom_find(metadata, LEDGER_ARCHIVE_KEY);
+    return note ? *note : RT_BYTES(NULL, 0);
 }
 
 void ledger_archive_placeholders_put(struct proto_ledger_metadata *metadata,
@@ -55,7 +33,7 @@ void ledger_archive_describe(struct proto_ledger_metadata *metadata, int64_t ent
     metadata->last_entry = entries - 1;
     metadata->length = length;
     ledger_archive_placeholders_put(metadata, arena);
-    ledger_archive_note_set(metadata, &note, arena);
+    ledger_custom_set(metadata, LEDGER_ARCHIVE_KEY, &note, arena);
 }
 
 void ledger_client_set_archive(struct ledger_client *client, struct ledger_archive *archive) {

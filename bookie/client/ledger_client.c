@@ -10,6 +10,7 @@ static void tick(struct rt_timer *timer) {
     ledger_reads_tick(client);
     ledger_recoveries_tick(client);
     ledger_slow_bookies_replace(client);
+    ledger_copies_tick(client);
     if (client->options.quorum_timeout_ms) {
         rt_list_each_safe (link, &client->ledgers) {
             struct ledger *ledger = rt_container_of(link, struct ledger, link);

@@ -12,6 +12,8 @@ static rt_err close_apply(struct ledger_update *update) {
         bool is_ours = next->last_entry == end->last_entry && next->length == end->length;
         return is_ours ? RT_EEXIST : RT_ELOCKED;
     }
+    if (ledger_copy_token(next) != update->ledger->copy_token) return RT_ELOCKED;
+    if (update->ledger->copy_token) ledger_copy_token_set(next, 0, &update->arena);
     next->state = PROTO_LEDGER_CLOSED;
     next->last_entry = end->last_entry;
     next->length = end->length;

@@ -66,7 +66,7 @@ static void on_placed(struct ledger_store_op *op, rt_err err) {
 
 static void ensemble_write(struct ledger_filling *self) {
     ledger_metadata_put(&self->named, &self->arena, 0, self->bookies);
-    ledger_archive_note_set(&self->named, NULL, &self->arena);
+    ledger_custom_set(&self->named, LEDGER_ARCHIVE_KEY, NULL, &self->arena);
     metadata_write(self, on_placed);
 }
 

@@ -23,6 +23,7 @@ struct ledger_client {
     struct ledger_archive *archive;  // archive.h; may be NULL
     struct rt_list grown;            // cut.h: the ledgers that ledger_client_take_grown will report
     bool has_dropped_grown;          // one of them was freed while it was open
+    bool has_copies;                 // it has opened a copy for writing
     unsigned holds;
     struct rt_task *closed;
 };
@@ -47,6 +48,17 @@ void ledger_update_start(struct ledger_update *update, struct ledger *ledger);
 // Appends a segment, after removing those that begin at first_entry or later.
 void ledger_metadata_put(struct proto_ledger_metadata *metadata, struct rt_arena *arena,
                          int64_t first_entry, const struct rt_bytes *ensemble);
+
+// Returns the value of a key of the custom metadata; NULL: it is absent.
+const struct rt_bytes *ledger_custom_find(const struct proto_ledger_metadata *metadata,
+                                          const char *key);
+// Replaces the value of a key, which is borrowed. NULL removes the key.
+void ledger_custom_set(struct proto_ledger_metadata *metadata, const char *key,
+                       const struct rt_bytes *value, struct rt_arena *arena);
+// The token in LEDGER_COPY_KEY (ledger_copy.h). 0: the ledger is no open copy.
+uint64_t ledger_copy_token(const struct proto_ledger_metadata *metadata);
+void ledger_copy_token_set(struct proto_ledger_metadata *metadata, uint64_t token,
+                           struct rt_arena *arena);
 
 // Metadata that say which bookies have the entries.
 struct ledger_places {
@@ -90,6 +102,7 @@ struct ledger {
     // WRITING, also by a recovery
     struct ledger_writer *writer;  // NULL: opened for reading
     struct rt_list grown;
+    uint64_t copy_token;           // of the writer of a copy; 0: another ledger
     bool recovers, is_pumping;
     bool pump_is_due;
     int64_t bulk_end;  // one more than the id of the last entry of BOOKIES_BULK_BYTES
@@ -133,6 +146,16 @@ static inline void ledger_growth_note(struct ledger *ledger) {
 
 rt_err ledger_err_of(enum bookies_result result);
 
+// OPENING (ledger_open.c)
+
+void ledger_open_init(struct ledger_client *client, struct ledger_open *open,
+                      ledger_open_done_fn *done);
+void ledger_open_finish(struct ledger_open *open, rt_err err);  // frees the handle after an error
+// Creates a ledger with open->metadata, which have no segment yet.
+void ledger_creation_start(struct ledger_open *open);
+// Lets the handle open->ledger append behind `end`.
+void ledger_open_writer_start(struct ledger_open *open, struct ledger_end end);
+
 // WRITING (ledger_write.c, ledger_change.c, ledger_close.c)
 
 void ledger_writer_start(struct ledger *ledger, const struct ledger_writer_options *options);
@@ -144,7 +167,8 @@ rt_err ledger_write_again(struct ledger *ledger, struct rt_slice payload, int64_
 void ledger_change_start(struct ledger *ledger, const struct ledger_change *change,
                          void (*written)(struct ledger_update *update, rt_err err));
 void ledger_change_finish(struct ledger *ledger, rt_err err);
-void ledger_slow_bookies_replace(struct ledger_client *client);  // ledger_slow.c, with each tick
+void ledger_slow_bookies_replace(struct ledger_client *client);  // with each tick
+void ledger_copies_tick(struct ledger_client *client);
 void ledger_pump_later(struct ledger *ledger);
 void ledger_lacs_init(struct ledger_client *client);  // starts the timer of explicit LACs
 
@@ -180,9 +204,6 @@ bool ledger_ensemble_choose(struct ledger_client *client, struct proto_ledger_me
 
 // ARCHIVED LEDGERS (archive.c)
 
-// Replaces the archive's note. NULL removes it.
-void ledger_archive_note_set(struct proto_ledger_metadata *metadata, const struct rt_bytes *note,
-                             struct rt_arena *arena);
 // Replaces all segments by one with bookies that do not exist.
 void ledger_archive_placeholders_put(struct proto_ledger_metadata *metadata,
                                      struct rt_arena *arena);

@@ -1,6 +1,10 @@
 // The metadata of an open ledger handle, and compare-and-set changes of the stored metadata.
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "bookie/client/ledger_copy.h"
 #include "bookie/client/ledger_internal.h"
 
 enum { DECODED_BYTES = 256 };  // usually enough for the lists of segments, bookies and properties
@@ -60,6 +64,43 @@ void ledger_metadata_put(struct proto_ledger_metadata *metadata, struct rt_arena
     segments[kept] = (struct proto_ledger_segment){first_entry, bookies};
     metadata->segments = segments;
     metadata->segment_count = kept + 1;
+}
+
+const struct rt_bytes *ledger_custom_find(const struct proto_ledger_metadata *metadata,
+                                          const char *key) {
+    for (size_t i = 0; i < metadata->custom_count; i++) {
+        if (rt_bytes_equal(metadata->custom[i].key, rt_bytes_of(key)))
+            return &metadata->custom[i].value;
+    }
+    return NULL;
+}
+
+void ledger_custom_set(struct proto_ledger_metadata *metadata, const char *key,
+                       const struct rt_bytes *value, struct rt_arena *arena) {
+    struct proto_ledger_custom *custom =
+        rt_arena_zero(arena, metadata->custom_count + 1, sizeof(*custom));
+    size_t count = 0;
+    for (size_t i = 0; i < metadata->custom_count; i++) {
+        if (!rt_bytes_equal(metadata->custom[i].key, rt_bytes_of(key)))
+            custom[count++] = metadata->custom[i];
+    }
+    if (value) custom[count++] = (struct proto_ledger_custom){rt_bytes_of(key), *value};
+    metadata->custom = custom;
+    metadata->custom_count = count;
+}
+
+uint64_t ledger_copy_token(const struct proto_ledger_metadata *metadata) {
+    const struct rt_bytes *value = ledger_custom_find(metadata, LEDGER_COPY_KEY);
+    char text[17];
+    if (!value || !value->size) return 0;
+    snprintf(text, sizeof(text), "%.*s", (int)value->size, (const char *)value->data);
+    return strtoull(text, NULL, 16);
+}
+
+void ledger_copy_token_set(struct proto_ledger_metadata *metadata, uint64_t token,
+                           struct rt_arena *arena) {
+    const struct rt_bytes value = rt_bytes_of(rt_arena_print(arena, "%016" PRIx64, token));
+    ledger_custom_set(metadata, LEDGER_COPY_KEY, token ? &value : NULL, arena);
 }
 
 static void update_apply(struct ledger_update *update);

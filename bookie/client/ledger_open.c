@@ -17,7 +17,7 @@ static void open_run(struct rt_task *task) {
     ledger_client_drop(client);
 }
 
-static void open_finish(struct ledger_open *open, rt_err err) {
+void ledger_open_finish(struct ledger_open *open, rt_err err) {
     if (err && open->ledger) {
         ledger_free(open->ledger);
         open->ledger = NULL;
@@ -27,7 +27,7 @@ static void open_finish(struct ledger_open *open, rt_err err) {
     rt_defer(open->client->loop, &open->finish);
 }
 
-static void open_init(struct ledger_client *client, struct ledger_open *open,
+void ledger_open_init(struct ledger_client *client, struct ledger_open *open,
                       ledger_open_done_fn *done) {
     memset(open, 0, sizeof(*open));
     open->client = client;
@@ -38,21 +38,15 @@ static void open_init(struct ledger_client *client, struct ledger_open *open,
 
 // CREATING
 
-static void created(struct ledger_store_op *op, rt_err err) {
-    struct ledger_open *open = rt_container_of(op, struct ledger_open, op);
+void ledger_open_writer_start(struct ledger_open *open, struct ledger_end end) {
     struct ledger_client *client = open->client;
-    const struct proto_ledger_metadata *metadata = open->metadata;
-    if (err) {
-        open_finish(open, rt_why_set(&open->why, err, "writing the metadata of a ledger: %s",
-                                     rt_err_text(err)));
-        return;
-    }
-    struct ledger *ledger = open->ledger = ledger_new(client, op->ledger);
-    proto_ledger_keys_make(&ledger->keys, metadata->digest, metadata->password);
-    ledger_set_metadata(ledger, metadata, op->version);
+    struct ledger *ledger = open->ledger;
+    ledger->copy_token = ledger_copy_token(ledger->metadata);
+    client->has_copies |= ledger->copy_token != 0;
     const struct ledger_writer_options options = {
         .shape = ledger->shape,
-        .last_entry = -1,
+        .last_entry = end.last_entry,
+        .length = end.length,
         .bytes_max = client->options.add_bytes_max,
         .slot_bytes_max = 3 * client->options.add_bytes_max,
         .quorum_timeout_ms = client->options.quorum_timeout_ms,
@@ -62,7 +56,25 @@ static void created(struct ledger_store_op *op, rt_err err) {
         .planted_bugs = client->options.planted_writer_bugs};
     ledger_writer_start(ledger, &options);
     ledger_growth_note(ledger);
-    open_finish(open, RT_OK);
+}
+
+static void created(struct ledger_store_op *op, rt_err err) {
+    struct ledger_open *open = rt_container_of(op, struct ledger_open, op);
+    struct ledger_client *client = open->client;
+    const struct proto_ledger_metadata *metadata = open->metadata;
+    const bool is_copy = metadata->state == PROTO_LEDGER_CLOSED || ledger_copy_token(metadata);
+    if (err == RT_EEXIST && is_copy) err = RT_EAGAIN;  // an earlier writer may have created it
+    if (err) {
+        ledger_open_finish(open, rt_why_set(&open->why, err, "writing the metadata of a ledger: %s",
+                                            rt_err_text(err)));
+        return;
+    }
+    struct ledger *ledger = open->ledger = ledger_new(client, op->ledger);
+    proto_ledger_keys_make(&ledger->keys, metadata->digest, metadata->password);
+    ledger_set_metadata(ledger, metadata, op->version);
+    if (metadata->state == PROTO_LEDGER_OPEN)
+        ledger_open_writer_start(open, (struct ledger_end){-1, 0});
+    ledger_open_finish(open, RT_OK);
 }
 
 static unsigned larger(unsigned a, unsigned b) {
@@ -107,11 +119,16 @@ static void creation_go_on(struct ledger_open *open) {
     if (!knows_bookies(client)) return;
     rt_list_remove(&open->link);
     if (!ledger_ensemble_choose(client, metadata, open->wish, bookies, &open->why)) {
-        open_finish(open, RT_EUNREACHABLE);
+        ledger_open_finish(open, RT_EUNREACHABLE);
         return;
     }
     ledger_metadata_put(metadata, &open->arena, 0, bookies);
     ledger_store_create(client->options.store, &open->op, open->id, metadata, created);
+}
+
+void ledger_creation_start(struct ledger_open *open) {
+    rt_list_push_back(&open->client->creations, &open->link);
+    creation_go_on(open);
 }
 
 void ledger_creations_go_on(struct ledger_client *client) {
@@ -154,10 +171,10 @@ bool ledger_client_has_bookies(struct ledger_client *client, const struct ledger
 void ledger_create(struct ledger_client *client, struct ledger_open *open,
                    const struct ledger_recipe *recipe, ledger_open_done_fn *done) {
     const struct ledger_shape *shape = &recipe->shape;
-    open_init(client, open, done);
+    ledger_open_init(client, open, done);
     rt_err err = ledger_shape_check(shape, &open->why);
     if (err) {
-        open_finish(open, err);
+        ledger_open_finish(open, err);
         return;
     }
     uint64_t wall_ns = rt_machine_wall_ns(rt_loop_machine(client->loop));
@@ -181,8 +198,7 @@ void ledger_create(struct ledger_client *client, struct ledger_open *open,
         .ctime_ms = (int64_t)(wall_ns / RT_NS_PER_MS),
         .custom = custom_copy(&open->arena, recipe),
         .custom_count = recipe->custom_count + (recipe->isolation != NULL)};
-    rt_list_push_back(&client->creations, &open->link);
-    creation_go_on(open);
+    ledger_creation_start(open);
 }
 
 // OPENING
@@ -209,16 +225,16 @@ static void lac_known(struct ledger_op *op, rt_err err) {
     if (err)
         err = rt_why_set(&open->why, err, "reading the last confirmed entry of ledger %lld: %s",
                          (long long)open->ledger->id, rt_err_text(err));
-    open_finish(open, err);
+    ledger_open_finish(open, err);
 }
 
 static void opened(struct ledger_store_op *op, rt_err err) {
     struct ledger_open *open = rt_container_of(op, struct ledger_open, op);
     if (err) {
-        open_finish(open, rt_why_set(&open->why, err,
-                                     "reading the metadata of ledger %lld: "
-                                     "%s",
-                                     (long long)open->id, rt_err_text(err)));
+        ledger_open_finish(open, rt_why_set(&open->why, err,
+                                            "reading the metadata of ledger %lld: "
+                                            "%s",
+                                            (long long)open->id, rt_err_text(err)));
         return;
     }
     struct ledger *ledger = open->ledger = ledger_new(open->client, open->id);
@@ -226,9 +242,13 @@ static void opened(struct ledger_store_op *op, rt_err err) {
     err = ledger_shape_check(&ledger->shape, &open->why);
     if (!err) err = keys_make(ledger, open);
     if (err || ledger->metadata->state == PROTO_LEDGER_CLOSED) {
-        open_finish(open, err);
+        ledger_open_finish(open, err);
+    } else if (open->recovers && ledger_copy_token(ledger->metadata)) {
+        ledger_open_finish(open, rt_why_set(&open->why, RT_EBUSY,
+                                            "ledger %lld is an open copy: only its writer ends it",
+                                            (long long)ledger->id));
     } else if (open->recovers) {
-        ledger_recover(ledger, open, open_finish);
+        ledger_recover(ledger, open, ledger_open_finish);
     } else {
         ledger_read_lac(ledger, &open->lac, lac_known);
     }
@@ -236,7 +256,7 @@ static void opened(struct ledger_store_op *op, rt_err err) {
 
 void ledger_open(struct ledger_client *client, struct ledger_open *open, int64_t id,
                  struct rt_bytes password, enum ledger_purpose purpose, ledger_open_done_fn *done) {
-    open_init(client, open, done);
+    ledger_open_init(client, open, done);
     open->id = id;
     open->recovers = purpose == LEDGER_RECOVER;
     rt_buf_append(&open->password, password);

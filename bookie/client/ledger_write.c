@@ -102,6 +102,8 @@ static void request_send(struct outgoing_request *request) {
     const struct outgoing *outgoing = request->outgoing;
     const struct ledger *ledger = outgoing->ledger;
     unsigned flags = ledger->recovers ? PROTO_BK_RECOVERY | PROTO_BK_HIGH_PRIORITY : 0;
+    // A bookie may remember a fence of an earlier ledger with the id of the copy.
+    if (ledger->copy_token) flags |= PROTO_BK_RECOVERY;
     if (ledger->writer->options.defers_sync) flags |= PROTO_BK_DEFERRED_SYNC;
     const struct bookies_request add = {.kind = PROTO_BK_ADD,
                                         .flags = flags,

@@ -141,7 +141,7 @@ gem_sim_test(drain
 # Auto-recovery with an error in each of its calls, one at a time, and the racks of replicas.
 gem_sim_test(repair
     SOURCES test_ledger_large.c test_ledger_repair.c test_ledger_racks.c test_ledger_replicas.c ledger/founder.c ledger/nodes.c ledger/recoverer.c
-        ledger/tester.c
+        ledger/test_copy.c ledger/tester.c
     DEPENDS gem_autorecovery gem_bookie_repairer gem_ledger gem_bookie_node gem_meta_node gem_meta_client gem_sim
         gem_proto gem_runtime
     TIMEOUT 600)

@@ -58,6 +58,11 @@ static void recovered(struct ledger_open *open, rt_err err) {
     metadata_read(repair);
 }
 
+// The writer of a copy (ledger_copy.h) gets unlimited time to replace the bookie.
+static bool may_recover(const struct ledger_repair *repair) {
+    return repair->recovers && !ledger_copy_token(repair->metadata);
+}
+
 // The last segment lacks copies: recovers the ledger if the writer's grace period is over.
 // `lacking`: slots whose bookies lack entries.
 static void open_ledger_recover(struct ledger_repair *repair, uint64_t lacking) {
@@ -65,7 +70,7 @@ static void open_ledger_recover(struct ledger_repair *repair, uint64_t lacking) 
     const struct rt_bytes *ensemble = metadata->segments[metadata->segment_count - 1].bookies;
     struct rt_bytes forgetful[LEDGER_ENSEMBLE_MAX];
     unsigned count = 0;
-    if (!repair->recovers) return repair_end(repair, REPAIR_OPEN);
+    if (!may_recover(repair)) return repair_end(repair, REPAIR_OPEN);
     for (; lacking; lacking &= lacking - 1)
         forgetful[count++] = ensemble[ledger_slot_lowest(lacking)];
     rt_log_info("autorecovery",
@@ -365,7 +370,7 @@ static void metadata_was_read(struct ledger_store_op *op, rt_err err) {
         if (!slots_unskipped(repair, i, lost)) continue;
         bool is_open = metadata->state != PROTO_LEDGER_CLOSED && i + 1 == metadata->segment_count;
         if (!is_open) return copy_start(repair, i, lost);
-        if (!repair->recovers) return repair_end(repair, REPAIR_OPEN);
+        if (!may_recover(repair)) return repair_end(repair, REPAIR_OPEN);
         // The other bookies are checked, because a recovery must not believe "no such entry" from a
         // bookie that has lost its entries.
         repair->lost = lost;
