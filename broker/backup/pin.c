@@ -1,5 +1,7 @@
 #include "broker/backup/pin.h"
 
+#include <assert.h>
+
 #include "broker/storage/offload/pin.h"
 
 enum { PIN, OBJECTS };  // the steps of the opening
@@ -9,11 +11,12 @@ static struct backup_pin *pin_of(struct meta_record_op *op) {
 }
 
 static void end(struct backup_pin *self, rt_err err) {
+    const char *user = self->is_for_standby ? "standby" : "backup";
     self->is_busy = false;
     if (self->is_lost)
-        err = rt_why_set(&self->why, RT_ETIMEDOUT, "the pin of the backup has expired");
+        err = rt_why_set(&self->why, RT_ETIMEDOUT, "the pin of the %s has expired", user);
     else if (err && err != RT_EBUSY)
-        rt_why_write(&self->why, "the pin of the backup at %s: %s", self->path, rt_err_text(err));
+        rt_why_write(&self->why, "the pin of the %s at %s: %s", user, self->path, rt_err_text(err));
     self->done(self, err);
 }
 
@@ -40,7 +43,10 @@ static void on_other_read(struct meta_record_op *op, rt_err err) {
     const char *broker = json_string_value(json_object_get(other, "broker"));
     bool is_former = self->step == OBJECTS || op->made_ms < self->alone_since_ms ||
                      (broker && strcmp(broker, self->broker) == 0);
-    rt_why_write(&self->why, "another backup is running, on the broker %s", broker ? broker : "?");
+    rt_why_write(&self->why, "%s, on the broker %s",
+                 self->is_for_standby ? "the standby is served already"
+                                      : "another backup is running",
+                 broker ? broker : "?");
     json_decref(other);
     if (!is_former) return end(self, RT_EBUSY);
     meta_record_delete_read(self->records, op, step_path(self), on_former_deleted);
@@ -51,6 +57,10 @@ static void on_created(struct meta_record_op *op, rt_err err) {
     if (err == RT_EEXIST && !self->is_lost)
         return meta_record_read(self->records, op, step_path(self), &self->arena, NULL,
                                 on_other_read);
+    if (self->is_for_standby) {
+        self->version = op->version;
+        return end(self, err);
+    }
     if (err || self->step++ == OBJECTS) {
         self->pins_objects = !err;
         return end(self, err);
@@ -98,6 +108,21 @@ void backup_pin_confirm(struct backup_pin *self) {
     rt_arena_clear(&self->arena);
     meta_record_follow(self->records, &self->op, rt_bytes_of(self->path), &self->arena, NULL,
                        on_confirmed);
+    if (self->is_lost) meta_record_cancel(&self->op);
+}
+
+static void on_renewed(struct meta_record_op *op, rt_err err) {
+    struct backup_pin *self = pin_of(op);
+    self->is_lost |= err == RT_ENOTFOUND || err == RT_EAGAIN;
+    if (!err) self->version = op->version;
+    end(self, err);
+}
+
+void backup_pin_renew(struct backup_pin *self) {
+    assert(self->is_for_standby && !self->is_busy);
+    self->is_busy = true;
+    meta_record_write(self->records, &self->op, rt_bytes_of(self->path), rt_buf_bytes(&self->text),
+                      self->version, on_renewed);
     if (self->is_lost) meta_record_cancel(&self->op);
 }
 

@@ -46,17 +46,24 @@ static void removed(struct bookie_removal *removal, rt_err err) {
 }
 
 struct spared {
-    int64_t ledger, pin;
+    int64_t ledger;
+    struct bookie_pins pins;  // when it was first found missing
 };
+
+static bool any_lasts(const struct bookie_pins *first, const struct bookie_pins *now) {
+    for (unsigned i = 0; i < BOOKIE_PINS; i++)
+        if (first->zxids[i] && first->zxids[i] == now->zxids[i]) return true;
+    return false;
+}
 
 // Called with ascending ids.
 static bool spares(struct bookie_collector *collector, int64_t ledger) {
     const struct spared *before = (const void *)collector->spared_before.data;
     size_t count = collector->spared_before.size / sizeof(*before), *at = &collector->spared_next;
-    const struct spared now = {ledger, collector->metadata.pin};
-    if (!now.pin || collector->ignores_pin) return false;
+    struct spared now = {ledger, collector->metadata.pins};
     while (*at < count && before[*at].ledger < ledger) ++*at;
-    if (*at < count && before[*at].ledger == ledger && before[*at].pin != now.pin) return false;
+    if (*at < count && before[*at].ledger == ledger) now = before[*at];
+    if (collector->ignores_pin || !any_lasts(&now.pins, &collector->metadata.pins)) return false;
     rt_buf_append(&collector->spared, RT_BYTES(&now, sizeof(now)));
     return true;
 }
@@ -86,7 +93,7 @@ static void root_checked(struct bookie_metadata_session *metadata, rt_err err) {
     if (metadata->is_over) return;
     if (err) return finish(rt_container_of(metadata, struct bookie_collector, metadata), err);
     metadata->done = pin_found;
-    bookie_metadata_session_find_pin(metadata);
+    bookie_metadata_session_find_pins(metadata);
 }
 
 // READING THE METADATA OF MISSING LEDGERS

@@ -9,9 +9,10 @@
 //   4. After that, the metadata root must exist and belong to this bookie's cluster.
 //   5. Any error or unexpected reply ends the collection, and nothing more is deleted.
 //
-// A BACKUP that is running may still need a deleted ledger. So the ledger is spared while the pin
-// lasts under which it was first found missing; a later backup cannot know it. A bookie with a full
-// disk spares nothing, since a failed backup is better than an outage.
+// PINS. A running backup, and the cut that a standby cluster is fetching, may still need a deleted
+// ledger. So the ledger is spared while a pin lasts under which it was first found missing; a later
+// backup or cut cannot know it. A bookie with a full disk spares nothing, since a failed backup or
+// cut is better than an outage.
 //
 // Rules 1 to 4 are applied to batches of local ledgers, so the memory does not depend on their
 // number. The core remembers deleted ledgers that were fenced, and keeps them fenced.

@@ -280,19 +280,37 @@ void bookie_metadata_session_check_root(struct bookie_metadata_session *metadata
                     layout_read);
 }
 
-// THE PIN OF A BACKUP
+// PINS
+
+static const struct {
+    const char *path;
+    bool is_renewed;  // by each write
+} pins[BOOKIE_PINS] = {{PROTO_PIN_PATH, false}, {PROTO_STANDBY_PIN_PATH, true}};
+
+static void pin_read(struct bookie_metadata_session *metadata);
 
 static void pin_found(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct bookie_metadata_session *metadata =
         rt_container_of(op, struct bookie_metadata_session, op);
-    metadata->pin = err ? 0 : reply->body.stat.czxid;
-    metadata->done(metadata, is_absence(op, err) ? RT_OK : err);
+    const unsigned at = metadata->next_pin++;
+    if (err && !is_absence(op, err)) return metadata->done(metadata, err);
+    if (!err)
+        metadata->pins.zxids[at] =
+            pins[at].is_renewed ? reply->body.stat.mzxid : reply->body.stat.czxid;
+    if (metadata->next_pin < BOOKIE_PINS) return pin_read(metadata);
+    metadata->done(metadata, RT_OK);
 }
 
-void bookie_metadata_session_find_pin(struct bookie_metadata_session *metadata) {
+static void pin_read(struct bookie_metadata_session *metadata) {
     struct meta_client *client = bookie_metadata_session_client(metadata);
     char path[PATH_SIZE];
     if (!client) return refuse(metadata, NULL);
-    meta_client_exists(client, &metadata->op, under_root(metadata, path, PROTO_PIN_PATH), NULL,
-                       pin_found);
+    meta_client_exists(client, &metadata->op,
+                       under_root(metadata, path, pins[metadata->next_pin].path), NULL, pin_found);
+}
+
+void bookie_metadata_session_find_pins(struct bookie_metadata_session *metadata) {
+    metadata->pins = (struct bookie_pins){0};
+    metadata->next_pin = 0;
+    pin_read(metadata);
 }

@@ -22,6 +22,12 @@ enum { BOOKIE_RANGE = 10000 };
 #define BOOKIE_MOVE_PATH "/pulsar/migration-coordinator/migration"
 bool bookie_metadata_are_moving(struct rt_bytes record);
 
+// The pins of a backup and of a standby cluster, each as the zxid at which it began; 0: none.
+enum { BOOKIE_PINS = 2 };
+struct bookie_pins {
+    int64_t zxids[BOOKIE_PINS];
+};
+
 struct bookie_metadata_session {
     const struct bookie_upkeep_options *options;
     bool is_over;     // stopped: sends no requests, and replies are ignored
@@ -30,7 +36,8 @@ struct bookie_metadata_session {
     void (*done)(struct bookie_metadata_session *metadata, rt_err err);
     int64_t range;  // the range that was listed last: id / BOOKIE_RANGE
     bool is_long;   // the long paths are being listed
-    int64_t pin;    // the zxid that has created the pin of a backup; 0: there is none
+    struct bookie_pins pins;
+    unsigned next_pin;  // the one that is being read
     uint8_t known[BOOKIE_RANGE / 8];
 };
 
@@ -45,7 +52,7 @@ bool bookie_metadata_session_knows(const struct bookie_metadata_session *metadat
 // LAYOUT means hierarchical), and the metadata is not migrating to another store. RT_EINVAL: one of
 // these is not true.
 void bookie_metadata_session_check_root(struct bookie_metadata_session *metadata);
-void bookie_metadata_session_find_pin(struct bookie_metadata_session *metadata);  // sets `pin`
+void bookie_metadata_session_find_pins(struct bookie_metadata_session *metadata);  // sets `pins`
 
 // Reads the metadata of one ledger. Any number of these requests can be in progress.
 struct bookie_metadata_read {

@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "bookie/server/node/node_internal.h"
+#include "broker/backup/pin.h"
 #include "broker/backup/records.h"
+#include "proto/bookkeeper/underreplication.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/backup/stage.h"
 
@@ -94,12 +96,14 @@ Test(backup, a_broker_that_takes_no_part_is_named_and_nobody_pauses) {
 // THE PIN
 
 static uint64_t collected;
+static bool are_disks_full;
 
 static void collect_run(struct rt_task *task) {
     for (unsigned i = 0; i < BOOKIES; i++) {
         struct bookie_node *node = stage.world.bookies[i].node;
         if (node->loop != rt_loop_current()) continue;
         collected += bookie_upkeep_status(node->shards[0]->upkeep).deleted_ledgers;
+        if (are_disks_full) bookie_upkeep_on_disks(node->shards[0]->upkeep, true, true);
         bookie_upkeep_force(node->shards[0]->upkeep, false, false);
     }
     (void)task;
@@ -159,6 +163,124 @@ Test(backup, a_second_backup_is_refused_until_the_pin_has_expired_and_then_the_f
     cr_expect(first->err && strstr(first->why.text, "has expired"), "%s", first->why.text);
     cr_expect_eq(bucket_count("manifests"), 1);
     bucket_check(80);
+    stage_end();
+}
+
+// THE PIN OF A STANDBY, in a process of its own
+
+static struct {
+    struct rt_sim_program program;
+    struct rt_sim_node *node;
+    struct backup_pin pin;
+    struct rt_task renewal;
+    rt_err err;
+} standby;
+
+static void on_standby_pin(struct backup_pin *pin, rt_err err) {
+    (void)pin;
+    standby.err = err;
+}
+
+static void on_standby_pin_lost(struct backup_pin *pin) {
+    (void)pin;
+}
+
+static void standby_boot(struct rt_sim_program *program, struct rt_machine *machine) {
+    const struct meta_client_options session = {.servers = world_servers(&stage.world),
+                                                .session_timeout_ms = EXPIRY_MS / 2};
+    json_t *record = json_pack("{ss}", "broker", "p");
+    (void)program;
+    standby.pin = (struct backup_pin){.loop = rt_machine_loop(machine, 0),
+                                      .path = "/ledgers" PROTO_STANDBY_PIN_PATH,
+                                      .broker = "p",
+                                      .is_for_standby = true,
+                                      .done = on_standby_pin,
+                                      .lost = on_standby_pin_lost};
+    backup_pin_open(&standby.pin, &session, record);
+    json_decref(record);
+}
+
+static rt_err standby_await(void) {
+    standby.err = RT_EFAILED;
+    for (unsigned i = 0; i < 1000 && standby.err == RT_EFAILED; i++) stage_pass_ms(10);
+    return standby.err;
+}
+
+static void standby_start(void) {
+    standby.program.boot = standby_boot;
+    if (!standby.node) standby.node = rt_sim_node_add(stage.world.sim, "p", 1, &standby.program);
+    rt_sim_start(standby.node);
+    cr_assert_eq(standby_await(), RT_OK, "%s", standby.pin.why.text);
+}
+
+static void renewal_run(struct rt_task *task) {
+    (void)task;
+    backup_pin_renew(&standby.pin);
+}
+
+static rt_err standby_renew(void) {
+    rt_task_init(&standby.renewal, renewal_run, "test.renew");
+    rt_post(standby.pin.loop, &standby.renewal);
+    return standby_await();
+}
+
+// Asserts that bookies drop none of the ledgers, and returns how many they have dropped before.
+static uint64_t spared_deletion_make(void) {
+    const uint64_t before = garbage_collect();
+    stage.ledger_entries = 2;
+    stage_steps_take(20);
+    second->wants_deletion = true;
+    stage_pass_ms(200);
+    cr_assert_eq(garbage_collect(), before);
+    return before;
+}
+
+Test(backup, bookies_keep_deleted_ledgers_until_the_standby_pin_is_renewed_or_has_expired) {
+    stage_begin(1);
+    standby_start();
+    for (unsigned cut = 0; cut < 3; cut++) {
+        const uint64_t before = spared_deletion_make();
+        if (cut == 1)
+            rt_sim_reset_connections(stage.world.sim, standby.node, stage.world.service.sim_node);
+        cr_assert_eq(standby_renew(), RT_OK);
+        cr_assert_gt(garbage_collect(), before);
+    }
+    uint64_t before = spared_deletion_make();
+    rt_sim_crash(standby.node, RT_SIM_KILL);
+    standby_start();
+    cr_assert_gt(garbage_collect(), before);
+    before = spared_deletion_make();
+    rt_sim_pause(standby.node);
+    stage_pass_ms(EXPIRY_MS);
+    cr_assert_gt(garbage_collect(), before);
+    rt_sim_resume(standby.node);
+    cr_assert_eq(standby_renew(), RT_ETIMEDOUT);
+    stage_end();
+}
+
+Test(backup, the_two_pins_are_independent_and_a_full_bookie_heeds_neither) {
+    stage_begin(1);
+    standby_start();
+    slow_upload_begin(first);
+    second->wants_deletion = true;
+    stage_pass_ms(200);
+    cr_assert_eq(garbage_collect(), 0);
+    deletion_forget();
+    backup_await(first);
+    cr_assert_eq(first->err, RT_OK, "%s", first->why.text);
+    cr_assert_eq(garbage_collect(), 0);
+    slow_upload_begin(first);
+    cr_assert_eq(standby_renew(), RT_OK);
+    const uint64_t before = garbage_collect();
+    cr_assert_gt(before, 0);
+    second->wants_deletion = true;
+    stage_pass_ms(200);
+    cr_assert_eq(garbage_collect(), before);
+    cr_assert_eq(standby_renew(), RT_OK);
+    cr_assert_eq(garbage_collect(), before);
+    cr_assert(first->is_uploading);
+    are_disks_full = true;
+    cr_assert_gt(garbage_collect(), before);
     stage_end();
 }
 
