@@ -91,8 +91,6 @@ void meta_client_create_guarded(struct meta_client *client, struct meta_client_o
     meta_client_multi(client, op, ops, sizeof(ops) / sizeof(ops[0]), done);
 }
 
-// ZooKeeper can compare only versions. But the name of a sequential node ends with the number of
-// creations before it. So one is created, and deleted by the name that it has to get.
 void meta_client_put_nodes(struct meta_client *client, struct meta_client_op *op,
                            const struct proto_zk_op *ops, size_t count, meta_client_done_fn *done) {
     struct proto_zk_request request = {
@@ -100,6 +98,8 @@ void meta_client_put_nodes(struct meta_client *client, struct meta_client_op *op
     meta_client_send(client, op, &request, NULL, done);
 }
 
+// ZooKeeper can compare only versions. But the name of a sequential node ends with the number of
+// creations before it. So one is created, and deleted by the name that it has to get.
 void meta_client_delete_sole(struct meta_client *client, struct meta_client_op *op,
                              struct rt_bytes path, int32_t version, int32_t creates,
                              meta_client_done_fn *done) {

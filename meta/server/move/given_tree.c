@@ -1,7 +1,7 @@
 // Makes the copy from nodes that the caller of the import lists, as those of a backup.
 #include "meta/server/move/import_internal.h"
-#include "meta/server/tree/apply.h"
 #include "meta/server/tree/acl.h"
+#include "meta/server/tree/apply.h"
 #include "proto/zookeeper/zookeeper_path.h"
 
 // A parent has created at least the children that it has.

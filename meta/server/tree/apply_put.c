@@ -96,9 +96,9 @@ static int32_t node_put(struct apply *apply, const struct proto_zk_put *put) {
 static int32_t node_delete(struct apply *apply, const struct proto_zk_op *op) {
     const struct rt_bytes path = op->versioned.path;
     if (path.size == 1) return PROTO_ZK_ERR_BADARGUMENTS;
-    put_note(apply, 0);
     const struct meta_znode *found = meta_store_find_now(apply->store, path);
     if (!found) return PROTO_ZK_ERR_OK;
+    put_note(apply, 0);
     if (found->kind == META_EPHEMERAL) return PROTO_ZK_ERR_NODEEXISTS;
     const struct rt_bytes parent_path = proto_zk_path_parent(path);
     found = meta_store_find_now(apply->store, parent_path);

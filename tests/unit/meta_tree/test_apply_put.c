@@ -85,6 +85,14 @@ APPLIER_TEST(meta_tree_apply_put, later_changes_have_higher_zxids_unless_the_bat
     cr_assert_eq(a->outcome.zxid, (int64_t)a->index);
 }
 
+// It needs no permission, so it must not make the store unreadable for older versions.
+APPLIER_TEST(meta_tree_apply_put, the_deletion_of_a_missing_node_does_not_count_as_a_put) {
+    cr_assert_eq(put_one(a, deletion("/a")), 0);
+    cr_assert_eq(meta_store_totals(a->stage->store).put_index, 0);
+    cr_assert(!applier_create(a, "/a", 0) && !put_one(a, deletion("/a")));
+    cr_assert_eq(meta_store_totals(a->stage->store).put_index, a->index);
+}
+
 APPLIER_TEST(meta_tree_apply_put, ephemeral_protected_and_builtin_nodes_are_refused) {
     struct proto_zk_op owned = put("/a", 1), open = put("/a", 1), bobs = put("/bob", 1);
     owned.put.stat.ephemeral_owner = APPLIER_SESSION;
