@@ -364,6 +364,7 @@ static void freeze(struct backup_cut *cut, const struct backup_node *pause) {
     backup_tree_freeze(&cut->tree);
     cut->pause_zxid = pause->stat.mzxid;
     cut->zxid = meta_client_last_zxid(cut->tree.client);
+    if (cut->zxid < cut->pause_zxid) cut->zxid = cut->pause_zxid;  // after meta_client_put_nodes
     call(cut, BACKUP_RESUME, ENDS_MS);
     rt_buf_clear(&cut->members);
     rt_arena_clear(&cut->arena);
