@@ -337,7 +337,7 @@ void backup_prune_go_on(struct backup_prune *self, rt_err err) {
     if (roster_lags(self)) {
         struct rt_why why;
         rt_why_write(&why,
-                     "%srosters/%s/manifests lacks the newest backup; let the broker overwrite it",
+                     "the roster in %srosters/%s lacks the newest backup",
                      self->place->prefix, self->instance);
         return finish(self, RT_EACCESS, &why);
     }

@@ -68,6 +68,7 @@ struct backup_listing {
     struct object_list list;           // its `why` explains an error
     const struct backup_place *place;  // private, as are all below
     size_t folder_size;
+    uint32_t roster_generation;
     struct rt_buf found;
 };
 void backup_list(const struct backup_place *place, struct backup_listing *listing);

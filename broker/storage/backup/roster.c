@@ -1,19 +1,21 @@
 #include "broker/storage/backup/roster.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "proto/decimal.h"
 #include "runtime/mem.h"
 
-enum { NAME_SIZE_MAX = 128 };
+enum { NAME_SIZE_MAX = 128, GENERATIONS_MAX = 1 << 30 };
 
 static const char *folder_of(enum backup_kind kind) {
     return kind == BACKUP_HOLDS ? "holds" : "manifests";
 }
 
-static const char *roster_key(const struct backup_listing *listing) {
-    return rt_arena_print(listing->arena, "%srosters/%s/%s", listing->place->prefix,
-                          listing->instance, folder_of(listing->kind));
+static const char *roster_key(const struct backup_listing *listing, uint32_t generation) {
+    const char *first = rt_arena_print(listing->arena, "%srosters/%s/%s", listing->place->prefix,
+                                       listing->instance, folder_of(listing->kind));
+    return generation ? rt_arena_print(listing->arena, "%s-%" PRIu32, first, generation) : first;
 }
 
 // READING
@@ -22,6 +24,7 @@ struct consulting {
     struct backup_listing *listing;
     void (*take)(struct backup_listing *, const struct object_entry *);
     void (*done)(struct backup_listing *, rt_err);
+    uint32_t probed, missing;  // generations; 0: none is known to be missing
     struct backup_load load;
     struct rt_bytes lines;  // that are left
     struct object_get get;
@@ -99,16 +102,41 @@ static void on_loaded(struct backup_load *load, rt_err err) {
     line_next(self);
 }
 
+static void generation_find(struct consulting *self);
+
+static void on_probed(struct object_get *get, rt_err err) {
+    struct consulting *self = rt_container_of(get, struct consulting, get);
+    rt_slice_drop(&get->data);
+    if (!err || err == RT_EUNSUPPORTED)
+        self->listing->roster_generation = self->probed;
+    else if (err == RT_ENOTFOUND)
+        self->missing = self->probed;
+    else
+        return consulting_end(self, err, &get->why);
+    generation_find(self);
+}
+
+// An exponential search for the last generation.
+static void generation_find(struct consulting *self) {
+    const struct backup_listing *listing = self->listing;
+    const uint32_t found = listing->roster_generation;
+    if (self->missing == found + 1 || found >= GENERATIONS_MAX) {
+        self->load = (struct backup_load){.key = roster_key(listing, found), .done = on_loaded};
+        return backup_load(listing->place, &self->load);
+    }
+    self->probed = self->missing ? found + (self->missing - found) / 2 : 2 * found + 1;
+    self->get = (struct object_get){.key = roster_key(listing, self->probed), .done = on_probed};
+    object_get(listing->place->store, &self->get);
+}
+
 void backup_roster_consult(struct backup_listing *listing,
                            void (*take)(struct backup_listing *, const struct object_entry *),
                            void (*done)(struct backup_listing *, rt_err)) {
     struct consulting *self = RT_NEW(struct consulting);
     listing->enrolled = 0;
-    *self = (struct consulting){.listing = listing,
-                                .take = take,
-                                .done = done,
-                                .load = {.key = roster_key(listing), .done = on_loaded}};
-    backup_load(listing->place, &self->load);
+    listing->roster_generation = 0;
+    *self = (struct consulting){.listing = listing, .take = take, .done = done};
+    generation_find(self);
 }
 
 // WRITING
@@ -119,6 +147,7 @@ struct enrolling {
     struct backup_listing listing;
     struct rt_buf lines;
     struct backup_save roster, object;
+    bool is_new_generation;
 };
 
 static void enrolling_end(struct enrolling *self, rt_err err, const struct rt_why *why) {
@@ -140,15 +169,26 @@ static void on_stored(struct backup_save *object, rt_err err) {
     roster_write(self);
 }
 
-// A bucket with a retention policy refuses to replace the roster. The manifest is stored anyway,
-// and pruning waits for a roster that names the newest one.
+static void roster_save(struct enrolling *self);
+
 static void on_saved(struct backup_save *roster, rt_err err) {
     struct enrolling *self = rt_container_of(roster, struct enrolling, roster);
-    if (self->listing.kind == BACKUP_MANIFESTS && (!err || err == RT_EACCESS))
+    if (err == RT_EACCESS && !self->is_new_generation) {
+        self->is_new_generation = true;
+        return roster_save(self);
+    }
+    if (!err && self->listing.kind == BACKUP_MANIFESTS)
         return backup_save(self->listing.place, &self->object);
-    if (err == RT_EACCESS)
-        rt_why_prepend(&roster->why, err, "Geminga must be able to overwrite %s", roster->key);
     enrolling_end(self, err, &roster->why);
+}
+
+static void roster_save(struct enrolling *self) {
+    const struct backup_listing *listing = &self->listing;
+    const uint32_t generation = listing->roster_generation + self->is_new_generation;
+    self->roster = (struct backup_save){.key = roster_key(listing, generation),
+                                        .bytes = rt_buf_bytes(&self->lines),
+                                        .done = on_saved};
+    backup_save(listing->place, &self->roster);
 }
 
 static void line_add(struct enrolling *self, const char *key) {
@@ -160,9 +200,7 @@ static void on_listed(struct backup_listing *listing, rt_err err) {
     if (err) return enrolling_end(self, err, &listing->list.why);
     for (size_t i = 0; i < listing->count; i++) line_add(self, listing->objects[i].key);
     if (!is_listed(listing, self->save->key)) line_add(self, self->save->key);
-    self->roster = (struct backup_save){
-        .key = roster_key(listing), .bytes = rt_buf_bytes(&self->lines), .done = on_saved};
-    backup_save(listing->place, &self->roster);
+    roster_save(self);
 }
 
 static void roster_write(struct enrolling *self) {

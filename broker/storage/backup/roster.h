@@ -7,6 +7,9 @@
 // that the listing of an instance lacks. A roster only adds to a listing, so one that is missing,
 // damaged or archived counts as empty.
 //
+// If the store refuses to overwrite a roster, as under a retention policy, the next GENERATION is
+// written: the same name with -1, -2 and so on. The last one counts, and none is ever deleted.
+//
 // Loop: that of the place's store.
 #ifndef GEMINGA_BROKER_STORAGE_BACKUP_ROSTER_H
 #define GEMINGA_BROKER_STORAGE_BACKUP_ROSTER_H
@@ -14,7 +17,7 @@
 #include "broker/storage/backup/place.h"
 
 // Like backup_save, for a manifest or a hold. It also writes the roster anew, with the objects that
-// exist and this one. A manifest is stored after that, even if the store denies that write. A hold
+// exist and this one. A manifest is stored only after that. A hold
 // is stored first, since it protects its backup in most stores without the roster, whose error is
 // then the result. `place` is borrowed until done, and its store stays open until then.
 void backup_save_enrolled(const struct backup_place *place, struct backup_save *save,

@@ -77,25 +77,29 @@ Test(places, a_backup_of_which_nothing_is_listed_keeps_the_packs_of_a_deleted_on
     stage_end();
 }
 
-// The roster names only the first backup, whose pack the unlisted second one needs.
-Test(places, nothing_is_deleted_while_the_roster_cannot_be_replaced) {
+static void rosters_lock(bool are_locked) {
+    for (unsigned i = 0; i < bucket_count("rosters"); i++)
+        bucket_object("rosters", i)->is_locked = are_locked;
+}
+
+// The unlisted backup needs packs that no later one names.
+Test(places, an_unlisted_backup_from_a_time_without_overwrites_keeps_its_packs) {
     stage_begin(1);
-    stage.options.keeping.newest = 2;
-    backups_expect(1, 20);
-    struct object *roster = bucket_object("rosters", 0);
-    roster->is_locked = true;
-    cr_assert_eq(backup_take(first), RT_OK, "%s", first->why.text);
-    struct object *manifest = newest("manifests"), *snapshot = newest("snapshots");
-    manifest->is_unlisted = snapshot->is_unlisted = true;
-    stage.options.keeping.newest = 1;
+    stage.options.keeping.newest = 20;
+    for (unsigned i = 0; i < 6; i++) {
+        backups_expect(1, 20);
+        rosters_lock(true);
+    }
+    cr_expect_eq(bucket_count("rosters"), 6);
     ledgers_replace(20);
     cr_assert_eq(backup_take(first), RT_OK, "%s", first->why.text);
-    cr_assert(bucket_count("manifests") == 3 && bucket_count("packs") == 2);
-    cr_expect(strstr(first->why.text, "rosters/"), "%s", first->why.text);
-    roster->is_locked = manifest->is_unlisted = snapshot->is_unlisted = false;
-    cr_expect_eq(bucket_check(stage.step_count), 0);
+    newest("manifests")->is_unlisted = newest("snapshots")->is_unlisted = true;
+    rosters_lock(false);
+    ledgers_replace(20);
     backup_expect(first);
-    cr_expect_eq(bucket_count("manifests"), 1);
+    backup_expect(first);
+    cr_expect_eq(bucket_count("manifests"), 9);
+    cr_expect_eq(bucket_count("rosters"), 7);
     stage_end();
 }
 
@@ -456,16 +460,17 @@ Test(places, a_hold_that_the_listing_omits_keeps_its_backup) {
     stage_end();
 }
 
-Test(places, a_restore_reports_a_hold_that_the_roster_lacks) {
+Test(places, a_restore_enrols_its_hold_in_a_store_without_overwrites) {
     static struct rt_sim_program program = {.boot = restore_boot};
     stage_begin(1);
     backups_expect(1, 20);
     struct rt_sim_node *node = rt_sim_node_add(stage.world.sim, "restore", 1, &program);
     cr_assert_eq(restore_fetch(node), RT_OK, "%s", restoring.restore.why.text);
     cr_expect_str_empty(restoring.restore.unheld.text);
-    for (unsigned i = 0; i < 2; i++) bucket_object("rosters", i)->is_locked = true;
+    rosters_lock(true);
     cr_assert_eq(restore_fetch(node), RT_OK, "%s", restoring.restore.why.text);
-    cr_expect(strstr(restoring.restore.unheld.text, "must be able to overwrite"));
+    cr_expect_str_empty(restoring.restore.unheld.text);
+    cr_expect_eq(bucket_count("rosters"), 3);
     cr_expect_eq(bucket_count("holds"), 2);
     bucket_object("packs", 0)->is_archived = true;
     cr_assert_eq(restore_fetch(node), RT_ENOTFOUND);
