@@ -5,6 +5,11 @@
 // Bookies may have later entries. They are ignored, and must have the same payloads if they are
 // appended again. ledger_open_known (cut.h) reads an open copy up to such an end.
 //
+// An opening gives up the entries behind its end, as it drops their segments; and a closed copy
+// keeps its end. So the caller stores an end before it opens or closes the copy there. A deleted
+// copy must not be created again while bookies have its entries: their garbage collection may have
+// found it missing, and would delete the new entries too.
+//
 // A recovery would end the copy at the last entry that bookies have. So while the copy is open, its
 // custom metadata have LEDGER_COPY_KEY: LEDGER_RECOVER fails with RT_EBUSY, and auto-recovery
 // repairs only the segments before the last. The writer replaces a lost or read-only bookie even
@@ -27,8 +32,8 @@
 
 struct ledger_copy {
     const struct proto_ledger_metadata *original;  // its state and ensembles are ignored
-    // The id, and the last entry whose add has completed, with the length up to it; or any earlier
-    // one. -1 and 0: none.
+    // The id, the last entry to keep, whose add has completed, and the length up to it. -1 and 0:
+    // none.
     struct ledger_cut_end end;
     struct ledger_shape shape;  // of a new copy, the least
     struct ledger_wish wish;
