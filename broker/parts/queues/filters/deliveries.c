@@ -100,9 +100,9 @@ static enum filter_doubt doubt_of(const struct filter_subscription *self,
     return may_differ ? FILTER_DOUBT_SIZE : FILTER_DOUBT_NONE;
 }
 
-// Most clients never name the whole of a batch that came with an `ack_set`, so their partial
-// acknowledgements have to count. A reader that reconnects skips messages by their index, so its
-// batches never change their form.
+// A batch in doubt hides acknowledged messages only in padded form, and only from a consumer whose
+// partial acknowledgements are known to count. A reader that reconnects skips messages by their
+// index, so its batches never change their form.
 static enum form form_choose(const struct filter_subscription *self,
                              const struct filter_member *member, const struct filter_view *view,
                              uint64_t ordinal, enum filter_doubt doubt) {
@@ -111,7 +111,8 @@ static enum form form_choose(const struct filter_subscription *self,
     if (!self->subscription->cursor || !ordinal || (!doubt && usual == FORM_STORED)) return usual;
     if (doubt >= member->pads_from || ordinal == self->sought_padded) return FORM_PADDED;
     const struct filter_delivery *old = delivery_find(self, ordinal);
-    bool hides = filter_mask_common(view->ready, view->layout, view->count) < size;
+    bool hides =
+        !member->may_sum && filter_mask_common(view->ready, view->layout, view->count) < size;
     return doubt && (hides || (old && old->pads_next)) ? FORM_PADDED : usual;
 }
 
@@ -200,6 +201,8 @@ const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *sel
     enum filter_doubt doubt = doubt_of(self, group, &view, ordinal, is_unsteady);
     enum form form = form_choose(self, member, &view, ordinal, doubt);
     uint32_t rest = 0;
+    // Most clients never name the whole of a batch that came with an `ack_set`.
+    if (doubt && form != FORM_PADDED && self->subscription->cursor) delivery->batch = NULL;
     if (form != FORM_STORED && filter_view_cut(self->topic, &view, form == FORM_PADDED, delivery)) {
         (form == FORM_PADDED ? fillers_hide : ack_set_project)(self, &view, delivery);
         filter_mask_without(view.other, view.open, view.layout, view.count);
@@ -302,8 +305,8 @@ static void offer_again(struct broker_subscription *subscription, uint64_t ordin
     broker_subscription_wake(subscription);
 }
 
-// Go may have added the acknowledgements of a padded batch to an old one that is ignored. It never
-// names the whole of such a batch, which would stay at the consumer.
+// Go never names the whole of a padded batch, which would stay at the consumer after an
+// acknowledgement that is ignored.
 static void padded_repeat(const struct broker_consumer *consumer,
                           const struct filter_delivery *delivery) {
     const struct broker_pending *pending =
@@ -313,11 +316,26 @@ static void padded_repeat(const struct broker_consumer *consumer,
         offer_again(consumer->subscription, delivery->ordinal);
 }
 
+// Outside transactions, Go adds up the indexes of all deliveries of a batch in one `ack_set`, and
+// sends no size. In doubt no bit of such a set is proof, even if all are cleared.
+static bool may_be_summed(const struct filter_member *member,
+                          const struct filter_delivery *delivery,
+                          const struct broker_entry_id *id) {
+    return member->may_sum && delivery->doubt && id->unacked_words && !id->batch_size;
+}
+
 static enum broker_filters_mapping id_map(struct filter_member *member,
                                           struct filter_delivery *delivery,
                                           struct broker_entry_id *id, bool is_in_txn,
                                           struct rt_arena *arena) {
     struct filter_subscription *self = filter_subscription_of(member->consumer->subscription);
+    if (!is_in_txn && may_be_summed(member, delivery, id)) {
+        // Only an id for the whole entry can count, and padding would prevent that.
+        member->pads_from = FILTER_DOUBT_NEVER;
+        delivery->pads_next = false;
+        padded_repeat(member->consumer, delivery);
+        return BROKER_FILTERS_AMBIGUOUS;
+    }
     bool is_stored = has_stored_indexes(member, delivery, id);
     enum broker_filters_mapping mapping =
         is_stored ? BROKER_FILTERS_MAPPED : cut_id_judge(delivery, id);

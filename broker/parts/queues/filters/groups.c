@@ -55,16 +55,18 @@ static struct filter_group *group_new(struct filter_subscription *self,
     return group;
 }
 
+static bool client_is(const struct broker_consumer *consumer, const char *prefix) {
+    const char *client = consumer->party.client;
+    return client && rt_bytes_starts_with(rt_bytes_of(client), rt_bytes_of(prefix));
+}
+
 // Our own client acknowledges fillers by itself, so it can always finish a padded batch. It also
 // adds up the acknowledgements of deliveries that have one size, so it needs that form in doubt.
 static enum filter_doubt padding_threshold(const struct broker_consumer *consumer,
                                            const struct filter_request *request) {
-    const struct rt_bytes client =
-        rt_bytes_of(consumer->party.client ? consumer->party.client : "");
     if (!consumer->subscription->cursor) return FILTER_DOUBT_NEVER;
     if (filter_request_keeps_indexes(request)) return FILTER_DOUBT_NONE;
-    bool is_own = rt_bytes_starts_with(client, RT_BYTES_LITERAL("Geminga")) ||
-                  rt_bytes_equal(client, RT_BYTES_LITERAL("WebSocket"));
+    bool is_own = client_is(consumer, "Geminga") || client_is(consumer, "WebSocket");
     return is_own ? FILTER_DOUBT_LAYOUT : FILTER_DOUBT_NEVER;
 }
 
@@ -80,6 +82,8 @@ void filter_member_add(struct filter_subscription *self, struct broker_consumer 
     member->consumer = consumer;
     member->group = group;
     member->pads_from = padding_threshold(consumer, &request);
+    // Apache's C++ client, which Python and Node.js use, has a set for each delivery.
+    member->may_sum = member->pads_from == FILTER_DOUBT_NEVER && !client_is(consumer, "Pulsar-CPP");
     member->keeps = divides && filter_request_unmatched(&request) != FILTER_UNMATCHED_DROP;
     rt_list_push_back(&group->members, &member->link);
     broker_note_add(&consumer->notes, &member->note, &broker_part_filters);

@@ -66,6 +66,7 @@ struct filter_member {
     struct rt_list link;
     bool keeps;                   // queue.unmatched
     enum filter_doubt pads_from;  // it gets batches with this doubt or more in padded form
+    bool may_sum;  // its client may add up the indexes of several deliveries in one `ack_set`
 };
 
 struct filter_counts {

@@ -1,6 +1,7 @@
 // Acknowledgements and transactions in cut batches, case by case.
 #include <stdio.h>
 
+#include "broker/service/attach/consumer_state.h"
 #include "tests/sim/queues/filters/workers.h"
 
 static struct worker one, other;
@@ -209,6 +210,76 @@ Test(filters, a_padded_batch_comes_again_after_an_acknowledgement_that_was_ignor
     worker_answer(&one, old, ACK);
     expect(&one, "1 2 3");
     all_ack(&one);
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
+struct summed_ack {
+    struct broker_entry_id id;
+    struct service_consumer *consumer;
+};
+
+static void summed_ack_apply(void *argument) {
+    const struct summed_ack *ack = argument;
+    (void)service_consumer_ack(ack->consumer, &ack->id);
+}
+
+// As Go does: without a batch size, and with the indexes of all deliveries in one `ack_set`. Its
+// size is that of the delivery that was acknowledged first. NULL names the whole entry.
+static void ack_as_go(struct held message, const uint64_t *unacked) {
+    const struct broker_subscription *subscription = workers_subscription();
+    struct summed_ack ack = {.id = {.position = {message.id.ledger, message.id.entry},
+                                    .unacked = unacked,
+                                    .unacked_words = unacked != NULL},
+                             .consumer = rt_container_of(subscription->consumers.next,
+                                                         struct service_consumer, core.link)};
+    cluster_run(ack.consumer->attachment.service->loop, summed_ack_apply, &ack);
+}
+
+Test(filters, acknowledgements_of_two_cut_batches_do_not_add_up_to_the_whole) {
+    const struct held old = filter_replace("n IN (2, 3)", "2 3");
+    ack_as_go(old, &(uint64_t){0});  // messages 1 and 2
+    reopen(&one);
+    expect(&one, "2 3");
+    ack_as_go(old, NULL);
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
+Test(filters, an_old_index_that_is_added_to_a_padded_batch_removes_no_other_message) {
+    stage_open("n IN (2, 3)");
+    workers_send(0, 4);
+    worker_open(&one);
+    expect(&one, "2 3");
+    const struct held old = one.held[0];
+    one.count = 0;
+    workers_set_filter("n IN (0, 1)", false);
+    expect(&one, "0 1");
+    cr_assert(!worker_transact(&one, one.held, 1, true));
+    reopen(&one);
+    expect(&one, "0 1");
+    cr_assert_eq(one.held[0].id.batch_size, 5);
+    one.count = 0;
+    ack_as_go(old, &(uint64_t){0b11100});  // message 1, and message 2 at its old index 0
+    expect(&one, "0 1");
+    all_ack(&one);
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
+// Go names the whole entry only if no message of the batch was hidden.
+Test(filters, a_batch_in_doubt_hides_nothing_from_a_consumer_that_may_add_up) {
+    stage_open("n < 3");
+    one.acks_within_batches = true;
+    workers_send(0, 4);
+    worker_open(&one);
+    expect(&one, "0 1 2");
+    ack_as_go(one.held[0], &(uint64_t){0b110});
+    one.count = 0;
+    workers_set_filter("n < 2", false);
+    expect(&one, "0 1");
+    cr_assert_eq(one.held[0].id.batch_size, 2);
+    ack_as_go(one.held[0], NULL);
     AWAIT(!workers_backlog());
     stage_close();
 }
