@@ -221,6 +221,14 @@ static bool is_in_doubt(void) {
     return node && node->served && status_of(node).is_in_doubt;
 }
 
+static void open_end_check(void) {
+    struct rt_buf reports = {0};
+    (void)rt_damage_log_print(world.bookies[0].node->damage, &reports);
+    rt_buf_append(&reports, RT_BYTES("", 1));
+    cr_assert(strstr((const char *)reports.data, "later entries, if there were any"));
+    rt_buf_fini(&reports);
+}
+
 // Bookie b1 restarts after a crash without a journal, b2 keeps running, and three are lost for
 // good.
 Test(integrity, accepting_a_loss_ends_the_loss_check_although_other_bookies_are_gone,
@@ -239,6 +247,7 @@ Test(integrity, accepting_a_loss_ends_the_loss_check_although_other_bookies_are_
     cr_assert(rt_sim_run_until(world.sim, &recovery.condition, PATIENCE_S * RT_NS_PER_S));
     struct bookie_upkeep_status status = status_of(world.bookies[0].node);
     cr_assert(status.lost_ranges > 0 && status.fetched_entries > 0);
+    open_end_check();
     rt_sim_free(world.sim);
 }
 

@@ -194,9 +194,23 @@ static void ledger_completed(struct bookie_repair_request *repair_request, rt_er
     next_start(repair);
 }
 
+// The metadata of an open ledger has no last entry, so no later check can find this loss.
+static void open_end_report(const struct bookie_repair *repair) {
+    const struct bookie_ledger *ledger = repair->ledger;
+    const struct rt_damage_entries end = {ledger->id, ledger->last_entry + 1, RT_DAMAGE_UNKNOWN};
+    rt_log_error("upkeep", "the end of a ledger may be lost ledger=%" PRId64 " first=%" PRId64,
+                 end.ledger, end.first);
+    rt_damage_report_entries(repair->options->damage, RT_DAMAGE_LOST, end,
+                             "later entries, if there were any, may be lost: an operator accepted "
+                             "that before other replicas had confirmed the ledger's end");
+}
+
 static void ledger_complete(struct bookie_repair *repair) {
     const struct bookie_ledger *ledger = repair->ledger;
-    if (ledger->limbo && repair->accepts_loss) limbo_end(repair);
+    if (ledger->limbo && repair->accepts_loss) {
+        open_end_report(repair);
+        limbo_end(repair);
+    }
     repair_request_run(repair, &(struct bookie_repair_request){.ledger = ledger->id,
                                                                .last = INT64_MAX,
                                                                .accepts_loss = repair->accepts_loss,
@@ -290,6 +304,7 @@ static void ledger_next(struct bookie_repair *repair) {
 static void caught_up(struct bookie_repair_request *repair_request, rt_err err) {
     struct bookie_repair *repair = repair_request_end(repair_request);
     if (!err) {
+        if (repair_request->accepts_loss) open_end_report(repair);
         repair->ledger->is_unsure = false;
         repair->unsure_count--;
         return ledger_complete(repair);

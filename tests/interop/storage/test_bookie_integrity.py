@@ -102,6 +102,20 @@ class IntegrityTest(unittest.TestCase):
         self.only(0)
         self.assertEqual(self.client.ask(f"follow {ledger}"), str(ENTRIES), bookie.log())
 
+    def test_the_accepted_loss_of_all_replicas_names_an_open_ledger(self):
+        self.start("--dataIntegrityStampMissingCookies=true")
+        ledger = self.write(closes=False)
+        for bookie in self.cluster.bookies:
+            bookie.end(signal.SIGKILL)
+            shutil.rmtree(bookie.folder / "journal")
+            shutil.rmtree(bookie.folder / "ledgers")
+        bookie = self.cluster.bookies[0]
+        bookie.start()
+        url = f"http://127.0.0.1:{bookie.facts['http']}/api/v1/bookie/state/accept_loss"
+        urllib.request.urlopen(urllib.request.Request(url, method="PUT"), timeout=10).close()
+        wait_until("no ledger is in doubt", lambda: not self.details(bookie)["inDoubt"])
+        self.assertIn(f"the end of a ledger may be lost ledger={ledger} first=0", bookie.log())
+
     def test_corrupt_entries_are_repaired_after_a_read_finds_them(self):
         self.start("--serverNumIOThreads=1", "--geminga.compress=false")
         ledger = self.write()
