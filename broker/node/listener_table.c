@@ -39,6 +39,15 @@ const void *broker_listener_settings(const struct broker_listener_kind *const *r
     return is_loaded && (!kind->is_enabled || kind->is_enabled(settings)) ? settings : NULL;
 }
 
+const void *broker_listener_settings_to_open(size_t row, const struct broker_config *config) {
+    const struct broker_listener_kind *const *rows = broker_listener_table;
+    size_t mqtt = 0;
+    while (rows[mqtt] != &broker_mqtt_listener) mqtt++;
+    if (rows[row] == &broker_amqp_listener && broker_listener_settings(rows, mqtt, config))
+        return (const uint8_t *)config + settings_offset(rows, row);
+    return broker_listener_settings(rows, row, config);
+}
+
 rt_err broker_listener_table_check(const struct broker_config *config, struct rt_why *why) {
     for (size_t row = 0; broker_listener_table[row]; row++) {
         const struct broker_listener_kind *kind = broker_listener_table[row];

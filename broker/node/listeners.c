@@ -37,7 +37,7 @@ rt_err node_listeners_open(struct node_listeners *listeners, const struct broker
                            const struct broker_listener_kind *extra, struct rt_why *why) {
     rt_err err = RT_OK;
     for (size_t row = 0; !err && broker_listener_table[row]; row++) {
-        const void *settings = broker_listener_settings(broker_listener_table, row, config);
+        const void *settings = broker_listener_settings_to_open(row, config);
         if (settings)
             err = listener_open(listeners, common, broker_listener_table[row], settings, why);
     }
@@ -55,13 +55,18 @@ rt_err node_listeners_open_loop(struct node_listeners *listeners, struct broker_
 }
 
 rt_err node_listeners_listen(struct node_listeners *listeners, struct rt_why *why) {
+    struct broker_address *next = listeners->addresses;
     for (unsigned i = 0; i < listeners->count; i++) {
         struct broker_listener *listener = &listeners->items[i].listener;
+        // A listener that is open only for the sake of another has no ports and no address.
+        if (listener->settings && listener->kind->is_enabled &&
+            !listener->kind->is_enabled(listener->settings))
+            continue;
         struct broker_address address = {0};
         rt_err err = listener->kind->listen(listener, &address, why);
         if (err) return err;
         address.listener = listener->kind->name;
-        listeners->addresses[i] = address;
+        *next++ = address;
     }
     listeners->are_listening = true;
     return RT_OK;

@@ -7,7 +7,6 @@
 #include "broker/listeners/mqtt/link/rules_source.h"
 #include "broker/listeners/mqtt/operating/operating.h"
 #include "broker/listeners/mqtt/shard/module.h"
-#include "broker/service/topic_exchange.h"
 
 // The state that a folder has on each loop. Any function may be NULL.
 struct module {
@@ -103,10 +102,6 @@ rt_err mqtt_listener_open_loop(struct broker_listener *listener, struct broker_s
 rt_err mqtt_listener_listen(struct broker_listener *listener, struct broker_address *address,
                             struct rt_why *why) {
     const struct state *state = listener->state;
-    if (state->servers->settings->forwards_by_default &&
-        !broker_topic_exchange_of(listener->service))
-        rt_log_info("mqtt",
-                    "messages do not go to amq.topic, since this broker lacks amqpListeners");
     return broker_net_listen(state->net, state->endpoints.items, state->endpoints.count,
                              listener->service->host, address, why);
 }

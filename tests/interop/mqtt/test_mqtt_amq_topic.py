@@ -226,15 +226,18 @@ class Configuration(Case):
         wait_until("the rule holds", arrivals)
         self.assertEqual(arrivals(), [b"named"])
 
-    def test_a_broker_without_amqp_says_so(self):
-        self.start(listens=False)
-        device = self.device()
+    def test_a_broker_without_a_port_for_amqp_forwards_too(self):
+        self.start()
+        with self.server.connect() as client:
+            queue = self.bound(client.channel())
 
-        def has_warned():
-            self.assertEqual(device.publish(f"{self.topic}/named", qos=1), 0)
-            return "amqTopic has no effect" in self.server.whole_log()
-        wait_until("the broker warns", has_warned)
-        self.assertIn("messages do not go to amq.topic", self.server.whole_log())
+        def restart(listens):
+            self.server.listens = listens
+            self.server.restart()
+        restart(listens=False)
+        self.assertEqual(self.device().publish(f"{self.topic}/door", "open", 1), 0)
+        restart(listens=True)
+        self.assertEqual(bodies(self.channel(), queue), [b"open"])
 
 
 class Rights(Case):

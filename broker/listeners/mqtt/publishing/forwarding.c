@@ -10,19 +10,6 @@ static uint64_t identity_of(const struct mqtt_outgoing *outgoing, uint64_t publi
     return rt_siphash(outgoing->sequence, published_ms, producer) | 1;
 }
 
-// Without such a rule the broker may well be meant for MQTT alone, and says so only at its start.
-static void absence_warn(struct mqtt_publisher *publisher, const struct mqtt_rules *rules) {
-    const struct mqtt_shard *shard = publisher->shard;
-    if (publisher->has_warned || !mqtt_rules_forward_any(rules, false) ||
-        !rt_log_allows(&shard->shards->service->log_limit, "mqtt"))
-        return;
-    publisher->has_warned = true;
-    rt_log_warn("mqtt",
-                "a rule's amqTopic has no effect, since this broker lacks amqpListeners "
-                "namespace=%.*s shard=%u",
-                (int)publisher->space.size, (const char *)publisher->space.data, shard->index);
-}
-
 static void on_stalled(struct broker_exchange_call *call) {
     struct mqtt_outgoing *outgoing = rt_container_of(call, struct mqtt_outgoing, forwarding);
     struct mqtt_publisher *publisher = outgoing->publisher;
@@ -54,7 +41,7 @@ void mqtt_forwarding_start(struct mqtt_outgoing *outgoing, bool is_copy,
     struct broker_topic_exchange *exchange = publisher->publishing->exchange;
     const struct mqtt_rules *rules = mqtt_feed_rules(publisher->feed);
     const struct rt_bytes space = rt_buf_bytes(&publisher->space);
-    if (!exchange) return absence_warn(publisher, rules);
+    if (!exchange) return;
     const bool by_default = publisher->shard->shards->server->settings->forwards_by_default;
     if (!mqtt_rules_forward_any(rules, by_default) || !exchange->may_route(exchange, space)) return;
     const struct mqtt_message message = mqtt_outgoing_message(outgoing);

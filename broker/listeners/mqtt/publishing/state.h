@@ -41,7 +41,7 @@ struct mqtt_publishing {
     uint64_t secret;          // of the tables whose keys devices choose
     struct rt_list gated;     // lines whose next message waits for the log
     struct rt_list unproven;  // messages whose receipt counts when their mark is stored
-    struct broker_topic_exchange *exchange;  // NULL: the broker has no listener for AMQP
+    struct broker_topic_exchange *exchange;  // NULL: the shard runs outside a broker
     struct mqtt_route route;
     struct mqtt_conversion conversion;
 };
@@ -77,7 +77,6 @@ struct mqtt_publisher {
     size_t bytes_max;            // of `messages`
     size_t stalled_bytes;  // of `messages`: they wait for a queue that has failed to store them
     bool was_full;
-    bool has_warned;  // that the broker has no amq.topic
     void (*has_room)(void *context);
     void *context;
     mqtt_intent_refused_fn *refused;
