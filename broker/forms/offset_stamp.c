@@ -24,13 +24,14 @@ bool broker_offset_stamp_read(const struct proto_pulsar_entry *entry,
         if (item.number == BOUND_FIELD) stamp->timestamp_bound = (int64_t)(item.value - 1);
         if (item.number == TAKES_NONE_FIELD) stamp->takes_none = item.value != 0;
         if (item.number == FOLLOWS_CHUNK_FIELD) stamp->follows_chunk = item.value != 0;
+        if (item.number == FOLLOWS_CHUNK_FIELD) stamp->follows_copied_chunk = item.value == 2;
     }
     return stamp->offset >= 0;
 }
 
-static void flag_write(uint64_t number, struct rt_writer *fields) {
+static void flag_write(uint64_t number, unsigned value, struct rt_writer *fields) {
     rt_write_varint(fields, number << WIRE_TYPE_BITS | PROTO_PB_VARINT);
-    rt_write_varint(fields, 1);
+    rt_write_varint(fields, value);
 }
 
 void broker_offset_stamp_write(const struct broker_offset_stamp *stamp, struct rt_writer *fields) {
@@ -39,8 +40,9 @@ void broker_offset_stamp_write(const struct broker_offset_stamp *stamp, struct r
     rt_write_varint(fields, (uint64_t)stamp->offset);
     rt_write_varint(fields, BOUND_FIELD << WIRE_TYPE_BITS | PROTO_PB_VARINT);
     rt_write_varint(fields, (uint64_t)stamp->timestamp_bound + 1);
-    if (stamp->takes_none) flag_write(TAKES_NONE_FIELD, fields);
-    if (stamp->follows_chunk) flag_write(FOLLOWS_CHUNK_FIELD, fields);
+    if (stamp->takes_none) flag_write(TAKES_NONE_FIELD, 1, fields);
+    if (stamp->follows_chunk)
+        flag_write(FOLLOWS_CHUNK_FIELD, 1U + stamp->follows_copied_chunk, fields);
 }
 
 void broker_offset_stamp_insert(const struct broker_offset_stamp *stamp, struct rt_bytes entry,

@@ -3,7 +3,7 @@
 //   1000  varint  the offset of the entry's first message
 //   1001  varint  one more than `timestamp_bound`
 //   1004  varint  1: the entry is a marker that takes no offset; only in standby namespaces
-//   1006  varint  1: `follows_chunk`
+//   1006  varint  1: `follows_chunk`; 2: `follows_copied_chunk`, too
 #ifndef GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
 #define GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
 
@@ -18,6 +18,7 @@ struct broker_offset_stamp {
     int64_t timestamp_bound;
     bool takes_none;     // `offset` is that of the next entry
     bool follows_chunk;  // this entry, or an earlier stamped one of the same owner, is a chunk
+    bool follows_copied_chunk;  // likewise, of a replicator or mover
 };
 
 // Returns false if the entry was stored before its topic had offsets.

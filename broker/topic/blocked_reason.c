@@ -244,13 +244,26 @@ static struct broker_blocked_reason lack_of_consumers(
     return why;
 }
 
+// The broker's own consumer reads a compacted ledger, whose messages are in no backlog.
+static bool stops_in_compacted(const struct broker_subscription *subscription) {
+    rt_list_each (node, &subscription->consumers) {
+        const struct broker_consumer *consumer =
+            rt_container_of(node, struct broker_consumer, link);
+        if (consumer->reads_any_form && consumer->oversized_size) return true;
+    }
+    return false;
+}
+
 size_t broker_subscription_blocked_reason(const struct broker_subscription *subscription,
                                           struct broker_blocked_reason whys[BROKER_WHYS_MAX]) {
     struct list list = {whys, 0};
     uint64_t backlog = broker_subscription_backlog(subscription);
     if (subscription->is_fenced)
         add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_MOVED});
-    if (!backlog) add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_CAUGHT_UP});
+    if (stops_in_compacted(subscription))
+        add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_TOO_LARGE});
+    else if (!backlog)
+        add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_CAUGHT_UP});
     bool is_settled = list.count || !subscription->consumer_count;
     // Entries that cannot be moved to another topic stay, whatever the consumers do. Committed
     // half messages are in no backlog.
@@ -264,6 +277,8 @@ size_t broker_subscription_blocked_reason(const struct broker_subscription *subs
         add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_LOST});
     if (subscription->is_unreadable)
         add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_UNREADABLE});
+    if (rt_account_is_waiting(&subscription->memory_wait))
+        add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_MEMORY});
     limits_look(subscription, &list);
     bool is_taken = consumers_look(subscription, &list);
     if (subscription->type == BROKER_SUB_KEY_SHARED) keys_look(subscription, &list);
@@ -352,6 +367,14 @@ static void storage_why_print(const struct broker_blocked_reason *why, struct rt
     case BROKER_BLOCK_CHUNKS:
         return rt_buf_print(out, "%" PRIu64 " chunks wait for the rest of their messages",
                             why->count);
+    case BROKER_BLOCK_TOO_LARGE:
+        return rt_buf_print(out,
+                            "The next compacted message is above 256 MiB. Reset the group behind "
+                            "the offset that the broker's log names");
+    case BROKER_BLOCK_MEMORY:
+        return rt_buf_print(out,
+                            "The tenant's memory for data in flight is used up. If this lasts, "
+                            "give the broker more memory, or skip a message above 256 MiB");
     case BROKER_BLOCK_RETRY_LOG:
         return rt_buf_print(out, "The counts of retries are being read, or cannot be stored");
     default: assert(false);

@@ -41,6 +41,7 @@
     X(BROKER_BLOCK_RESERVED, "consumerReserved", "for an entry that it is to get alone")        \
     X(BROKER_BLOCK_CHUNKS, "incompleteChunks", "count: chunks of incomplete messages")          \
     X(BROKER_BLOCK_READING, "reading", "it waits for storage")                                  \
+    X(BROKER_BLOCK_MEMORY, "memoryFull", "its tenant has no memory for data in flight")         \
     X(BROKER_BLOCK_LOST, "lostEntries", "no storage has the next entries")                      \
     X(BROKER_BLOCK_UNREADABLE, "unreadableEntry", "damaged in all copies")                      \
     X(BROKER_BLOCK_ABSENT, "storageUnavailable", "reads fail and are repeated")                 \

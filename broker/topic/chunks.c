@@ -12,7 +12,10 @@ enum {
     REVIEW_S = 2,
     HEADLESS_S = 10,  // a feature may be moving the chunks of the message to another topic
     ABANDONED_S = 3600,
-    ROUTES = 64
+    ROUTES = 64,
+    TOTAL_CHUNK_SIZE = 28,  // field of MessageMetadata
+    RESERVED_MAX = 256 << 20,
+    CHUNK_OVERHEAD_MAX = 64  // of encryption
 };
 
 // The loose chunks with one key. A producer that reconnects may store some of them twice.
@@ -41,18 +44,20 @@ bool broker_chunk_read(const struct broker_entry_facts *facts, struct broker_chu
     struct rt_reader r = rt_reader_over(facts->parts.metadata);
     struct proto_pb_item item;
     struct rt_bytes uuid = RT_BYTES_LITERAL("");
-    uint64_t count = 0, index = 0;
+    uint64_t count = 0, index = 0, bytes = 0;
     if (!facts->is_chunk || facts->is_batch) return false;
     while (proto_pb_next(&r, &item)) {
         bool is_number = item.wire == PROTO_PB_VARINT;
         if (item.number == PROTO_METADATA_UUID && item.wire == PROTO_PB_LENGTH) uuid = item.bytes;
         if (item.number == PROTO_METADATA_NUM_CHUNKS && is_number) count = item.value;
         if (item.number == PROTO_METADATA_CHUNK_ID && is_number) index = item.value;
+        if (item.number == TOTAL_CHUNK_SIZE && is_number) bytes = item.value;
     }
     if (count < 2 || count > BROKER_LOOSE_CHUNKS_MAX / 2 || index >= count) return false;
     *chunk = (struct broker_chunk){
         .key = {{rt_crc32c(0, uuid), broker_key_hash(uuid)}, (uint32_t)count, 0},
         .index = (uint32_t)index,
+        .message_bytes = bytes,
         .is_replicated = facts->is_replicated};
     return true;
 }
@@ -282,6 +287,8 @@ struct broker_chunked_message *broker_chunking_add(struct broker_chunking *chunk
     if (!message) return NULL;
     message->consumer = consumer;
     message->holds = message->key.count;
+    if (consumer->reads_any_form && chunk->message_bytes <= RESERVED_MAX)
+        message->unreserved = chunk->message_bytes + (size_t)chunk->key.count * CHUNK_OVERHEAD_MAX;
     for (uint32_t i = 0; i < message->key.count; i++) {
         struct broker_chunked_entry *entry = &message->chunks[i];
         entry->message = message;
@@ -302,6 +309,7 @@ struct broker_chunked_message *broker_chunked_of(const struct broker_subscriptio
 
 static void sending_end(struct broker_chunked_message *message) {
     struct broker_subscription *subscription = message->consumer->subscription;
+    rt_charge_end(&message->reserved);
     rt_list_remove(&message->link);
     broker_note_remove(&message->consumer->notes, &message->note);
     broker_takers_offer(message->consumer);

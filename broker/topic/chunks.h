@@ -7,6 +7,10 @@
 // read again (delivery.h), and come back together. Like a batch, they may exceed permits and
 // limits.
 //
+// A queue or share group joins the chunks in the broker's memory, and would wait for the memory
+// that it holds itself. So a message waits only before its first read, and then reserves its whole
+// size.
+//
 // Exclusive and Failover send each chunk at once. A durable subscription still notes it as loose
 // until its message is complete.
 //
@@ -24,6 +28,7 @@
 #include "broker/topic/entry.h"
 #include "broker/topic/part.h"
 #include "broker/topic/subscription.h"
+#include "runtime/account.h"
 
 // Beyond these numbers of loose chunks and of their messages, the oldest message is forgotten. Its
 // chunks stay in the backlog, and are read again when dispatch starts at the mark-delete position.
@@ -39,6 +44,7 @@ struct broker_chunk_key {
 struct broker_chunk {
     struct broker_chunk_key key;
     uint32_t index;
+    uint64_t message_bytes;  // as its producer announces; 0: it does not
     bool is_replicated;
 };
 // Returns false unless the entry is one of several chunks of a message. The slot is left at 0.
@@ -53,6 +59,8 @@ struct broker_chunked_message {
     uint32_t sent;      // chunks that were sent, or acknowledged before that
     uint32_t returned;  // while the message comes back: chunks that have come back before
     uint32_t holds;     // one for each pending chunk
+    size_t unreserved;  // the bytes that its first read reserves; 0: none, or they are reserved
+    struct rt_charge reserved;  // for the chunks that remain to be sent
     struct broker_chunked_entry {
         uint64_t ordinal;
         UT_hash_handle hh;

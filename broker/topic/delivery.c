@@ -249,6 +249,11 @@ static void chunk_send(struct broker_subscription *subscription,
     HASH_DEL(subscription->pending, pending);  // the table is in the order of these times
     HASH_ADD(hh, subscription->pending, ordinal, sizeof(pending->ordinal), pending);
     (void)delivery_count(message->consumer, &delivery);
+    struct rt_charge *reserved = &message->reserved;
+    if (reserved->bytes > facts.parts.payload.size)
+        rt_charge_set(reserved, reserved->budget, reserved->bytes - facts.parts.payload.size);
+    else
+        rt_charge_end(reserved);
     broker_chunked_advance(message);
     message->consumer->events->deliver(message->consumer, &delivery);
 }
@@ -275,12 +280,19 @@ static void on_chunks_read(struct managed_read *read, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static void chunks_read(struct broker_chunking *chunks, struct broker_chunked_message *message) {
+// Returns false if the message waits for memory.
+static bool chunks_read(struct broker_chunking *chunks, struct broker_chunked_message *message) {
     struct broker_topic *topic = chunks->subscription->topic;
     uint64_t ordinals[MANAGED_GATHER_MAX] = {message->chunks[message->sent].ordinal};
     unsigned count = 1;
-    if (broker_subscription_awaits_memory(chunks->subscription, ordinals[0])) return;
+    if (!message->reserved.bytes &&
+        broker_subscription_awaits_memory(chunks->subscription, ordinals[0]))
+        return false;
     chunks->subscription->has_memory_turn = false;
+    if (message->unreserved)
+        rt_charge_set(&message->reserved, rt_flight_budget(topic->loop, topic->account),
+                      message->unreserved);
+    message->unreserved = 0;
     for (; count < MANAGED_GATHER_MAX && message->sent + count < message->key.count; count++)
         ordinals[count] = message->chunks[message->sent + count].ordinal;
     rt_list_remove(&message->link);
@@ -291,6 +303,7 @@ static void chunks_read(struct broker_chunking *chunks, struct broker_chunked_me
     broker_topic_hold(topic);
     managed_ledger_read_scattered(topic->log, &chunks->reading->read, ordinals, count,
                                   on_chunks_read);
+    return true;
 }
 
 void broker_subscription_send_chunks(struct broker_subscription *subscription) {
@@ -299,6 +312,6 @@ void broker_subscription_send_chunks(struct broker_subscription *subscription) {
     rt_list_each_safe (node, &chunks->sending) {
         struct broker_chunked_message *message =
             rt_container_of(node, struct broker_chunked_message, link);
-        if (chunk_next(message)) return chunks_read(chunks, message);
+        if (chunk_next(message) && chunks_read(chunks, message)) return;
     }
 }

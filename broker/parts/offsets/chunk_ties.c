@@ -3,8 +3,11 @@
 #include <inttypes.h>
 
 #include "broker/parts/offsets/chunk_lookback.h"
+#include "broker/parts/offsets/log_start.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/queues/shared/mover.h"
+#include "broker/parts/recovery/chunk_check.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/log_rules.h"
@@ -15,24 +18,34 @@
 enum {
     TIES_MAX = 32,     // then two are joined
     OPEN_MS = 600000,  // a tie waits this long for the next chunk
-    // The tie of a message that is younger has not expired, even if its producer's clock is ahead.
-    YOUNG_MS = OPEN_MS / 2,
+    // The tie of a copy waits while its origin is connected, as long as a Shared subscription does
+    // there. If the origin never returns, it waits as long as Kafka's default retention.
+    CONNECTED_MS = 3600000,
+    COPY_OPEN_MS = 7 * 24 * 3600000,
     READ_COUNT_MAX = 1000,
     READ_BYTES_MAX = 1 << 20
 };
 
 struct broker_chunk_ties {
+    struct chunk_check *check;  // NULL: no chunk has come without a tie
+    int64_t connected_ms;       // each trimming since then has found all origins connected; 0: none
+    unsigned origins;           // the most replicators that were connected together
     size_t count;
     struct tie {
         uint64_t before, last;  // ordinals
         uint64_t first;         // the latest first chunk of its message; 0: not known
         int64_t until_ms;       // it is open until then; 0: closed
         uint32_t key;           // 0: it stands for any message
+        bool has_copies;
     } items[TIES_MAX];
 };
 
 static int64_t now_of(const struct broker_offsets *self) {
     return (int64_t)broker_stats_now_ms(self->part.topic->topics);
+}
+
+static int64_t patience_of(bool has_copies) {
+    return has_copies ? COPY_OPEN_MS : OPEN_MS;
 }
 
 static size_t count_of(const struct broker_offsets *self) {
@@ -74,7 +87,8 @@ static void ties_prune(struct broker_offsets *self) {
 static struct tie union_of(struct tie a, struct tie b) {
     return (struct tie){.before = a.before < b.before ? a.before : b.before,
                         .last = a.last > b.last ? a.last : b.last,
-                        .until_ms = a.until_ms > b.until_ms ? a.until_ms : b.until_ms};
+                        .until_ms = a.until_ms > b.until_ms ? a.until_ms : b.until_ms,
+                        .has_copies = a.has_copies || b.has_copies};
 }
 
 // Joins the two that make the shortest tie, closed ones if possible.
@@ -95,9 +109,18 @@ static void nearest_join(struct broker_chunk_ties *ties) {
     ties->items[dropped] = ties->items[--ties->count];
 }
 
-static struct tie *tie_add(struct broker_offsets *self, struct tie tie) {
+static struct broker_chunk_ties *ties_get(struct broker_offsets *self) {
     if (!self->ties) self->ties = RT_NEW(struct broker_chunk_ties);
-    struct broker_chunk_ties *ties = self->ties;
+    return self->ties;
+}
+
+void broker_chunk_ties_free(struct broker_offsets *self) {
+    if (self->ties && self->ties->check) chunk_check_free(self->ties->check);
+    rt_free(self->ties);
+}
+
+static struct tie *tie_add(struct broker_offsets *self, struct tie tie) {
+    struct broker_chunk_ties *ties = ties_get(self);
     if (ties->count == TIES_MAX) ties_prune(self);
     if (ties->count == TIES_MAX) nearest_join(ties);
     ties->items[ties->count] = tie;
@@ -118,9 +141,48 @@ static struct tie *open_find(struct broker_offsets *self, uint32_t key, uint64_t
 struct broker_tied_chunk broker_tied_chunk_of(const struct broker_entry_facts *facts) {
     struct broker_chunk chunk;
     if (!facts->is_chunk || !broker_chunk_read(facts, &chunk)) return (struct broker_tied_chunk){0};
-    return (struct broker_tied_chunk){.key = (chunk.key.uuid_hashes[0] | 1) & 0x3fffffff,
+    return (struct broker_tied_chunk){.key = (chunk.key.uuid_hashes[0] | 1) & 0x1fffffff,
                                       .is_first = !chunk.index,
-                                      .is_last = chunk.index + 1 == chunk.key.count};
+                                      .is_last = chunk.index + 1 == chunk.key.count,
+                                      .is_copy = chunk.is_replicated};
+}
+
+struct broker_tied_chunk broker_tied_chunk_of_publish(const struct broker_publish *publish) {
+    struct broker_tied_chunk chunk = broker_tied_chunk_of(publish->facts);
+    if (chunk.key &&
+        rt_bytes_starts_with(publish->producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX)))
+        chunk.is_copy = true;
+    return chunk;
+}
+
+bool broker_chunk_ties_await(const struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
+    const int64_t now_ms = now_of(self);
+    if (!self->is_known || managed_ledger_is_shadow(self->part.topic->log) ||
+        (ordinal <= self->unnoted.last && now_ms < self->unnoted.until_ms) ||
+        (broker_offsets_lack_start(self) && ordinal <= last_uncounted(self) &&
+         now_ms < self->began_ms + OPEN_MS))
+        return true;
+    for (size_t i = 0; i < count_of(self); i++) {
+        const struct tie *tie = &self->ties->items[i];
+        if (tie->until_ms > now_ms && tie->before < ordinal &&
+            (tie->key ? tie->key == key : ordinal <= tie->last))
+            return true;
+    }
+    return false;
+}
+
+// A message that has no tie lies within one ledger.
+uint64_t broker_chunk_ties_end(const struct broker_offsets *self, uint64_t ordinal) {
+    const struct broker_ledger_span *span =
+        broker_ledger_list_find(broker_offsets_spans(self), ledger_of(self, ordinal));
+    uint64_t end = span ? span->before + span->entries : ordinal;
+    if (ordinal <= self->unnoted.last || ordinal <= last_uncounted(self))
+        end += BROKER_CHUNK_DISTANCE_MAX;
+    for (size_t i = 0; i < count_of(self); i++) {
+        const struct tie *tie = &self->ties->items[i];
+        if (tie->before < ordinal && tie->last > end) end = tie->last;
+    }
+    return end < last_of(self) ? end : last_of(self);
 }
 
 // For a chunk whose message has no open tie of its own. If it was sent again, or comes late, a
@@ -133,53 +195,73 @@ static uint64_t beginning_guess(struct broker_offsets *self, uint32_t key, uint6
         if (!found || tie->before > found->before) found = tie;
     }
     const uint64_t reach = reach_of(self, ordinal - 1);
-    if (!found && reach >= self->unnoted.last && reach >= last_uncounted(self))
-        found = open_find(self, 0, ordinal);
-    return found ? found->before : farthest_before(ordinal - 1);
+    if (found) return found->before;
+    found = open_find(self, 0, ordinal);
+    const bool is_noted = reach >= self->unnoted.last && reach >= last_uncounted(self);
+    const uint64_t farthest = farthest_before(ordinal - 1);
+    return found && (is_noted || found->before < farthest) ? found->before : farthest;
 }
 
-static uint64_t announced_size(const struct broker_entry_facts *facts) {
-    enum { TOTAL_CHUNK_MSG_SIZE = 28 };  // field of MessageMetadata
-    struct rt_reader r = rt_reader_over(facts->parts.metadata);
-    struct proto_pb_item item;
-    while (proto_pb_next(&r, &item)) {
-        if (item.number == TOTAL_CHUNK_MSG_SIZE && item.wire == PROTO_PB_VARINT) return item.value;
-    }
-    return 0;
-}
+// PUBLISHING
 
-static const char *objection_to(struct broker_offsets *self, const struct broker_publish *publish,
-                                struct broker_tied_chunk pending) {
-    const struct broker_tied_chunk chunk = broker_tied_chunk_of(publish->facts);
-    struct managed_stats log;
-    if (!chunk.key) return NULL;
-    if (announced_size(publish->facts) > CLIENT_BODY_MAX &&
-        broker_topic_log_configs(publish->topic).compacts)
-        return "A message of a compacted topic may have 256 MiB; publish smaller ones";
-    if (chunk.is_first || pending.is_first) return NULL;
-    const struct tie *tie = open_find(self, chunk.key, last_of(self) + 1);
-    if (!tie && !pending.key && publish->facts->producer_ms + YOUNG_MS < (uint64_t)now_of(self))
-        return "The earlier chunks of this message are too old to be kept; publish it again";
-    managed_ledger_stats(publish->topic->log, &log);
-    if (tie && tie->first &&
-        last_of(self) + log.pending_adds + 1 - tie->first >= BROKER_CHUNK_DISTANCE_MAX)
-        return "The chunks of a message must lie within 100000 entries; publish it again";
-    return NULL;
-}
-
-// Replicators and movers would repeat a refused chunk for ever.
-bool broker_chunk_ties_refuse(struct broker_offsets *self, struct broker_publish *publish,
-                              struct broker_tied_chunk pending) {
-    if (!self->is_known || publish->facts->is_replicated ||
-        rt_bytes_starts_with(publish->producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX)))
-        return false;
-    const char *why = objection_to(self, publish, pending);
-    if (!why) return false;
+// With this reason clients fail the message, and do not send the chunk again.
+static enum broker_turn refuse(struct broker_publish *publish, const char *why) {
     if (rt_log_allows(&publish->topic->topics->size_log_limit, "broker"))
         rt_log_warn("broker", "a chunk is refused topic=%s why=%s", publish->topic->full, why);
-    // With this reason clients fail the message, and do not send the chunk again.
     publish->refusal = (struct broker_refusal){BROKER_REASON_TOO_LARGE, why};
-    return true;
+    return BROKER_TURN_REFUSED;
+}
+
+// Gives a chunk the open tie that it lacks, since it comes late, again, or to a new owner. Leaves
+// `*tie` NULL if its first chunk is trimmed, or may be hidden by the log start (cut_chunks.h).
+static enum broker_turn tie_recover(struct broker_offsets *self, struct broker_publish *publish,
+                                    uint32_t key, struct tie **tie) {
+    struct broker_chunk_ties *ties = ties_get(self);
+    struct chunk_check_first first;
+    if (!ties->check) ties->check = chunk_check_new(publish->topic, NULL, NULL);
+    if (!chunk_check_find_first(ties->check, publish, &first)) return BROKER_TURN_WAITS;
+    if (first.ordinal <= broker_ledger_list_first(broker_offsets_spans(self)))
+        return BROKER_TURN_GOES_ON;
+    if (!broker_chunk_ties_await(self, key, first.ordinal)) {
+        if (self->deleted_below && first.offset < self->deleted_below) return BROKER_TURN_GOES_ON;
+        if (publish->topic->trimming) return chunk_check_postpone(ties->check);
+    }
+    *tie = tie_add(self, (struct tie){.before = first.ordinal - 1,
+                                      .last = last_of(self),
+                                      .first = first.ordinal,
+                                      .key = key});
+    return BROKER_TURN_GOES_ON;
+}
+
+enum broker_turn broker_chunk_ties_publish(struct broker_offsets *self,
+                                           struct broker_publish *publish,
+                                           struct broker_tied_chunk pending) {
+    const struct broker_tied_chunk chunk = broker_tied_chunk_of_publish(publish);
+    struct broker_chunk read;
+    struct managed_stats log;
+    // Replicators and movers would repeat a refused chunk for ever.
+    if (!self->is_known || !chunk.key || chunk.is_copy) return BROKER_TURN_GOES_ON;
+    if (broker_chunk_read(publish->facts, &read) && read.message_bytes > CLIENT_BODY_MAX &&
+        broker_topic_log_configs(publish->topic).compacts)
+        return refuse(publish,
+                      "A message of a compacted topic may have 256 MiB; publish smaller ones");
+    if (chunk.is_first && self->ties && self->ties->check)
+        chunk_check_begin_anew(self->ties->check, publish);
+    if (chunk.is_first || pending.is_first) return BROKER_TURN_GOES_ON;
+    struct tie *tie = open_find(self, chunk.key, last_of(self) + 1);
+    if (!tie && pending.key) return BROKER_TURN_GOES_ON;
+    if (!tie && tie_recover(self, publish, chunk.key, &tie) == BROKER_TURN_WAITS)
+        return BROKER_TURN_WAITS;
+    if (!tie)
+        return refuse(publish,
+                      "The earlier chunks of this message are no longer kept; publish it again");
+    managed_ledger_stats(publish->topic->log, &log);
+    if (tie->first &&
+        last_of(self) + log.pending_adds + 1 - tie->first >= BROKER_CHUNK_DISTANCE_MAX)
+        return refuse(publish,
+                      "The chunks of a message must lie within 100000 entries; publish it again");
+    tie->until_ms = now_of(self) + patience_of(tie->has_copies);
+    return BROKER_TURN_GOES_ON;
 }
 
 void broker_chunk_ties_note(struct broker_offsets *self, struct broker_tied_chunk chunk,
@@ -193,14 +275,18 @@ void broker_chunk_ties_note(struct broker_offsets *self, struct broker_tied_chun
     }
     if (chunk.is_first && tie->first < ordinal) tie->first = ordinal;
     if (tie->last < ordinal) tie->last = ordinal;
-    tie->until_ms = chunk.is_last ? 0 : now_of(self) + OPEN_MS;
+    tie->has_copies |= chunk.is_copy;
+    tie->until_ms = chunk.is_last ? 0 : now_of(self) + patience_of(tie->has_copies);
 }
 
-void broker_chunk_ties_assume(struct broker_offsets *self, uint64_t before) {
-    (void)tie_add(
-        self,
-        (struct tie){.before = before, .last = last_of(self), .until_ms = now_of(self) + OPEN_MS});
+void broker_chunk_ties_assume(struct broker_offsets *self, uint64_t before, bool has_copies) {
+    (void)tie_add(self, (struct tie){.before = before,
+                                     .last = last_of(self),
+                                     .until_ms = now_of(self) + patience_of(has_copies),
+                                     .has_copies = has_copies});
 }
+
+// TRIMMING
 
 static uint64_t unnoted_limit(const struct broker_offsets *self, uint64_t passed) {
     const struct broker_unnoted *unnoted = &self->unnoted;
@@ -213,15 +299,60 @@ static uint64_t unnoted_limit(const struct broker_offsets *self, uint64_t passed
     return passed < unnoted->last && safe < passed ? safe : passed;
 }
 
+static uint64_t noted_limit(const struct broker_offsets *self, uint64_t passed) {
+    uint64_t limit = passed;
+    for (size_t i = 0; i < count_of(self); i++) {
+        const struct tie *tie = &self->ties->items[i];
+        const bool is_cut = !tie->has_copies && tie->before < farthest_before(passed);
+        const uint64_t before = is_cut ? farthest_before(passed) : tie->before;
+        if (before < limit && (tie->last > passed || tie->until_ms > now_of(self))) limit = before;
+    }
+    return limit;
+}
+
 uint64_t broker_chunk_ties_limit(const struct broker_offsets *self, uint64_t passed) {
     uint64_t limit = unnoted_limit(self, passed);
     if (limit < broker_lookback_limit(self, passed)) limit = broker_lookback_limit(self, passed);
-    for (size_t i = 0; i < count_of(self); i++) {
-        const struct tie *tie = &self->ties->items[i];
-        if (tie->before < limit && (tie->last > passed || tie->until_ms > now_of(self)))
-            limit = tie->before;
+    if (limit < farthest_before(passed)) limit = farthest_before(passed);
+    const uint64_t noted = noted_limit(self, passed);
+    return noted < limit ? noted : limit;
+}
+
+// The origins are the clusters that the topic replicates to, or that have replicated to it.
+static bool origins_are_connected(struct broker_offsets *self) {
+    const struct broker_topic *topic = self->part.topic;
+    unsigned connected = 0, targets = 0;
+    for (const struct broker_producer *at = topic->admission.named; at; at = at->hh.next)
+        connected += at->is_replicator;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next)
+        targets += broker_replication_cluster(at) != NULL;
+    if (connected > self->ties->origins) self->ties->origins = connected;
+    return connected && connected >= targets && connected == self->ties->origins;
+}
+
+static void copies_give_up(struct broker_offsets *self) {
+    struct broker_chunk_ties *ties = self->ties;
+    const int64_t now_ms = now_of(self);
+    if (!origins_are_connected(self))
+        ties->connected_ms = 0;
+    else if (!ties->connected_ms)
+        ties->connected_ms = now_ms;
+    if (!ties->connected_ms || now_ms < ties->connected_ms + CONNECTED_MS) return;
+    for (struct tie *tie = ties->items; tie < ties->items + ties->count; tie++) {
+        if (tie->has_copies && tie->until_ms - COPY_OPEN_MS + CONNECTED_MS <= now_ms)
+            tie->until_ms = 0;
     }
-    return limit > farthest_before(passed) ? limit : farthest_before(passed);
+}
+
+uint64_t broker_chunk_ties_trim(struct broker_offsets *self, uint64_t consumed,
+                                uint64_t unretained) {
+    if (!self->ties) return broker_chunk_ties_limit(self, consumed);
+    copies_give_up(self);
+    const uint64_t limit = broker_chunk_ties_limit(self, consumed);
+    const uint64_t start = broker_log_start_ordinal(&self->part, self->deleted_below);
+    const uint64_t passed = start > unretained ? start : unretained;
+    const uint64_t tied = noted_limit(self, passed);
+    return tied < passed && tied < limit ? tied : limit;
 }
 
 // READING UNNOTED ENTRIES
@@ -297,7 +428,8 @@ static void tie_write(const struct broker_offsets *self, struct tie tie, struct 
     const struct proto_ml_position before = broker_position_of(spans, tie.before);
     const struct proto_ml_position last = broker_position_of(spans, tie.last);
     rt_buf_print(text, "%" PRId64 ":%" PRId64 ",%" PRId64 ":%" PRId64 ",%" PRId64 ";",
-                 before.ledger, before.entry, last.ledger, last.entry, tie.until_ms);
+                 before.ledger, before.entry, last.ledger, last.entry,
+                 tie.has_copies ? -1 - tie.until_ms : tie.until_ms);
 }
 
 void broker_chunk_ties_write(struct broker_offsets *self, struct rt_buf *text) {
@@ -343,7 +475,10 @@ void broker_chunk_ties_read(struct broker_offsets *self, struct rt_bytes text) {
         if (!ordinal_take(self, &item, &tie.before) || !ordinal_take(self, &item, &tie.last) ||
             !proto_decimal_read(item, &tie.until_ms))
             tie = (struct tie){.until_ms = latest_ms};
-        if (tie.until_ms < 0 || tie.until_ms > latest_ms) tie.until_ms = latest_ms;
+        tie.has_copies = tie.until_ms < 0;
+        if (tie.has_copies) tie.until_ms = -(tie.until_ms + 1);
+        if (tie.until_ms > now_of(self) + patience_of(tie.has_copies))
+            tie.until_ms = now_of(self) + patience_of(tie.has_copies);
         if (tie.until_ms) tie.last = last_of(self);
         (void)tie_add(self, tie);
     }

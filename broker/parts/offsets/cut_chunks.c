@@ -12,20 +12,21 @@
 #include "runtime/log.h"
 
 enum {
-    SCANS_MAX = 16,  // of a topic; further readers wait
-    // A scan stops at this many incomplete messages. Behind that, only last chunks are hidden.
-    INCOMPLETE_MAX = 1000,
+    SCANS_MAX = 16,         // of a topic; further readers wait
+    INCOMPLETE_MAX = 1000,  // of a scan; another one takes the chunks behind them
     READ_COUNT_MAX = 256,
     READ_BYTES_MAX = 1 << 20,
     RETRY_MS = 1000,
     KEPT_MS = 10000
 };
 
-enum scan_state { SCAN_IDLE, SCAN_READS, SCAN_BACKS_OFF, SCAN_AT_CUT };
+enum scan_state { SCAN_IDLE, SCAN_READS, SCAN_BACKS_OFF };
 
 struct incomplete {
     struct broker_chunk_key key;
     struct proto_ml_position first;
+    bool has_end;               // its last chunk lies behind the scan's `noted`
+    struct broker_log_cut end;  // offset and ordinal of that chunk; -1: it has no stamp
 };
 
 struct scan {
@@ -33,6 +34,8 @@ struct scan {
     struct broker_topic *topic;
     struct broker_log_cut cut;
     struct proto_ml_position first, passed;  // the range that it has read
+    struct proto_ml_position noted;          // it answers for the chunks up to here
+    bool seeks_ends;                         // `noted` is final
     uint64_t gone;                           // the log is read behind this ordinal
     struct rt_buf incomplete;                // struct incomplete
     enum scan_state state;
@@ -92,49 +95,64 @@ static struct incomplete *incomplete_find(const struct scan *self,
     return NULL;
 }
 
-// Returns false if the scan stops in front of the entry.
-static bool entry_note(struct scan *self, const struct managed_entry *entry) {
+static bool is_behind(struct broker_log_cut entry, struct broker_log_cut cut) {
+    return entry.offset >= 0 ? entry.offset >= cut.offset
+                             : !entry.ordinal || entry.ordinal > cut.ordinal;
+}
+
+static void entry_note(struct scan *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     struct broker_chunk chunk;
-    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker) return true;
-    if (broker_offset_stamp_read(&facts.parts, &stamp)
-            ? stamp.offset >= self->cut.offset
-            : !entry->ordinal || entry->ordinal > self->cut.ordinal)
-        return false;
-    if (!broker_chunk_read(&facts, &chunk)) return true;
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker) return;
+    const struct broker_log_cut at = {
+        broker_offset_stamp_read(&facts.parts, &stamp) ? stamp.offset : -1, entry->ordinal};
+    self->seeks_ends |= is_behind(at, self->cut) ||
+                        self->incomplete.size == INCOMPLETE_MAX * sizeof(struct incomplete);
+    if (!broker_chunk_read(&facts, &chunk)) return;
     struct incomplete *known = incomplete_find(self, &chunk.key);
     const bool is_last = chunk.index + 1 == chunk.key.count;
-    if (known && is_last) {
-        self->incomplete.size -= sizeof(*known);
-        memmove(known, self->incomplete.data + self->incomplete.size, sizeof(*known));
-    } else if (!known && !is_last) {
-        const struct incomplete begun = {chunk.key, entry->position};
-        if (self->incomplete.size == INCOMPLETE_MAX * sizeof(begun)) return false;
+    if (!known && !is_last && !self->seeks_ends) {
+        const struct incomplete begun = {.key = chunk.key, .first = entry->position};
         rt_buf_append(&self->incomplete, RT_BYTES(&begun, sizeof(begun)));
     }
-    return true;
+    if (!known || !is_last || known->has_end) return;
+    known->has_end = true;
+    known->end = at;
+    if (self->seeks_ends) return;
+    self->incomplete.size -= sizeof(*known);
+    memmove(known, self->incomplete.data + self->incomplete.size, sizeof(*known));
+}
+
+// Returns the compacted ledger if the scan reads it next, or NULL.
+static struct broker_compacted *compacted_next(const struct scan *self) {
+    const struct broker_part *part =
+        self->uses_compacted ? broker_part_of(self->topic, &broker_part_compaction) : NULL;
+    struct broker_compacted *compacted =
+        part ? rt_container_of(part, struct broker_compaction, part)->compacted : NULL;
+    return compacted && broker_position_compare(self->passed, compacted->last) < 0 ? compacted
+                                                                                   : NULL;
+}
+
+static uint64_t last_passed(const struct scan *self) {
+    const uint64_t passed =
+        broker_ordinal_upto(managed_ledger_spans(self->topic->log), self->passed);
+    return passed > self->gone ? passed : self->gone;
 }
 
 static void on_read(struct managed_read *read, rt_err err);
 
 // After an error it reads one entry, so that a damaged one is passed alone.
 static void scan_read(struct scan *self) {
-    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
-    const struct broker_part *part =
-        self->uses_compacted ? broker_part_of(self->topic, &broker_part_compaction) : NULL;
-    struct broker_compacted *compacted =
-        part ? rt_container_of(part, struct broker_compaction, part)->compacted : NULL;
+    struct broker_compacted *compacted = compacted_next(self);
     rt_timer_cancel(&self->timer);
     self->state = SCAN_READS;
     self->read = (struct managed_read){.count_max = self->err ? 1 : READ_COUNT_MAX,
                                        .size_max = READ_BYTES_MAX};
-    if (compacted && broker_position_compare(self->passed, compacted->last) < 0)
+    if (compacted)
         return broker_compacted_read_from(compacted, &self->read,
                                           broker_position_next(self->passed), on_read);
-    const uint64_t passed = broker_ordinal_upto(spans, self->passed);
-    self->read.first = (passed > self->gone ? passed : self->gone) + 1;
-    if (self->read.first > broker_ledger_list_last(spans)) return scan_rest(self, SCAN_AT_CUT);
+    self->read.first = last_passed(self) + 1;
     managed_ledger_read(self->topic->log, &self->read, on_read);
 }
 
@@ -162,15 +180,14 @@ static void on_read(struct managed_read *read, rt_err err) {
         failure_note(self, err);
     else
         self->err = RT_OK;
-    for (unsigned i = 0; !err && i < read->count && self->state == SCAN_READS; i++) {
+    for (unsigned i = 0; !err && i < read->count; i++) {
         self->passed = read->entries[i].position;
-        if (entry_note(self, &read->entries[i])) continue;
-        self->passed = position_before(self->passed);
-        scan_rest(self, SCAN_AT_CUT);
+        entry_note(self, &read->entries[i]);
+        if (!self->seeks_ends) self->noted = self->passed;
     }
     managed_read_fini(read);
-    if (self->state == SCAN_READS) scan_read(self);
-    if (self->state != SCAN_READS) broker_topic_wake(self->topic);
+    if (self->state == SCAN_READS) scan_rest(self, SCAN_IDLE);
+    broker_topic_wake(self->topic);
 }
 
 // QUESTIONS
@@ -194,11 +211,11 @@ static struct scan *scan_get(struct broker_topic *topic, struct broker_log_cut c
     struct scan *spare = NULL;
     unsigned count = 0;
     for (struct scan *at = NULL; (at = scan_next(topic, at)); count++) {
-        if (at->uses_compacted == uses_compacted && at->cut.is_fixed == cut.is_fixed &&
-            (cut.is_fixed ? at->cut.offset == cut.offset : at->cut.offset <= cut.offset) &&
-            broker_position_compare(at->first, position) <= 0)
+        if (at->uses_compacted == uses_compacted && at->cut.offset <= cut.offset &&
+            at->cut.ordinal <= cut.ordinal && broker_position_compare(at->first, position) <= 0 &&
+            (!at->seeks_ends || broker_position_compare(position, at->noted) <= 0))
             return at;
-        if (!spare && at->state == SCAN_AT_CUT && at->has_answered) spare = at;
+        if (!spare && at->state == SCAN_IDLE && at->has_answered) spare = at;
     }
     if (count == SCANS_MAX && !spare) return NULL;
     struct scan *self = RT_NEW(struct scan);
@@ -206,6 +223,7 @@ static struct scan *scan_get(struct broker_topic *topic, struct broker_log_cut c
                           .cut = cut,
                           .first = position,
                           .passed = position_before(position),
+                          .noted = position_before(position),
                           .uses_compacted = uses_compacted};
     rt_timer_init(&self->timer, topic->loop, on_timer, "broker.cut_chunks");
     broker_topic_hold(topic);
@@ -215,16 +233,28 @@ static struct scan *scan_get(struct broker_topic *topic, struct broker_log_cut c
     return self;
 }
 
-static enum broker_sight scan_ask(struct scan *self, const struct broker_chunk_key *key,
-                                  struct proto_ml_position position) {
-    const struct incomplete *known = incomplete_find(self, key);
-    const bool has_ended = broker_position_compare(position, self->passed) <= 0 &&
-                           (!known || broker_position_compare(position, known->first) < 0);
-    if (self->state == SCAN_IDLE) scan_read(self);
-    self->has_answered = self->state == SCAN_AT_CUT;
-    if (self->has_answered) scan_rest(self, SCAN_AT_CUT);
-    if (has_ended) return BROKER_SIGHT_SKIPPED;
-    return self->has_answered ? BROKER_SIGHT_SENT : BROKER_SIGHT_WAITS;
+// Returns BROKER_SIGHT_WAITS if the scan has to read on.
+static enum broker_sight scan_judge(const struct scan *self, struct broker_log_cut cut,
+                                    const struct broker_entry_facts *facts,
+                                    const struct broker_chunk *chunk,
+                                    struct proto_ml_position position) {
+    const struct broker_offsets *offsets = broker_offsets_of(self->topic);
+    const struct broker_ledger_list *spans = broker_offsets_spans(offsets);
+    const struct incomplete *known = incomplete_find(self, &chunk->key);
+    if (broker_position_compare(position, self->noted) <= 0 &&
+        (!known || broker_position_compare(position, known->first) < 0))
+        return BROKER_SIGHT_SKIPPED;
+    if (broker_position_compare(position, self->noted) <= 0 && known->has_end)
+        return is_behind(known->end, cut) ? BROKER_SIGHT_SENT : BROKER_SIGHT_SKIPPED;
+    // The log may have lost a chunk of the compacted ledger, and still have its tie.
+    const uint64_t upto = broker_ordinal_upto(spans, position);
+    const uint64_t first = broker_ledger_list_first(spans) + 1;
+    const uint64_t ordinal = upto > first ? upto : first;
+    if (compacted_next(self) || last_passed(self) < broker_chunk_ties_end(offsets, ordinal))
+        return BROKER_SIGHT_WAITS;
+    return broker_chunk_ties_await(offsets, broker_tied_chunk_of(facts).key, ordinal)
+               ? BROKER_SIGHT_SENT
+               : BROKER_SIGHT_SKIPPED;
 }
 
 // A scan reads where its reader does: the log may have lost a chunk that the compacted ledger has.
@@ -244,24 +274,20 @@ enum broker_sight broker_cut_chunks_sight(const struct broker_subscription *subs
     if (!broker_chunk_read(facts, &chunk) || chunk.index + 1 == chunk.key.count)
         return BROKER_SIGHT_SKIPPED;
     if (topic->state != BROKER_TOPIC_READY) return BROKER_SIGHT_WAITS;
-    // Readers by offset do not look further back, unless a compaction has shortened the distance.
-    if (entry->ordinal && entry->ordinal + BROKER_CHUNK_DISTANCE_MAX < cut.ordinal &&
-        !broker_compaction_replaces_log(topic))
-        return BROKER_SIGHT_SKIPPED;
     struct scan *self = scan_get(topic, cut, entry->position, reads_compacted(subscription, entry));
     if (!self) return BROKER_SIGHT_WAITS;
-    if (self->cut.offset < cut.offset || self->cut.ordinal < cut.ordinal) {
-        self->cut = cut;
-        if (self->state == SCAN_AT_CUT) self->state = SCAN_IDLE;
-    }
-    return scan_ask(self, &chunk.key, entry->position);
+    const enum broker_sight sight = scan_judge(self, cut, facts, &chunk, entry->position);
+    self->has_answered = sight != BROKER_SIGHT_WAITS;
+    if (self->state == SCAN_IDLE && self->has_answered) scan_rest(self, SCAN_IDLE);
+    if (self->state == SCAN_IDLE && !self->has_answered) scan_read(self);
+    return sight;
 }
 
 bool broker_cut_chunks_are_sought(const struct broker_topic *topic, rt_err *err) {
     *err = RT_OK;
     for (const struct scan *at = NULL; (at = scan_next(topic, at));) {
         if (at->state == SCAN_READS && !at->err) return true;
-        if (at->state != SCAN_AT_CUT && at->err) *err = at->err;
+        if (at->err && !at->has_answered) *err = at->err;
     }
     return false;
 }

@@ -1,6 +1,7 @@
 // Finds the chunked messages that a log start cuts. A message is deleted only with its last chunk,
-// and an earlier chunk does not say where that lies. So a SCAN reads from the first chunk that is
-// asked about up to the log start, and notes the messages that have not ended there.
+// and an earlier chunk does not say where that lies. So a SCAN reads ahead from the first chunk
+// that is asked about, notes the messages that have not ended at the log start, and seeks their
+// ends. A message without an end counts as deleted once it is given up (chunk_ties.h).
 //
 // Nothing is stored. A scan holds its topic, and is freed some seconds after its last use.
 //
@@ -13,11 +14,10 @@
 struct broker_log_cut {
     int64_t offset;    // the log start
     uint64_t ordinal;  // entries without a stamp are deleted up to this one
-    bool is_fixed;     // a durable subscription is bound to it; else it rises with the topic's
 };
 
-// For an entry below the log start. BROKER_SIGHT_SENT: it is a chunk of a message that does not end
-// there. BROKER_SIGHT_WAITS: that is not known yet, and the topic will be woken.
+// For an entry below the log start. BROKER_SIGHT_SENT: it is a chunk of a message that ends, or may
+// end, behind it. BROKER_SIGHT_WAITS: that is not known yet, and the topic will be woken.
 enum broker_sight broker_cut_chunks_sight(const struct broker_subscription *subscription,
                                           struct broker_log_cut cut,
                                           const struct managed_entry *entry,

@@ -121,8 +121,7 @@ static struct broker_log_cut cut_of(const struct broker_subscription *subscripti
     const int64_t start = subscription->cursor ? start_of(subscription) : self->deleted_below;
     return (struct broker_log_cut){
         .offset = start,
-        .ordinal = self->is_known ? broker_log_start_ordinal(&self->part, start) : 0,
-        .is_fixed = subscription->cursor != NULL};
+        .ordinal = self->is_known ? broker_log_start_ordinal(&self->part, start) : 0};
 }
 
 enum broker_sight broker_log_start_sees(struct broker_subscription *subscription,

@@ -403,7 +403,7 @@ static void offsets_end(struct broker_part *part) {
     assert(!self->survey && !self->save && rt_list_is_empty(&self->queries));
     broker_segments_fini(&self->segments);
     rt_buf_fini(&self->jumps);
-    rt_free(self->ties);
+    broker_chunk_ties_free(self);
     rt_free(self);
 }
 
@@ -426,13 +426,13 @@ static enum broker_turn offsets_publish(struct broker_part *part, struct broker_
                                         struct rt_bytes entry) {
     (void)entry;
     if (offsets_of(part)->holds_publishes) return BROKER_TURN_WAITS;
-    if (publish->facts->is_chunk && !is_shadow(offsets_of(part)) &&
-        broker_chunk_ties_refuse(offsets_of(part), publish, earlier_pending(part, publish)))
+    if (publish->facts->messages > BROKER_ENTRY_OFFSETS_MAX) {
+        publish->refusal =
+            (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, "The batch has too many messages"};
         return BROKER_TURN_REFUSED;
-    if (publish->facts->messages <= BROKER_ENTRY_OFFSETS_MAX) return BROKER_TURN_GOES_ON;
-    publish->refusal =
-        (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, "The batch has too many messages"};
-    return BROKER_TURN_REFUSED;
+    }
+    if (!publish->facts->is_chunk || is_shadow(offsets_of(part))) return BROKER_TURN_GOES_ON;
+    return broker_chunk_ties_publish(offsets_of(part), publish, earlier_pending(part, publish));
 }
 
 // Whether the next offset may belong to a message that the other cluster is still to send. A
@@ -455,7 +455,7 @@ static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32
             self->next = self->floor;
     }
     struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count,
-                                        self->has_stamped_chunk};
+                                        self->has_stamped_chunk, self->has_stamped_copy};
     for (unsigned i = 0; i < 2; i++) {
         const struct broker_timestamp_window *window = &self->windows[i];
         if (window->count && window->timestamp > stamp.timestamp_bound)
@@ -482,8 +482,9 @@ static void offsets_stamp(struct broker_part *part, struct broker_publish *publi
     if (!self->windows[!self->window].count) self->window = !self->window;
     *note = (struct publish_note){broker_timestamp_bound(publish), (uint8_t)self->window, true,
                                   takes_none(publish) && !broker_leap_owes_floor(part->topic, self),
-                                  broker_tied_chunk_of(publish->facts)};
+                                  broker_tied_chunk_of_publish(publish)};
     if (note->chunk.key) self->has_stamped_chunk = true;
+    if (note->chunk.is_copy) self->has_stamped_copy = true;
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;
@@ -590,28 +591,35 @@ static void expired_ledger_close(const struct broker_offsets *self, uint64_t con
         managed_ledger_roll(self->part.topic->log);
 }
 
-static bool is_first_ledger_expired(const struct broker_offsets *self) {
-    const struct broker_topic *topic = self->part.topic;
-    const struct broker_ledger_list *spans = broker_offsets_spans(self);
-    const int64_t id = broker_position_of(spans, broker_ledger_list_first(spans) + 1).ledger;
-    const struct broker_ledger_span *span = broker_ledger_list_find(spans, id);
-    const struct proto_ml_ledger *row = managed_ledger_row(topic->log, id);
-    const struct broker_page *page = managed_ledger_page(topic->log, id);
-    if (!span || (!row && !page)) return false;
+static bool is_expired(const struct broker_topic *topic, const struct broker_ledger_span *span) {
+    const struct proto_ml_ledger *row = managed_ledger_row(topic->log, span->ledger);
+    const struct broker_page *page = managed_ledger_page(topic->log, span->ledger);
+    if (!row && !page) return true;
     const struct broker_retention retention = broker_topic_retention(topic);
-    const uint64_t end = span->before + span->entries;
-    const int64_t age_ms = (int64_t)broker_stats_now_ms(topic->topics) -
-                           (row ? row->closed_ms : page->first_closed_ms);
-    const int64_t left = (int64_t)managed_ledger_bytes_behind(topic->log, end);
-    return !managed_retention_keeps(retention.ms, retention.bytes, age_ms, left) ||
-           last_expired(self) >= end;
+    const int64_t closed_ms = row ? row->closed_ms : page->first_closed_ms;
+    const int64_t age_ms = closed_ms ? (int64_t)broker_stats_now_ms(topic->topics) - closed_ms : 0;
+    const uint64_t left = managed_ledger_bytes_behind(topic->log, span->before + span->entries);
+    return !managed_retention_keeps(retention.ms, retention.bytes, age_ms, (int64_t)left);
+}
+
+// Returns the ordinal, at most `most`, up to which retention keeps no ledger.
+static uint64_t last_unretained(const struct broker_offsets *self, uint64_t most) {
+    const struct broker_ledger_list *spans = broker_offsets_spans(self);
+    const uint64_t expired = last_expired(self);
+    for (size_t i = 0; i < spans->count && broker_ledger_list_at(spans, i)->before < most; i++) {
+        const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
+        if (span->before + span->entries > expired && !is_expired(self->part.topic, span))
+            return span->before;
+    }
+    return most;
 }
 
 // Unnoted entries are read only if a ledger would be deleted without them.
 static void unnoted_look_after(struct broker_offsets *self, uint64_t consumed) {
     const uint64_t start = broker_log_start_ordinal(&self->part, self->deleted_below);
-    const bool cursor_decides =
-        consumed < self->unnoted.last && (consumed < start || is_first_ledger_expired(self));
+    const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
+    const bool cursor_decides = consumed < self->unnoted.last &&
+                                (consumed < start || last_unretained(self, first + 1) > first);
     broker_chunk_ties_search(self, cursor_decides ? consumed : start);
     if (!self->unnoted.is_unsaved) return;
     self->wants_save = true;  // or each load would begin the wait for more chunks anew
@@ -623,7 +631,8 @@ static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
     broker_offsets_forget_trimmed(self);
     if (broker_offsets_summary_due(self)) step_soon(self);
     if (self->is_known && !is_shadow(self)) unnoted_look_after(self, *consumed);
-    *consumed = broker_chunk_ties_limit(self, *consumed);
+    const uint64_t unretained = self->ties ? last_unretained(self, *consumed) : *consumed;
+    *consumed = broker_chunk_ties_trim(self, *consumed, unretained);
     expired_ledger_close(self, *consumed);
     if (is_shadow(self) || *consumed <= self->trimmable) return true;
     *consumed = self->trimmable;

@@ -205,7 +205,7 @@ static void on_probed(struct managed_read *read, rt_err err) {
     if (read->first == first) self->first_offset = stamp.offset;
     if (read->first < self->last) return entries_read(self, self->last, 1, on_probed);
     if (stamp.follows_chunk && !managed_ledger_is_shadow(topic->log))
-        broker_chunk_ties_assume(self->offsets, first - 1);
+        broker_chunk_ties_assume(self->offsets, first - 1, stamp.follows_copied_chunk);
     const struct broker_segment all = {
         .ledger = self->ledger,
         .end = {self->last, stamp.offset + broker_offsets_taken(&facts, &stamp)},

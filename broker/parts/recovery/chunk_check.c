@@ -2,17 +2,17 @@
 
 #include <string.h>
 
-#include "broker/storage/log/ledger_dates.h"
+#include "broker/forms/offset_stamp.h"
 #include "broker/topic/chunks.h"
 
 enum { READ_COUNT = 500, READ_BYTES = 1 << 20, AGAIN_MS = 1000, PENDING_MS = 5 };
 enum { KNOWN_MAX = 2048 };            // messages; then the older half is forgotten
-enum { SKEW_MAX_MS = 300000 };        // by which a producer's clock may be ahead
 enum { SEARCH_BYTES_MAX = 1 << 30 };  // a chunk that lies further back counts as missing
 
 struct message {
     struct broker_chunk_key key;
     bool is_torn;
+    struct chunk_check_first found;  // the chunk that a search has wanted
 };
 
 struct chunk_check {
@@ -36,9 +36,9 @@ static bool is_same(const struct broker_chunk_key *a, const struct broker_chunk_
     return memcmp(a, b, sizeof(*a)) == 0;
 }
 
-static const struct message *known_find(const struct chunk_check *self,
-                                        const struct broker_chunk_key *key) {
-    const struct message *all = (const void *)self->known.data;
+static struct message *known_find(const struct chunk_check *self,
+                                  const struct broker_chunk_key *key) {
+    struct message *all = (void *)self->known.data;
     for (size_t i = self->known.size / sizeof(*all); i-- > 0;) {
         if (is_same(&all[i].key, key)) return &all[i];
     }
@@ -55,25 +55,18 @@ static void known_add(struct chunk_check *self, struct message message) {
 
 // THE SEARCH goes back from the end of the log, one range of entries at a time.
 
-// Returns the first ordinal of the last ledger that is known to be older than the message.
-static uint64_t begin_of(const struct broker_topic *topic, uint64_t publish_ms) {
-    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    for (size_t i = spans->count; i-- > 0;) {
-        const int64_t ledger = broker_ledger_list_at(spans, i)->ledger;
-        const uint64_t date_ms = managed_ledger_date_of(topic->log, ledger);
-        if (date_ms && date_ms + SKEW_MAX_MS < publish_ms)
-            return broker_ordinal_upto(spans, (struct proto_ml_position){ledger, -1}) + 1;
-    }
-    return broker_ledger_list_first(spans) + 1;
-}
-
-static bool is_wanted(const struct chunk_check *self, const struct managed_entry *entry) {
+static void entry_examine(const struct chunk_check *self, const struct managed_entry *entry,
+                          struct chunk_check_first *found) {
     struct broker_entry_facts facts;
+    struct broker_offset_stamp stamp;
     struct broker_chunk chunk;
-    return !broker_entry_facts(rt_slice_bytes(entry->payload), &facts) &&
-           broker_chunk_read(&facts, &chunk) && chunk.index == self->wanted.index &&
-           is_same(&chunk.key, &self->wanted.key) &&
-           !(self->hides && self->hides(self->context, entry, &facts));
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) ||
+        !broker_chunk_read(&facts, &chunk) || chunk.index != self->wanted.index ||
+        !is_same(&chunk.key, &self->wanted.key) ||
+        (self->hides && self->hides(self->context, entry, &facts)))
+        return;
+    found->ordinal = entry->ordinal;
+    found->offset = broker_offset_stamp_read(&facts.parts, &stamp) ? stamp.offset : -1;
 }
 
 // Returns false if all entries have been searched. The first ranges are short: chunks are large.
@@ -100,12 +93,12 @@ static void on_read(struct managed_read *read, rt_err err) {
     struct chunk_check *self = rt_container_of(read, struct chunk_check, read);
     struct broker_topic *topic = self->topic;
     uint64_t next = read->first + (err ? 0 : read->count);
-    bool is_found = false;
-    for (unsigned i = 0; !err && !is_found && i < read->count; i++) {
-        is_found = is_wanted(self, &read->entries[i]);
+    struct chunk_check_first found = {0};
+    for (unsigned i = 0; !err && i < read->count; i++) {
+        entry_examine(self, &read->entries[i], &found);
         self->bytes += read->entries[i].payload.size;
     }
-    const bool goes_on = !is_found && self->bytes < SEARCH_BYTES_MAX;
+    const bool goes_on = !found.ordinal && self->bytes < SEARCH_BYTES_MAX;
     if (err == RT_ENOTFOUND && read->gone >= next) next = read->gone + 1;
     const bool has_failed = next == read->first;
     managed_read_fini(read);
@@ -118,7 +111,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     } else if (goes_on && range_recede(self)) {
         read_begin(self, self->first);
     } else {
-        known_add(self, (struct message){self->wanted.key, !is_found});
+        known_add(self, (struct message){self->wanted.key, !found.ordinal, found});
         search_end(self);
     }
     broker_topic_drop(topic);
@@ -132,21 +125,25 @@ static void read_begin(struct chunk_check *self, uint64_t first) {
     managed_ledger_read(self->topic->log, &self->read, on_read);
 }
 
-// Returns false if the log has no entry that could be the chunk before this one.
-static bool search_begin(struct chunk_check *self, struct broker_chunk chunk,
+enum broker_turn chunk_check_postpone(struct chunk_check *self) {
+    if (!self->is_searching) rt_timer_after(&self->again, PENDING_MS * RT_NS_PER_MS);
+    self->is_searching = true;
+    return BROKER_TURN_WAITS;
+}
+
+// Returns false if the log has no entry that could be the wanted chunk.
+static bool search_begin(struct chunk_check *self, struct broker_chunk wanted,
                          const struct broker_publish *publish) {
     // That one may still be being stored.
-    if (publish->producer->publishes.next != &publish->link) {
-        self->is_searching = true;
-        rt_timer_after(&self->again, PENDING_MS * RT_NS_PER_MS);
+    if (self->is_searching || publish->producer->publishes.next != &publish->link) {
+        (void)chunk_check_postpone(self);
         return true;
     }
-    self->wanted = chunk;
-    self->wanted.index--;
+    self->wanted = wanted;
     self->is_outdated = false;
     self->bytes = 0;
     self->step = 1;
-    self->begin = begin_of(self->topic, publish->facts->publish_ms);
+    self->begin = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;
     self->first = broker_ledger_list_last(managed_ledger_spans(self->topic->log)) + 1;
     if (!range_recede(self)) return false;
     read_begin(self, self->first);
@@ -158,16 +155,35 @@ static bool search_begin(struct chunk_check *self, struct broker_chunk chunk,
 enum broker_turn chunk_check_publish(struct chunk_check *self, struct broker_publish *publish) {
     struct broker_chunk chunk;
     if (!broker_chunk_read(publish->facts, &chunk)) return BROKER_TURN_GOES_ON;
-    if (!chunk.index) known_add(self, (struct message){chunk.key, false});
+    if (!chunk.index) known_add(self, (struct message){.key = chunk.key});
     const struct message *known = known_find(self, &chunk.key);
     if (known && !known->is_torn) return BROKER_TURN_GOES_ON;
-    if (!known && (self->is_searching || search_begin(self, chunk, publish)))
-        return BROKER_TURN_WAITS;
+    chunk.index--;
+    if (!known && search_begin(self, chunk, publish)) return BROKER_TURN_WAITS;
     // With this reason clients fail the message, and do not send the chunk again.
     publish->refusal = (struct broker_refusal){
         BROKER_REASON_TOO_LARGE,
         "The cluster lacks the earlier chunks of this message; publish it again"};
     return BROKER_TURN_REFUSED;
+}
+
+bool chunk_check_find_first(struct chunk_check *self, const struct broker_publish *publish,
+                            struct chunk_check_first *first) {
+    struct broker_chunk chunk;
+    *first = (struct chunk_check_first){0};
+    if (!broker_chunk_read(publish->facts, &chunk)) return true;
+    const struct message *known = known_find(self, &chunk.key);
+    if (known) *first = known->found;
+    chunk.index = 0;
+    return known || !search_begin(self, chunk, publish);
+}
+
+void chunk_check_begin_anew(struct chunk_check *self, const struct broker_publish *publish) {
+    struct broker_chunk chunk;
+    if (!broker_chunk_read(publish->facts, &chunk)) return;
+    struct message *known = known_find(self, &chunk.key);
+    if (known) *known = (struct message){0};
+    if (self->is_searching && is_same(&self->wanted.key, &chunk.key)) self->is_outdated = true;
 }
 
 // LIFE

@@ -1,6 +1,6 @@
 // A producer that reconnects sends only the chunks that have no receipt. After a recovery the
 // earlier ones may be lost. The rest of such a message is refused, since its receipt would confirm
-// a message that no consumer can get.
+// a message that no consumer can get. Topics with offsets use the same search for a first chunk.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_RECOVERY_CHUNK_CHECK_H
@@ -19,6 +19,20 @@ struct chunk_check *chunk_check_new(struct broker_topic *topic, chunk_check_hide
                                     void *context);
 // Decides about a client's chunk. It waits while the log is searched for the chunk before it.
 enum broker_turn chunk_check_publish(struct chunk_check *self, struct broker_publish *publish);
+
+struct chunk_check_first {
+    uint64_t ordinal;  // 0: the search has not found it
+    int64_t offset;    // -1: it has no stamp
+};
+// Finds the latest first chunk of the message of a later chunk, which may be trimmed since. Returns
+// false if the publish has to wait for the search. A check serves this or chunk_check_publish().
+bool chunk_check_find_first(struct chunk_check *self, const struct broker_publish *publish,
+                            struct chunk_check_first *first);
+// A first chunk is published, so what was found for its message no longer holds.
+void chunk_check_begin_anew(struct chunk_check *self, const struct broker_publish *publish);
+// Makes the topic offer its waiting publishes again soon. Returns BROKER_TURN_WAITS.
+enum broker_turn chunk_check_postpone(struct chunk_check *self);
+
 // Chunks that the topic has taken may be hidden from now on.
 void chunk_check_forget(struct chunk_check *self);
 void chunk_check_free(struct chunk_check *self);

@@ -72,7 +72,7 @@ static void on_review(struct rt_timer *timer) {
 static void omission_log(struct broker_replay *self, int64_t offset) {
     if (offset >= self->place.value && rt_log_allows(&self->service->log_limit, "broker"))
         rt_log_warn("broker",
-                    "a stream leaves out a chunked message that is spread too far or above %d MiB "
+                    "a stream leaves out a chunked message that is above %d MiB "
                     "topic=%.*s offset=%lld",
                     CLIENT_BODY_MAX >> 20, (int)self->name.full.size,
                     (const char *)self->name.full.data, (long long)offset);

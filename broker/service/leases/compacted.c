@@ -115,11 +115,16 @@ static bool has_next(const struct lease_compacted *self) {
     if (!self->waiting.entries[self->taken].is_partial) return true;
     if (rt_log_allows(&self->reader.service->log_limit, "broker"))
         rt_log_warn("broker",
-                    "a group has to be reset behind a chunked message that is above %d MiB or "
-                    "spread too far topic=%s offset=%lld",
+                    "a group has to be reset behind a chunked message that is above %d MiB "
+                    "topic=%s offset=%lld",
                     CLIENT_BODY_MAX >> 20, self->intake->subscription->topic->full,
                     (long long)next_offset(self));
     return false;
+}
+
+bool lease_compacted_is_stopped(const struct lease_compacted *self) {
+    return self && self->taken < self->waiting.count && next_offset(self) < self->end &&
+           self->waiting.entries[self->taken].is_partial;
 }
 
 // Returns the offset of the first entry with an unfinished message; -1: the table has none.

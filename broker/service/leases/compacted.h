@@ -22,6 +22,8 @@ struct lease_compacted *lease_compacted_open(struct broker_service *service,
 // Removes the finished entries from the front of the table, and reads on if `wants_more`. Returns
 // false when all messages are finished.
 bool lease_compacted_advance(struct lease_compacted *self, bool wants_more);
+// Whether the next message is too large to be joined. NULL is harmless.
+bool lease_compacted_is_stopped(const struct lease_compacted *self);
 void lease_compacted_close(struct lease_compacted *self);  // NULL is harmless
 
 #endif

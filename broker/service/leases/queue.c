@@ -2,6 +2,7 @@
 
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/shared/parking.h"
+#include "broker/topic/chunks.h"
 #include "broker/topic/limits.h"
 
 enum {
@@ -96,7 +97,7 @@ static bool has_enough(const struct lease_queue *self) {
 static bool is_full(const struct broker_consumer *consumer) {
     struct lease_queue *self = queue_of(consumer);
     if (self->intake.search || self->compacted || consumer->subscription->is_filtered) return true;
-    if (self->intake.chunk_ordinals.size) return false;
+    if (self->intake.chunk_ordinals.size || broker_consumer_awaits_chunks(consumer)) return false;
     if (has_enough(self) || lease_memory_waits(&self->memory)) return true;
     if (!lease_memory_is_short(&self->memory)) return false;
     rt_timer_after(&self->timer, 0);  // to ask for a turn
@@ -203,6 +204,7 @@ void lease_queue_advance(struct lease_queue *queue) {
     if (!rt_list_is_empty(&queue->waiters)) queue->memory.used_ns = now_ns(queue);
     lease_table_park_spent(table, message_park, queue);
     if (queue->compacted) compacted_advance(queue);
+    consumer->oversized_size = lease_compacted_is_stopped(queue->compacted) ? UINT32_MAX : 0;
     for (struct rt_list *node; (node = rt_list_pop_front(&table->changed));)
         entry_ack(queue, rt_container_of(node, struct lease_entry, changed_link));
     if (table->have_failures_changed)

@@ -2,12 +2,10 @@
 
 #include <assert.h>
 
-#include "broker/parts/offsets/chunk_ties.h"
 #include "broker/parts/offsets/recount.h"
 #include "proto/pulsar/metadata_fields.h"
 
-// Entries of other producers may lie between the chunks, up to LOOK_BACK_MAX in all.
-enum { LOOK_BACK_MAX = BROKER_CHUNK_DISTANCE_MAX, STRIDE_MAX = 256, READ_BYTES_MAX = 1 << 20 };
+enum { STRIDE_MAX = 256, READ_BYTES_MAX = 1 << 20 };
 enum { TOTAL_SIZE_FIELD = 28 };  // of MessageMetadata
 
 struct chunk {
@@ -43,12 +41,6 @@ static void found_release(struct broker_chunk_search *search, bool joins) {
     rt_buf_fini(&search->found);
 }
 
-static void place_set(struct broker_chunk_search *search, struct broker_walk_place place) {
-    search->place = place;
-    search->floor = place.point.ordinal > LOOK_BACK_MAX ? place.point.ordinal - LOOK_BACK_MAX : 0;
-    search->may_have_more = search->floor > 0;
-}
-
 // A compaction may have ended between the chunks. The search reads the log down to that horizon,
 // and goes on at the end of the compacted ledger.
 static void horizon_follow(struct broker_chunk_search *search) {
@@ -57,10 +49,12 @@ static void horizon_follow(struct broker_chunk_search *search) {
     if (search->topic->state != BROKER_TOPIC_READY ||
         !broker_walk_place_follows_compacted(search->topic, &search->place, &horizon, &end))
         return;
-    if (search->place.point.ordinal <= horizon)
-        place_set(search, end);
-    else if (search->floor < horizon)
+    if (search->place.point.ordinal <= horizon) {
+        search->place = end;
+        search->floor = 0;
+    } else if (search->floor < horizon) {
         search->floor = horizon;
+    }
 }
 
 static void charge_set(struct broker_chunk_search *search, size_t bytes) {
@@ -76,7 +70,7 @@ static void end_check(struct broker_chunk_search *search) {
                 search->found_bytes <= 2 * search->announced_bytes + READ_BYTES_MAX;
     search->is_over = !search->missing || !fits || search->place.point.ordinal <= search->floor;
     if (!search->is_over) return;
-    search->is_incomplete = fits && search->missing && !search->may_have_more;
+    search->is_incomplete = fits && search->missing;
     found_release(search, fits && !search->missing);
     charge_set(search, search->payload.capacity);
 }
@@ -107,7 +101,6 @@ struct broker_chunk_search *broker_chunk_search_new(struct broker_topic *topic,
     rt_timer_init(&search->patience, topic->loop, on_abandoned, "service.chunk_search");
     search->context = context;
     search->place.point.ordinal--;
-    place_set(search, search->place);
     rt_buf_append(&search->uuid, chunk.uuid);
     chunk_keep(search, last->stored->payload, last->facts.parts.payload);
     end_check(search);
@@ -129,12 +122,10 @@ static void entry_examine(struct broker_chunk_search *search, struct rt_slice en
 // A single lost entry may be of another producer. More are a whole ledger, or were trimmed.
 static void loss_pass(struct broker_chunk_search *search, uint64_t lost) {
     search->stride = 1;
-    if (lost > search->read.first) {
+    if (lost > search->read.first)
         search->floor = lost;
-        search->may_have_more = false;
-    } else if (search->read.count_max == 1) {
+    else if (search->read.count_max == 1)
         search->place.point.ordinal = lost - 1;
-    }
 }
 
 static void on_read(struct managed_read *read, rt_err err) {

@@ -25,7 +25,6 @@ struct broker_chunk_search {
     size_t found_bytes, announced_bytes, bytes_max;
     struct broker_walk_place place;  // behind the entry that is looked at next
     uint64_t floor;                  // entries up to this one are not looked at
-    bool may_have_more;              // the log may have entries up to `floor`
     unsigned stride;
     struct managed_read read;
 };

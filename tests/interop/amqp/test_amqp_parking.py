@@ -1,6 +1,7 @@
 """A stored queue parks what it gives up and no other queue takes, and an administrator sends it back."""
 
 import os
+import socket
 import subprocess
 import unittest
 
@@ -8,6 +9,7 @@ import confluent_kafka
 import pulsar
 
 from tests.interop.amqp.test_amqp_topics import SPACE, TopicCase, bodies_of, dead_letters_to, numbered
+from tests.interop.support import pulsar_wire as wire
 from tests.interop.support.amqp_servers import AmqpStandalone
 from tests.interop.support.amqp_wire import PATIENCE_S, Client, Closed, unique
 from tests.interop.support.mosquitto_files import WITH_USERS
@@ -142,6 +144,31 @@ class Parking(TopicCase):
             producer.send(os.urandom(6 << 20) + bytes(251 << 20))
         producer.send(b"small")
         self.assertEqual(self.amqp.get(self.queue).body, b"small")
+
+    def test_a_replicated_chunked_message_above_the_memory_is_delivered(self):
+        producer, send_receipt, producer_success = 5, 7, 17
+        chunks = [os.urandom(1 << 20) for _ in range(80)]
+        with (AmqpStandalone(flags=("--memory", "16M")) as server, server.connect() as client,
+              socket.create_connection(("127.0.0.1", server.port), PATIENCE_S) as peer):
+            channel = client.channel()
+            channel.declare(self.queue)
+            name = f"persistent://public/default/{self.topic}".encode()
+            peer.sendall(wire.CONNECT + wire.frame(producer, f1=name, f2=1, f3=1, f4=b"pulsar.repl.west"))
+            wire.read_command(peer, producer_success)
+
+            def replicate(uuid, announced):
+                for index, chunk in enumerate(chunks):
+                    metadata = wire.fields(f5=b"west", f9=announced, f26=uuid, f27=80, f28=announced, f29=index)
+                    peer.sendall(wire.message_frame(1, 0, chunk, metadata))
+                    self.assertEqual(wire.read_any_frame(peer)[0], send_receipt)
+
+            replicate(b"u", 80 << 20)
+            replicate(b"above what a queue reserves", 300 << 20)
+            server.ask("PUT", f"{SPACE}/{self.topic}/unload")
+            channel.consume(self.queue, no_ack=True)
+            self.assertTrue(channel.receive().body == b"".join(chunks))
+            why = f"{SPACE}/{self.topic}/subscription/amqp/why-blocked"
+            wait_until("the cause is named", lambda: "memoryFull" in str(server.ask("GET", why)))
 
     def test_a_queue_parks_in_the_dead_letter_topic_that_its_topic_names(self):
         target = unique()

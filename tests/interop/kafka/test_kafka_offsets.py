@@ -143,7 +143,7 @@ class StandaloneTest(OffsetsCase):
                                  (KafkaError.MSG_SIZE_TOO_LARGE, last - 1))
         self.assertEqual(self.read(last), [(last, b"behind")])
 
-    def test_chunks_that_lie_too_far_apart_are_refused_and_can_be_sent_again(self):
+    def test_chunks_that_lie_too_far_apart_are_refused_unless_they_are_replicated(self):
         self.server = self.enterContext(KafkaStandalone())
         self.create()
         self.offset_of(admin.OffsetSpec.latest())
@@ -151,15 +151,18 @@ class StandaloneTest(OffsetsCase):
         name = f"persistent://public/default/{self.topic}-partition-0".encode()
         peer.sendall(wire.CONNECT + wire.frame(PRODUCER, f1=name, f2=1, f3=1))
         wire.read_command(peer, PRODUCER_SUCCESS)
+        peer.sendall(wire.frame(PRODUCER, f1=name, f2=2, f3=2, f4=b"pulsar.repl.west"))
+        wire.read_command(peer, PRODUCER_SUCCESS)
 
-        def chunk(message, index):
-            metadata = wire.fields(f26=message, f27=2, f28=4, f29=index)
-            return wire.message_frame(1, 0, b"%s%d" % (message, index), metadata)
+        def chunk(message, index, producer=1, **origin):
+            metadata = wire.fields(**origin, f26=message, f27=2, f28=4, f29=index)
+            return wire.message_frame(producer, 0, b"%s%d" % (message, index), metadata)
 
         def answers(*frames):
             peer.sendall(b"".join(frames))
             return {wire.read_any_frame(peer)[0] for _ in frames} & {SEND_RECEIPT, SEND_ERROR}
 
+        self.assertEqual(answers(chunk(b"r", 0, 2, f5=b"west")), {SEND_RECEIPT})
         self.assertEqual(answers(chunk(b"a", 0), chunk(b"b", 0)), {SEND_RECEIPT})
         between = CHUNK_DISTANCE_MAX - 2
         for sent in range(0, between, 500):
@@ -167,7 +170,8 @@ class StandaloneTest(OffsetsCase):
         self.assertEqual(answers(chunk(b"a", 1)), {SEND_ERROR})
         self.assertEqual(answers(chunk(b"b", 1)), {SEND_RECEIPT})
         self.assertEqual(answers(chunk(b"a", 0), chunk(b"a", 1)), {SEND_RECEIPT})
-        self.assertEqual([value for _, value in self.read(CHUNK_DISTANCE_MAX)], [b"b0b1", b"a0a1"])
+        self.assertEqual(answers(chunk(b"r", 1, 2, f5=b"west")), {SEND_RECEIPT})
+        self.assertEqual([value for _, value in self.read(CHUNK_DISTANCE_MAX + 1)], [b"b0b1", b"a0a1", b"r0r1"])
 
     def test_a_compacted_topic_keeps_the_offsets_of_its_records(self):
         self.create(cleanup_policy="compact")

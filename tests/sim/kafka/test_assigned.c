@@ -3,9 +3,11 @@
 
 #include "broker/listeners/kafka/assigned/config_values.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/topic/blocked_reason.h"
 #include "proto/kafka/assigned.h"
 #include "proto/kafka/configs.h"
 #include "proto/kafka/shares.h"
+#include "proto/pulsar/pulsar.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/kafka/members.h"
 
@@ -349,6 +351,62 @@ Test(sim_kafka_shares, compacted_records_are_lent_and_their_acknowledgements_out
     expect(bert, 9, "6:e#1 ");
     broker_restart(bert->client.broker);
     expect(anna, 9, "6:e#1 ");
+    stage_close();
+}
+
+static void on_chunk_stored(struct managed_add *add, rt_err err) {
+    cr_assert_eq(err, RT_OK);
+    rt_free(add);
+}
+
+// Two small chunks that announce a message above 256 MiB.
+static void huge_append(void *argument) {
+    const struct broker_topic *topic = argument;
+    for (int32_t i = 0; i < 2; i++) {
+        struct rt_buf bytes = {0};
+        struct rt_writer w = rt_writer_into(&bytes);
+        const struct proto_pulsar_metadata metadata = {.producer_name = RT_BYTES_LITERAL("p"),
+                                                       .publish_time =
+                                                           broker_stats_now_ms(topic->topics),
+                                                       .partition_key = RT_BYTES_LITERAL("k"),
+                                                       .has_partition_key = true,
+                                                       .uuid = RT_BYTES_LITERAL("u"),
+                                                       .has_uuid = true,
+                                                       .chunk_id = i,
+                                                       .has_chunk_id = true,
+                                                       .num_chunks_from_msg = 2,
+                                                       .has_num_chunks_from_msg = true,
+                                                       .total_chunk_msg_size = 300 << 20,
+                                                       .has_total_chunk_msg_size = true};
+        proto_pulsar_entry_encode(&metadata, RT_BYTES_LITERAL("x"), &w);
+        rt_buf_append(&bytes, RT_BYTES_LITERAL("x"));
+        struct rt_slice entry =
+            rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(&bytes));
+        cr_assert(
+            !managed_ledger_append(topic->log, RT_NEW(struct managed_add), entry, on_chunk_stored));
+        rt_slice_drop(&entry);
+        rt_buf_fini(&bytes);
+    }
+}
+
+Test(sim_kafka_shares, a_group_names_the_compacted_message_that_is_too_large_for_it) {
+    struct broker_blocked_reason whys[BROKER_WHYS_MAX];
+    BEGIN(SIM_KAFKA_FLAGS, KEEPS_ALL);
+    struct broker_topic *topic = cluster_topic(cluster_owner(TOPIC), TOPIC);
+    cluster_run(topic->loop, huge_append, topic);
+    cluster_pass_ms(1000);
+    cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), 2);
+    cr_assert_eq(
+        owner_admin("PUT", TOPIC_PATH "/properties", "{\"kafka.cleanup.policy\":\"compact\"}"),
+        204);
+    publish("a=a");
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/compaction", NULL), 204);
+    cluster_pass_ms(5000);
+    group_open("earliest");
+    expect(anna, 9, "");
+    (void)broker_subscription_blocked_reason(
+        broker_topic_subscription(topic, RT_BYTES_LITERAL("kafka-share." GROUP)), whys);
+    cr_expect_eq(whys[0].block, BROKER_BLOCK_TOO_LARGE, "%s", broker_block_name(whys[0].block));
     stage_close();
 }
 

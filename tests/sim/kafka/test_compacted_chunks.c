@@ -24,8 +24,9 @@ struct chunk {
     struct broker_publish publish;
     struct broker_topic *topic;
     char key, digit;
-    uint64_t age_ms;  // of its message
-    uint64_t size;    // that the message announces; 0: the true one
+    int64_t age_ms;  // of its message, by the producer's clock
+    uint64_t size;   // that the message announces; 0: the true one
+    bool is_replicated;
     rt_err err;
     bool is_stored;
 };
@@ -39,10 +40,12 @@ static void chunk_publish(void *argument) {
     struct chunk *chunk = argument;
     struct rt_slab *slab = rt_slab_get(rt_loop_slabs(chunk->topic->loop), ENTRY_SIZE_MAX, NULL);
     struct rt_writer w = rt_writer_over(slab->data, ENTRY_SIZE_MAX);
-    const uint64_t time_ms = broker_stats_now_ms(chunk->topic->topics) - chunk->age_ms;
+    const uint64_t time_ms = broker_stats_now_ms(chunk->topic->topics) - (uint64_t)chunk->age_ms;
     const uint64_t size = chunk->size ? chunk->size : CHUNKS;
-    rt_write_be32(
-        &w, (uint32_t)(METADATA_SIZE + proto_pb_varint_size(time_ms) + proto_pb_varint_size(size)));
+    const struct rt_bytes origin = rt_bytes_of(chunk->is_replicated ? "\x2a\1w" : "");
+    rt_write_be32(&w, (uint32_t)(METADATA_SIZE + proto_pb_varint_size(time_ms) +
+                                 proto_pb_varint_size(size) + origin.size));
+    rt_write_bytes(&w, origin);
     // The producer's name, the sequence id, the time of publishing and the size of the message.
     rt_write_bytes(&w, RT_BYTES_LITERAL("\x0a\1p\x10\1\x18"));
     rt_write_varint(&w, time_ms);
@@ -76,6 +79,13 @@ static rt_err chunk_store(struct chunk chunk) {
 static void chunks_store(char key, const char *digits) {
     for (; *digits; digits++)
         cr_assert_eq(chunk_store((struct chunk){.key = key, .digit = *digits}), RT_OK);
+}
+
+static void replicated_store(char key, const char *digits) {
+    for (; *digits; digits++)
+        cr_assert_eq(
+            chunk_store((struct chunk){.key = key, .digit = *digits, .is_replicated = true}),
+            RT_OK);
 }
 
 static void begin(bool has_policy) {
@@ -144,7 +154,7 @@ Test(sim_compacted_chunks, chunks_without_their_beginning_replace_no_message) {
         chunks_store('a', "012");
         publish("a=x");
         cr_expect_eq(compact()->count, 1);
-        chunks_store('a', "12");
+        replicated_store('a', "12");
         cr_expect_eq(compact()->count, 1);
         if (has_policy) cr_expect_str_eq(all_records(), "3:x");
         reading_close();
@@ -154,7 +164,7 @@ Test(sim_compacted_chunks, chunks_without_their_beginning_replace_no_message) {
 Test(sim_compacted_chunks, chunks_without_their_beginning_are_a_gap) {
     begin(false);
     cr_assert_eq(reading_offset_at(SIM_KAFKA_LATEST), 0);
-    chunks_store('a', "12");
+    replicated_store('a', "12");
     publish("a=x");
     cr_expect_str_eq(all_records(), "2:x");
     reading_close();
@@ -330,12 +340,75 @@ Test(sim_compacted_chunks, a_message_that_never_ends_keeps_its_ledger_only_for_a
 }
 
 Test(sim_compacted_chunks, the_rest_of_a_message_whose_beginning_was_given_up_is_refused) {
+    for (int i = 0; i < 4; i++) {
+        numbered_begin(i < 2 ? LEDGER_ENTRIES - 1 : 1);  // the first chunk is trimmed, or hidden
+        chunks_store('a', "01");
+        cr_assert_gt(reading_delete_below(-1), 0);
+        cr_assert_leq(entries_kept_after(GIVEN_UP_MS), 3);
+        const int64_t age_ms = i % 2 ? -GIVEN_UP_MS : GIVEN_UP_MS;
+        cr_expect_eq(chunk_store((struct chunk){.key = 'a', .digit = '2', .age_ms = age_ms}),
+                     RT_EREFUSED, "case %d", i);
+        reading_close();
+    }
+}
+
+Test(sim_compacted_chunks, a_late_chunk_is_stored_while_the_topic_has_the_first_one) {
     numbered_begin(LEDGER_ENTRIES - 1);
     chunks_store('a', "01");
-    cr_assert_eq(reading_delete_below(-1), 11);
-    cr_assert_leq(entries_kept_after(GIVEN_UP_MS), 1);
+    owner_crash();
+    publish("x");
+    cluster_pass_ms(GIVEN_UP_MS);
     cr_expect_eq(chunk_store((struct chunk){.key = 'a', .digit = '2', .age_ms = GIVEN_UP_MS}),
-                 RT_EREFUSED);
+                 RT_OK);
+    cr_assert_eq(reading_delete_below(12), 12);
+    cluster_pass_ms(GIVEN_UP_MS);
+    cr_expect_str_eq(reading_from(12), "12:012");
+    reading_close();
+}
+
+Test(sim_compacted_chunks, a_replicated_message_outlasts_an_outage_and_a_crash) {
+    for (int crash = 0; crash < 3; crash++) {
+        numbered_begin(LEDGER_ENTRIES - 3);
+        cluster_pass_ms(1000);
+        broker_offsets_of(the_topic())->is_at_page = crash == 1;  // delays the next write
+        replicated_store('a', "01");
+        publish("x");
+        if (crash == 1) owner_crash();
+        publish("y");
+        cr_assert_eq(reading_delete_below(-1), 11);
+        if (crash == 2) owner_crash();
+        publish("z");
+        cluster_pass_ms(2 * GIVEN_UP_MS);
+        replicated_store('a', "2");
+        cluster_pass_ms(TRIM_MS);
+        cr_expect_str_eq(reading_from(12), "12:012", "crash %d", crash);
+        reading_close();
+    }
+}
+
+Test(sim_compacted_chunks, a_replicated_message_is_given_up_while_its_origin_is_connected) {
+    numbered_begin(LEDGER_ENTRIES - 1);
+    replicated_store('a', "01");
+    cr_assert_eq(reading_delete_below(-1), 11);
+    cr_expect_eq(entries_kept_after(5 * GIVEN_UP_MS), 11);
+    the_topic()->admission.named->is_replicator = true;
+    cr_expect_eq(entries_kept_after(GIVEN_UP_MS), 11);
+    cr_expect_leq(entries_kept_after(4 * GIVEN_UP_MS), 1);
+    the_topic()->admission.named->is_replicator = false;
+    reading_close();
+}
+
+Test(sim_compacted_chunks, retention_keeps_the_first_chunks_as_long_as_the_last_one) {
+    static const char limit[] = "{\"retentionTimeInMinutes\":8,\"retentionSizeInMB\":-1}";
+    numbered_begin(LEDGER_ENTRIES - 1);
+    replicated_store('a', "01");
+    cr_assert_eq(owner_admin("POST", TOPIC_PATH "/retention", limit), 204);
+    cluster_pass_ms(GIVEN_UP_MS);
+    replicated_store('a', "2");
+    publish_numbers(0, LEDGER_ENTRIES - 1);
+    cluster_pass_ms(TRIM_MS);
+    cr_expect_eq(strncmp(reading_from(11), "11:012", 6), 0);
+    cr_expect_leq(entries_kept_after(GIVEN_UP_MS), 1);
     reading_close();
 }
 

@@ -144,6 +144,17 @@ static const char *received(struct client_consumer_options options) {
 }
 #define RECEIVED(...) received((struct client_consumer_options){__VA_ARGS__})
 
+// A fetch that has entries ends where it would have to wait for a scan.
+static size_t count_fetched(const struct fetching *(*fetch)(struct broker_fetch_range)) {
+    struct broker_fetched got = fetch(EARLIEST())->fetched;
+    size_t count = got.count;
+    for (; !got.is_at_end; count += got.count) {
+        cr_assert_gt(got.count, 0);
+        got = fetch(AFTER(got.last))->fetched;
+    }
+    return count;
+}
+
 // TESTS
 
 static const char mixed[] = "a-bA-a-c--B-A-C";
@@ -167,8 +178,7 @@ Test(sim_cut_chunks, readers_get_exactly_the_messages_that_end_behind_each_log_s
     for (int start = 1; start < (int)sizeof(mixed); start++) {
         cr_assert_eq(reading_delete_below(start), start);
         // A consumer would not show the first chunk of a deleted message.
-        cr_expect_eq(fetch_there(EARLIEST())->fetched.count, strlen(mixed_from(start)), "%d",
-                     start);
+        cr_expect_eq(count_fetched(fetch_there), strlen(mixed_from(start)), "%d", start);
         cr_expect_str_eq(RECEIVED(0), mixed_from(start), "%d", start);
     }
     reading_close();
@@ -212,6 +222,24 @@ Test(sim_cut_chunks, a_message_may_end_after_the_deletion) {
     reading_close();
 }
 
+Test(sim_cut_chunks, a_deletion_hides_the_chunks_of_a_message_that_was_given_up) {
+    enum { GIVEN_UP_MS = 610000 };
+    numbered_begin();
+    store("xab--B-");
+    cr_assert_eq(reading_delete_below(4), 4);
+    cr_expect_eq(count_fetched(fetch_here), strlen("xab-B-"));
+    cluster_pass_ms(GIVEN_UP_MS - 5000);
+    store("c");
+    cluster_pass_ms(5000);
+    cr_expect_eq(count_fetched(fetch_here), strlen("b-B-c"));
+    cr_expect_str_eq(RECEIVED(.subscription = "s"), "-bB-");
+    cr_assert_eq(reading_delete_below(-1), 8);
+    cr_expect_eq(count_fetched(fetch_here), strlen("c"));
+    store("C");
+    cr_expect_str_eq(RECEIVED(0), "cC");
+    reading_close();
+}
+
 Test(sim_cut_chunks, too_many_incomplete_messages_hide_no_chunk_that_is_needed) {
     enum { INCOMPLETE = 1000, START = INCOMPLETE + 7 };
     numbered_begin();
@@ -219,7 +247,7 @@ Test(sim_cut_chunks, too_many_incomplete_messages_hide_no_chunk_that_is_needed) 
     for (int i = 0; i < INCOMPLETE; i++) store("x");
     store("bdD-AB");
     cr_assert_eq(reading_delete_below(START), START);
-    cr_expect_eq(fetch_here(EARLIEST())->fetched.count, INCOMPLETE + strlen("abdAB"));
+    cr_expect_eq(count_fetched(fetch_here), INCOMPLETE + strlen("abAB"));
     reading_close();
 }
 

@@ -37,7 +37,8 @@ static struct rt_buf entry_make(struct sample sample) {
     } else {
         rt_write_u8(&w, 0xff);
     }
-    const struct broker_offset_stamp stamp = {sample.offset, sample.offset + 7, false, false};
+    const struct broker_offset_stamp stamp = {sample.offset, sample.offset + 7, false, false,
+                                              false};
     if (sample.offset == NO_STAMP)
         rt_buf_append(&entry, rt_buf_bytes(&plain));
     else

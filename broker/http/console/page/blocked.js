@@ -23,6 +23,7 @@ const reasons = {
     consumerReserved: ["Tries a message alone", "A consumer has lost its connection. This ends when the message is answered."],
     incompleteChunks: ["Chunks wait for the rest of their message", "Their producer is slow, or has stopped in the middle of a message."],
     reading: ["Reads from storage", "The bookies take long to answer if this lasts."],
+    memoryFull: ["Memory is used up", "Give the broker more memory if this lasts."],
     moving: ["Is being moved", "This ends in a moment."],
     openTransaction: ["Transaction is open", "The page Transactions shows it, and can abort it."],
     unknownOutcome: ["Outcome of a transaction is lost", "Its marker is damaged in all replicas. Abort the transaction on this topic to go on."],

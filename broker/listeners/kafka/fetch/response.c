@@ -134,8 +134,8 @@ static bool partial_refuse(struct filling *self, const struct kafka_session_part
         return false;
     if (rt_log_allows(&self->request->server->log_limit, KAFKA_LISTENER))
         rt_log_warn(KAFKA_LISTENER,
-                    "a consumer has to seek behind a chunked message that is above %d MiB or "
-                    "spread too far topic=%.*s partition=%d offset=%lld",
+                    "a consumer has to seek behind a chunked message that is above %d MiB "
+                    "topic=%.*s partition=%d offset=%lld",
                     BROKER_POLL_CHUNKED_BYTES_MAX >> 20, (int)partition->topic->name.size,
                     (const char *)partition->topic->name.data, (int)partition->key.index,
                     (long long)polled->begin);
