@@ -18,7 +18,7 @@ struct broker_offset_stamp {
     int64_t timestamp_bound;
     bool takes_none;     // `offset` is that of the next entry
     bool follows_chunk;  // this entry, or an earlier stamped one of the same owner, is a chunk
-    bool follows_copied_chunk;  // likewise, of a replicator or mover
+    bool follows_copied_chunk;  // the message of a replicator or mover may be incomplete here
 };
 
 // Returns false if the entry was stored before its topic had offsets.

@@ -37,6 +37,7 @@ struct broker_chunk_ties {
         int64_t until_ms;       // it is open until then; 0: closed
         uint32_t key;           // 0: it stands for any message
         bool has_copies;
+        bool is_wide;  // it was loaded or joined, and may span messages that were given up
     } items[TIES_MAX];
 };
 
@@ -88,7 +89,8 @@ static struct tie union_of(struct tie a, struct tie b) {
     return (struct tie){.before = a.before < b.before ? a.before : b.before,
                         .last = a.last > b.last ? a.last : b.last,
                         .until_ms = a.until_ms > b.until_ms ? a.until_ms : b.until_ms,
-                        .has_copies = a.has_copies || b.has_copies};
+                        .has_copies = a.has_copies || b.has_copies,
+                        .is_wide = true};
 }
 
 // Joins the two that make the shortest tie, closed ones if possible.
@@ -155,7 +157,9 @@ struct broker_tied_chunk broker_tied_chunk_of_publish(const struct broker_publis
     return chunk;
 }
 
-bool broker_chunk_ties_await(const struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
+// `without_break`: the message has not been given up at an earlier time either.
+static bool is_awaited(const struct broker_offsets *self, uint32_t key, uint64_t ordinal,
+                       bool without_break) {
     const int64_t now_ms = now_of(self);
     if (!self->is_known || managed_ledger_is_shadow(self->part.topic->log) ||
         (ordinal <= self->unnoted.last && now_ms < self->unnoted.until_ms) ||
@@ -164,11 +168,25 @@ bool broker_chunk_ties_await(const struct broker_offsets *self, uint32_t key, ui
         return true;
     for (size_t i = 0; i < count_of(self); i++) {
         const struct tie *tie = &self->ties->items[i];
+        if (without_break && tie->is_wide && tie->first != ordinal) continue;
         if (tie->until_ms > now_ms && tie->before < ordinal &&
             (tie->key ? tie->key == key : ordinal <= tie->last))
             return true;
     }
     return false;
+}
+
+bool broker_chunk_ties_await(const struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
+    return is_awaited(self, key, ordinal, false);
+}
+
+bool broker_chunk_ties_lack_copy(const struct broker_offsets *self) {
+    if (!self->copy_end) return false;
+    for (size_t i = 0; i < count_of(self); i++) {
+        const struct tie *tie = &self->ties->items[i];
+        if (tie->has_copies && tie->until_ms > now_of(self)) return true;
+    }
+    return self->segments.end.offset < self->copy_end;
 }
 
 // A message that has no tie lies within one ledger.
@@ -212,8 +230,19 @@ static enum broker_turn refuse(struct broker_publish *publish, const char *why) 
     return BROKER_TURN_REFUSED;
 }
 
+// Consumers acknowledge the first chunk of a message that they give up (chunks.h).
+static bool is_acknowledged(const struct broker_topic *topic, uint64_t ordinal) {
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (at->cursor && !at->is_system && !at->is_mirror &&
+            broker_acks_has(broker_subscription_acks(at), ordinal))
+            return true;
+    }
+    return false;
+}
+
 // Gives a chunk the open tie that it lacks, since it comes late, again, or to a new owner. Leaves
-// `*tie` NULL if its first chunk is trimmed, or may be hidden by the log start (cut_chunks.h).
+// `*tie` NULL if its first chunk is trimmed, may be hidden by the log start (cut_chunks.h), or was
+// given up by a subscription.
 static enum broker_turn tie_recover(struct broker_offsets *self, struct broker_publish *publish,
                                     uint32_t key, struct tie **tie) {
     struct broker_chunk_ties *ties = ties_get(self);
@@ -222,8 +251,12 @@ static enum broker_turn tie_recover(struct broker_offsets *self, struct broker_p
     if (!chunk_check_find_first(ties->check, publish, &first)) return BROKER_TURN_WAITS;
     if (first.ordinal <= broker_ledger_list_first(broker_offsets_spans(self)))
         return BROKER_TURN_GOES_ON;
+    if (self->deleted_below && first.offset < self->deleted_below &&
+        !is_awaited(self, key, first.ordinal, true))
+        return BROKER_TURN_GOES_ON;
     if (!broker_chunk_ties_await(self, key, first.ordinal)) {
-        if (self->deleted_below && first.offset < self->deleted_below) return BROKER_TURN_GOES_ON;
+        if (!first.has_end && is_acknowledged(publish->topic, first.ordinal))
+            return BROKER_TURN_GOES_ON;
         if (publish->topic->trimming) return chunk_check_postpone(ties->check);
     }
     *tie = tie_add(self, (struct tie){.before = first.ordinal - 1,
@@ -480,6 +513,8 @@ void broker_chunk_ties_read(struct broker_offsets *self, struct rt_bytes text) {
         if (tie.until_ms > now_of(self) + patience_of(tie.has_copies))
             tie.until_ms = now_of(self) + patience_of(tie.has_copies);
         if (tie.until_ms) tie.last = last_of(self);
+        tie.first = tie.before + 1;
+        tie.is_wide = true;
         (void)tie_add(self, tie);
     }
 }

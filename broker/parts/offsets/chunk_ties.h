@@ -5,9 +5,9 @@
 // A closed one is kept only if it crosses the end of a ledger. Ties are stored with the frontier,
 // and where an end is unknown they are too wide.
 //
-// A client's chunk is refused unless its first chunk is still kept. A COPY, which is a chunk of a
-// replicator or mover, cannot be refused. So its tie has no limit of distance, and stays open
-// through an outage of its origin.
+// A client's chunk without an open tie is refused if its first chunk is trimmed, hidden or
+// acknowledged. A COPY, which is a chunk of a replicator or mover, cannot be refused. So its tie
+// has no limit of distance, and stays open through an outage of its origin.
 //
 // Entries are UNNOTED if the record has no ties for them: those of 0.3, of a salvage, and those
 // that are not counted yet. Each of them is taken for the last chunk of the longest possible
@@ -56,6 +56,8 @@ uint64_t broker_chunk_ties_trim(struct broker_offsets *self, uint64_t consumed,
                                 uint64_t unretained);
 // Whether the message of the chunk at this ordinal may get more chunks.
 bool broker_chunk_ties_await(const struct broker_offsets *self, uint32_t key, uint64_t ordinal);
+// Whether a copy that this owner has stamped may lack the rest of its message.
+bool broker_chunk_ties_lack_copy(const struct broker_offsets *self);
 // Returns the ordinal up to which the log can have chunks of the message at this ordinal.
 uint64_t broker_chunk_ties_end(const struct broker_offsets *self, uint64_t ordinal);
 void broker_chunk_ties_free(struct broker_offsets *self);

@@ -44,8 +44,7 @@ static uint32_t later_chunks_count(const struct broker_entry_facts *facts) {
 // The offset of an entry without a stamp is not at hand, so only its segment decides.
 static uint32_t count_below(const struct broker_offsets *self, int64_t start,
                             const struct managed_entry *entry,
-                            const struct broker_entry_facts *facts) {
-    const uint32_t later = later_chunks_count(facts);
+                            const struct broker_entry_facts *facts, uint32_t later) {
     struct broker_offset_stamp stamp;
     if (!broker_offset_stamp_read(&facts->parts, &stamp)) {
         uint64_t last = self->is_known ? broker_log_start_ordinal(&self->part, start) : 0;
@@ -56,16 +55,24 @@ static uint32_t count_below(const struct broker_offsets *self, int64_t start,
                                                   : facts->messages;
 }
 
-uint32_t broker_offsets_count_deleted(const struct broker_topic *topic,
-                                      const struct broker_subscription *subscription,
-                                      const struct managed_entry *entry,
-                                      const struct broker_entry_facts *facts) {
+// Returns the log start that holds for a reader; 0: none. `subscription` may be NULL.
+static int64_t start_for(const struct broker_topic *topic,
+                         const struct broker_subscription *subscription) {
     const struct broker_offsets *self = broker_offsets_of(topic);
     int64_t start = self ? self->deleted_below : 0;
     if (start && subscription && subscription->cursor &&
         !managed_cursor_number(subscription->cursor, START_NUMBER, &start))
         return 0;
-    return start ? count_below(self, start, entry, facts) : 0;
+    return start;
+}
+
+uint32_t broker_offsets_count_deleted(const struct broker_topic *topic,
+                                      const struct broker_subscription *subscription,
+                                      const struct managed_entry *entry,
+                                      const struct broker_entry_facts *facts) {
+    const int64_t start = start_for(topic, subscription);
+    if (!start) return 0;
+    return count_below(broker_offsets_of(topic), start, entry, facts, later_chunks_count(facts));
 }
 
 // SUBSCRIPTIONS
@@ -127,7 +134,10 @@ static struct broker_log_cut cut_of(const struct broker_subscription *subscripti
 enum broker_sight broker_log_start_sees(struct broker_subscription *subscription,
                                         const struct managed_entry *entry,
                                         const struct broker_entry_facts *facts) {
-    uint32_t count = broker_offsets_count_deleted(subscription->topic, subscription, entry, facts);
+    const int64_t start = start_for(subscription->topic, subscription);
+    // The later chunks may never come, so they do not count.
+    const uint32_t count =
+        start ? count_below(broker_offsets_of(subscription->topic), start, entry, facts, 0) : 0;
     if (!count) return BROKER_SIGHT_SENT;
     if (later_chunks_count(facts))
         return broker_cut_chunks_sight(subscription, cut_of(subscription), entry, facts);

@@ -455,7 +455,7 @@ static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32
             self->next = self->floor;
     }
     struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count,
-                                        self->has_stamped_chunk, self->has_stamped_copy};
+                                        self->has_stamped_chunk, broker_chunk_ties_lack_copy(self)};
     for (unsigned i = 0; i < 2; i++) {
         const struct broker_timestamp_window *window = &self->windows[i];
         if (window->count && window->timestamp > stamp.timestamp_bound)
@@ -484,7 +484,7 @@ static void offsets_stamp(struct broker_part *part, struct broker_publish *publi
                                   takes_none(publish) && !broker_leap_owes_floor(part->topic, self),
                                   broker_tied_chunk_of_publish(publish)};
     if (note->chunk.key) self->has_stamped_chunk = true;
-    if (note->chunk.is_copy) self->has_stamped_copy = true;
+    if (note->chunk.is_copy) self->copy_end = self->next + 1;
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;

@@ -47,7 +47,7 @@ struct broker_offsets {
 
     // Chunked messages (chunk_ties.h).
     bool has_stamped_chunk;          // since the load
-    bool has_stamped_copy;           // likewise, a chunk of a replicator or mover
+    int64_t copy_end;                // a stamped copy is pending while the segments end below it
     struct broker_chunk_ties *ties;  // NULL: no chunk is known
     int64_t began_ms;                // the time of the load, or when the topic got offsets
     struct broker_unnoted {

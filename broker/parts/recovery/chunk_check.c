@@ -24,6 +24,8 @@ struct chunk_check {
     bool is_searching;  // also while `again` is armed
     bool is_outdated;   // the search began before chunk_check_forget()
     struct broker_chunk wanted;
+    struct chunk_check_first found;
+    uint64_t end;          // the ordinal of the latest last chunk of its message; 0: none
     uint64_t begin;        // the search ends at this ordinal
     uint64_t first, last;  // of the entries that are being read
     uint64_t step;         // their largest number
@@ -55,18 +57,20 @@ static void known_add(struct chunk_check *self, struct message message) {
 
 // THE SEARCH goes back from the end of the log, one range of entries at a time.
 
-static void entry_examine(const struct chunk_check *self, const struct managed_entry *entry,
-                          struct chunk_check_first *found) {
+static void entry_examine(struct chunk_check *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     struct broker_chunk chunk;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) ||
-        !broker_chunk_read(&facts, &chunk) || chunk.index != self->wanted.index ||
-        !is_same(&chunk.key, &self->wanted.key) ||
+        !broker_chunk_read(&facts, &chunk) || !is_same(&chunk.key, &self->wanted.key))
+        return;
+    if (chunk.index + 1 == chunk.key.count && entry->ordinal > self->end)
+        self->end = entry->ordinal;
+    if (chunk.index != self->wanted.index ||
         (self->hides && self->hides(self->context, entry, &facts)))
         return;
-    found->ordinal = entry->ordinal;
-    found->offset = broker_offset_stamp_read(&facts.parts, &stamp) ? stamp.offset : -1;
+    self->found.ordinal = entry->ordinal;
+    self->found.offset = broker_offset_stamp_read(&facts.parts, &stamp) ? stamp.offset : -1;
 }
 
 // Returns false if all entries have been searched. The first ranges are short: chunks are large.
@@ -93,12 +97,11 @@ static void on_read(struct managed_read *read, rt_err err) {
     struct chunk_check *self = rt_container_of(read, struct chunk_check, read);
     struct broker_topic *topic = self->topic;
     uint64_t next = read->first + (err ? 0 : read->count);
-    struct chunk_check_first found = {0};
     for (unsigned i = 0; !err && i < read->count; i++) {
-        entry_examine(self, &read->entries[i], &found);
+        entry_examine(self, &read->entries[i]);
         self->bytes += read->entries[i].payload.size;
     }
-    const bool goes_on = !found.ordinal && self->bytes < SEARCH_BYTES_MAX;
+    const bool goes_on = self->bytes < SEARCH_BYTES_MAX;
     if (err == RT_ENOTFOUND && read->gone >= next) next = read->gone + 1;
     const bool has_failed = next == read->first;
     managed_read_fini(read);
@@ -108,10 +111,11 @@ static void on_read(struct managed_read *read, rt_err err) {
         rt_timer_after(&self->again, AGAIN_MS * RT_NS_PER_MS);
     } else if (goes_on && next <= self->last) {
         read_begin(self, next);
-    } else if (goes_on && range_recede(self)) {
+    } else if (goes_on && !self->found.ordinal && range_recede(self)) {
         read_begin(self, self->first);
     } else {
-        known_add(self, (struct message){self->wanted.key, !found.ordinal, found});
+        self->found.has_end = self->end > self->found.ordinal;
+        known_add(self, (struct message){self->wanted.key, !self->found.ordinal, self->found});
         search_end(self);
     }
     broker_topic_drop(topic);
@@ -141,7 +145,8 @@ static bool search_begin(struct chunk_check *self, struct broker_chunk wanted,
     }
     self->wanted = wanted;
     self->is_outdated = false;
-    self->bytes = 0;
+    self->found = (struct chunk_check_first){0};
+    self->end = self->bytes = 0;
     self->step = 1;
     self->begin = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;
     self->first = broker_ledger_list_last(managed_ledger_spans(self->topic->log)) + 1;

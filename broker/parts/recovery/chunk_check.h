@@ -23,6 +23,7 @@ enum broker_turn chunk_check_publish(struct chunk_check *self, struct broker_pub
 struct chunk_check_first {
     uint64_t ordinal;  // 0: the search has not found it
     int64_t offset;    // -1: it has no stamp
+    bool has_end;      // a last chunk of its message follows it
 };
 // Finds the latest first chunk of the message of a later chunk, which may be trimmed since. Returns
 // false if the publish has to wait for the search. A check serves this or chunk_check_publish().

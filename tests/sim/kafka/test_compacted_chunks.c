@@ -9,83 +9,11 @@
 #include "broker/parts/offsets/chunk_ties.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/storage/log/managed_stats.h"
-#include "broker/topic/entry.h"
-#include "proto/pulsar/metadata_fields.h"
+#include "tests/sim/kafka/chunking.h"
 #include "tests/sim/kafka/reading.h"
-
-enum { CHUNKS = 3, METADATA_SIZE = 21, ENTRY_SIZE_MAX = 48 };
 
 static struct broker_topic *the_topic(void) {
     return cluster_topic(cluster_owner(TOPIC), TOPIC);
-}
-
-// All chunks have the same uuid, and their index as the payload.
-struct chunk {
-    struct broker_publish publish;
-    struct broker_topic *topic;
-    char key, digit;
-    int64_t age_ms;  // of its message, by the producer's clock
-    uint64_t size;   // that the message announces; 0: the true one
-    bool is_replicated;
-    rt_err err;
-    bool is_stored;
-};
-
-static void on_chunk_stored(struct broker_publish *stored, rt_err err) {
-    rt_container_of(stored, struct chunk, publish)->err = err;
-    rt_container_of(stored, struct chunk, publish)->is_stored = true;
-}
-
-static void chunk_publish(void *argument) {
-    struct chunk *chunk = argument;
-    struct rt_slab *slab = rt_slab_get(rt_loop_slabs(chunk->topic->loop), ENTRY_SIZE_MAX, NULL);
-    struct rt_writer w = rt_writer_over(slab->data, ENTRY_SIZE_MAX);
-    const uint64_t time_ms = broker_stats_now_ms(chunk->topic->topics) - (uint64_t)chunk->age_ms;
-    const uint64_t size = chunk->size ? chunk->size : CHUNKS;
-    const struct rt_bytes origin = rt_bytes_of(chunk->is_replicated ? "\x2a\1w" : "");
-    rt_write_be32(&w, (uint32_t)(METADATA_SIZE + proto_pb_varint_size(time_ms) +
-                                 proto_pb_varint_size(size) + origin.size));
-    rt_write_bytes(&w, origin);
-    // The producer's name, the sequence id, the time of publishing and the size of the message.
-    rt_write_bytes(&w, RT_BYTES_LITERAL("\x0a\1p\x10\1\x18"));
-    rt_write_varint(&w, time_ms);
-    rt_write_bytes(&w, RT_BYTES_LITERAL("\xe0\1"));
-    rt_write_varint(&w, size);
-    rt_write_varint(&w, PROTO_METADATA_PARTITION_KEY << 3 | PROTO_PB_LENGTH);
-    rt_write_u8(&w, 1);
-    rt_write_u8(&w, (uint8_t)chunk->key);
-    rt_write_varint(&w, PROTO_METADATA_UUID << 3 | PROTO_PB_LENGTH);
-    rt_write_bytes(&w, RT_BYTES_LITERAL("\1u"));
-    rt_write_varint(&w, PROTO_METADATA_NUM_CHUNKS << 3 | PROTO_PB_VARINT);
-    rt_write_u8(&w, CHUNKS);
-    rt_write_varint(&w, PROTO_METADATA_CHUNK_ID << 3 | PROTO_PB_VARINT);
-    rt_write_u8(&w, (uint8_t)(chunk->digit - '0'));
-    rt_write_u8(&w, (uint8_t)chunk->digit);
-    struct rt_slice entry = {slab, slab->data, w.written};
-    struct broker_producer *producer = chunk->topic->admission.named;  // BEGIN has opened it
-    struct broker_entry_facts facts;
-    cr_assert(producer && !broker_entry_facts(rt_slice_bytes(entry), &facts));
-    broker_producer_publish(producer, &chunk->publish, &facts, entry, on_chunk_stored);
-    rt_slice_drop(&entry);
-}
-
-static rt_err chunk_store(struct chunk chunk) {
-    chunk.topic = the_topic();
-    cluster_run(chunk.topic->loop, chunk_publish, &chunk);
-    cluster_await(&chunk.is_stored);
-    return chunk.err;
-}
-
-static void chunks_store(char key, const char *digits) {
-    for (; *digits; digits++)
-        cr_assert_eq(chunk_store((struct chunk){.key = key, .digit = *digits}), RT_OK);
-}
-
-static void replicated_store(char key, const char *digits) {
-    for (; *digits; digits++)
-        cr_assert_eq(
-            chunk_store((struct chunk){.key = key, .digit = *digits, .is_replicated = true}),
-            RT_OK);
 }
 
 static void begin(bool has_policy) {
@@ -205,6 +133,7 @@ Test(sim_compacted_chunks, a_deletion_of_records_hides_a_message_only_with_its_l
         cr_assert_eq(reading_delete_below(start), start);
         cr_assert_str_eq(reading_from(start), "3:012 4:y");
         expect_words(fetch_here(EARLIEST()), " 012 y");
+        cluster_pass_ms(11000);  // frees the scan, at whose end the next fetch would stop
     }
     cr_assert_eq(reading_delete_below(CHUNKS + 1), CHUNKS + 1);
     expect_words(fetch_here(EARLIEST()), "y");
@@ -363,6 +292,59 @@ Test(sim_compacted_chunks, a_late_chunk_is_stored_while_the_topic_has_the_first_
     cr_assert_eq(reading_delete_below(12), 12);
     cluster_pass_ms(GIVEN_UP_MS);
     cr_expect_str_eq(reading_from(12), "12:012");
+    reading_close();
+}
+
+Test(sim_compacted_chunks, a_deletion_hides_the_given_up_chunks_right_below_the_log_start) {
+    numbered_begin(1);
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/subscription/idle", NULL), 204);
+    chunks_store('a', "01");
+    cr_assert_eq(reading_delete_below(-1), 3);
+    cluster_pass_ms(GIVEN_UP_MS);
+    publish("x");
+    const struct fetching *got = fetch_here(EARLIEST());
+    expect_words(got, "x");
+    cr_expect_eq(got->fetched.count, 1);
+    reading_close();
+}
+
+Test(sim_compacted_chunks, a_hidden_message_stays_given_up_within_the_stored_tie_of_another) {
+    numbered_begin(1);
+    cr_assert_eq(
+        chunk_store((struct chunk){.key = 'b', .digit = '0', .uuid = 'v', .is_replicated = true}),
+        RT_OK);
+    chunks_store('a', "01");
+    cr_assert_eq(reading_delete_below(-1), 4);
+    cluster_pass_ms(GIVEN_UP_MS);
+    owner_crash();
+    publish("x");
+    cr_expect_eq(chunk_store((struct chunk){.key = 'a', .digit = '2'}), RT_EREFUSED);
+    reading_close();
+}
+
+// The skip stands for a group that has given the first chunks up, or has consumed the message.
+Test(sim_compacted_chunks, a_late_chunk_is_refused_if_a_subscription_would_miss_its_message) {
+    for (int is_complete = 0; is_complete < 2; is_complete++) {
+        numbered_begin(1);
+        cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/subscription/s", NULL), 204);
+        chunks_store('a', is_complete ? "012" : "01");
+        cluster_pass_ms(GIVEN_UP_MS);
+        cr_assert_eq(owner_admin("POST", TOPIC_PATH "/subscription/s/skip_all", NULL), 204);
+        cr_expect_eq(chunk_store((struct chunk){.key = 'a', .digit = '2'}),
+                     is_complete ? RT_OK : RT_EREFUSED);
+        reading_close();
+    }
+}
+
+Test(sim_compacted_chunks, a_complete_replicated_message_keeps_no_ledger_for_long_after_a_crash) {
+    numbered_begin(1);
+    cluster_pass_ms(1000);
+    replicated_store('a', "012");
+    publish("x");
+    owner_crash();
+    publish_numbers(5, 2 * LEDGER_ENTRIES);
+    cr_assert_eq(reading_delete_below(-1), 25);
+    cr_expect_leq(entries_kept_after(GIVEN_UP_MS), LEDGER_ENTRIES);
     reading_close();
 }
 
