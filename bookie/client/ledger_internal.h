@@ -102,7 +102,7 @@ struct ledger {
     // WRITING, also by a recovery
     struct ledger_writer *writer;  // NULL: opened for reading
     struct rt_list grown;
-    uint64_t copy_token;           // of the writer of a copy; 0: another ledger
+    uint64_t copy_token;  // of the writer of a copy; 0: another ledger
     bool recovers, is_pumping;
     bool pump_is_due;
     int64_t bulk_end;  // one more than the id of the last entry of BOOKIES_BULK_BYTES

@@ -336,8 +336,7 @@ void backup_prune_go_on(struct backup_prune *self, rt_err err) {
     if (err) return finish(self, err, NULL);
     if (roster_lags(self)) {
         struct rt_why why;
-        rt_why_write(&why,
-                     "the roster in %srosters/%s lacks the newest backup",
+        rt_why_write(&why, "the roster in %srosters/%s lacks the newest backup",
                      self->place->prefix, self->instance);
         return finish(self, RT_EACCESS, &why);
     }

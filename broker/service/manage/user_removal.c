@@ -481,16 +481,19 @@ static void on_noted(struct broker_table_edit *edit, rt_err err) {
 // among its first ones, whose places the later ones then take.
 static void neighbours_add(struct edit_job *self, struct rt_bytes key, struct rt_buf *items) {
     enum { SAMPLES = 8 };
+    const unsigned bucket = broker_table_bucket_of(BROKER_TABLE_ENDS, key);
     const struct broker_table *table;
+    const struct broker_entry *found;
     if (broker_tables_get(broker_service_tables(self->job.service), BROKER_TABLE_ENDS,
                           RT_BYTES("", 0), &table) ||
-        !broker_table_neighbour(table, key, CROWDED_BUCKET))
+        broker_table_neighbour(table, bucket, CROWDED_BUCKET, &found))
         return;
     for (unsigned i = 0; i < SAMPLES; i++) {
         const size_t at = rt_random_below(rt_loop_random(self->job.service->loop), CROWDED_BUCKET);
-        const struct rt_bytes found = broker_table_neighbour(table, key, at)->key;
-        if (!rt_bytes_starts_with(found, RT_BYTES_LITERAL(BROKER_REMOVAL_PREFIX))) continue;
-        const struct broker_table_item item = {.key = rt_arena_copy(self->job.arena, found)};
+        if (broker_table_neighbour(table, bucket, at, &found) ||
+            !rt_bytes_starts_with(found->key, RT_BYTES_LITERAL(BROKER_REMOVAL_PREFIX)))
+            continue;
+        const struct broker_table_item item = {.key = rt_arena_copy(self->job.arena, found->key)};
         rt_buf_append(items, RT_BYTES(&item, sizeof(item)));
     }
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "bookie/client/archive.h"
+#include "bookie/client/space.h"
 #include "broker/storage/log/intent.h"
 #include "broker/storage/log/pages/pages.h"
 #include "meta/client/records_mount.h"
@@ -621,6 +622,11 @@ bool bookie_registry_is_ready(const struct bookie_registry *registry) {
 size_t bookie_registry_count(const struct bookie_registry *registry) {
     (void)registry;
     return the->is_unregistered && !is_back() ? STORAGE_BOOKIES - 1 : STORAGE_BOOKIES;
+}
+
+bool ledger_client_has_bookies(struct ledger_client *client, const struct ledger_recipe *recipe) {
+    (void)client;
+    return recipe->shape.ensemble_size <= bookie_registry_count(NULL);
 }
 
 size_t bookie_registry_frame_size_max(const struct bookie_registry *registry, size_t assumed) {
