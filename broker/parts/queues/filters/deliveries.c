@@ -20,6 +20,7 @@ struct filter_delivery {
     enum filter_doubt doubt;
     bool has_rest;     // it has wanted messages outside the layout
     bool pads_next;    // its consumer acknowledges single messages, which the doubt hinders
+    bool is_in_txns;   // transactions acknowledge its messages, and fail on acknowledged ones
     uint64_t masks[];  // the layout, then its messages that are not acknowledged yet
 };
 
@@ -70,6 +71,7 @@ static struct filter_delivery *delivery_add(struct filter_subscription *self,
     made->filter = group->hh.hashv;
     made->changes = self->changes;
     made->count = view->count;
+    made->is_in_txns = old && old->is_in_txns;
     memcpy(made->masks, view->layout, size);
     filter_mask_and(open_of(made), view->layout, view->ready, view->count);
     if (old) delivery_free(self, old);
@@ -111,8 +113,8 @@ static enum form form_choose(const struct filter_subscription *self,
     if (!self->subscription->cursor || !ordinal || (!doubt && usual == FORM_STORED)) return usual;
     if (doubt >= member->pads_from || ordinal == self->sought_padded) return FORM_PADDED;
     const struct filter_delivery *old = delivery_find(self, ordinal);
-    bool hides =
-        !member->may_sum && filter_mask_common(view->ready, view->layout, view->count) < size;
+    bool may_hide = !member->may_sum || (old && old->is_in_txns);
+    bool hides = may_hide && filter_mask_common(view->ready, view->layout, view->count) < size;
     return doubt && (hides || (old && old->pads_next)) ? FORM_PADDED : usual;
 }
 
@@ -332,10 +334,11 @@ static enum broker_filters_mapping id_map(struct filter_member *member,
     if (!is_in_txn && may_be_summed(member, delivery, id)) {
         // Only an id for the whole entry can count, and padding would prevent that.
         member->pads_from = FILTER_DOUBT_NEVER;
-        delivery->pads_next = false;
+        delivery->pads_next = delivery->is_in_txns = false;
         padded_repeat(member->consumer, delivery);
         return BROKER_FILTERS_AMBIGUOUS;
     }
+    delivery->is_in_txns |= is_in_txn && id->unacked_words;
     bool is_stored = has_stored_indexes(member, delivery, id);
     enum broker_filters_mapping mapping =
         is_stored ? BROKER_FILTERS_MAPPED : cut_id_judge(delivery, id);

@@ -284,6 +284,19 @@ Test(filters, a_batch_in_doubt_hides_nothing_from_a_consumer_that_may_add_up) {
     stage_close();
 }
 
+// A transaction that acknowledged message 0 again would fail at each delivery.
+Test(filters, a_batch_in_doubt_hides_what_a_transaction_has_acknowledged) {
+    (void)filter_replace("", "0 1 2 3");
+    cr_assert(worker_transact(&one, one.held, 1, true));
+    for (unsigned i = 0; i < 2; i++) {
+        reopen(&one);
+        expect(&one, "1 2 3");
+    }
+    cr_assert(worker_transact(&one, one.held, 3, true));
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
 Test(filters, our_client_does_not_add_up_acknowledgements_of_two_layouts) {
     workers_as_own_client(true);
     const struct held old = filter_replace("n IN (1, 2)", "1 2");
