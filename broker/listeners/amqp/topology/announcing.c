@@ -82,7 +82,8 @@ static void on_patience_over(struct rt_timer *timer) {
 
 void amqp_announcing_init(struct amqp_keeper *keeper) {
     struct amqp_announcing *self = &keeper->announcing;
-    self->brokers = (struct broker_remote_brokers){.listener = AMQP_LISTENER, .done = on_brokers};
+    // All brokers are asked, since one without a port for AMQP may route the messages of MQTT.
+    self->brokers = (struct broker_remote_brokers){.done = on_brokers};
     rt_list_init(&self->calls);
     rt_timer_init(&self->patience, keeper->server->loop, on_patience_over, "amqp.announcing");
 }
