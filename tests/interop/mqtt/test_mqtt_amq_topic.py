@@ -226,6 +226,13 @@ class Configuration(Case):
         wait_until("the rule holds", arrivals)
         self.assertEqual(arrivals(), [b"named"])
 
+    def test_the_size_limit_of_amqp_keeps_no_message_from_a_queue(self):
+        self.start("geminga.amqpMaxMessageBytes=1024")
+        channel = self.channel()
+        queue = self.bound(channel)
+        self.assertEqual(self.device().publish(f"{self.topic}/door", b"x" * 2000, 1), 0)
+        self.assertEqual(bodies(channel, queue), [b"x" * 2000])
+
     def test_a_broker_without_a_port_for_amqp_forwards_too(self):
         self.start()
         with self.server.connect() as client:
@@ -271,6 +278,22 @@ class Rights(Case):
 
 
 class Cluster(Case):
+    def test_a_broker_without_a_port_for_amqp_counts_its_queues(self):
+        self.server = AmqpBrokers(2, [FEW_SHARDS], management=True)
+        self.mqtt_port, = free_ports(1)
+        config = self.server.brokers[1].folder / "broker.conf"
+        kept = [line for line in config.read_text().splitlines() if not line.startswith("amqp")]
+        config.write_text("\n".join([*kept, f"mqttListeners=mqtt://127.0.0.1:{self.mqtt_port}\n"]))
+        self.enterContext(self.server)
+        with_amqp = self.server.brokers[0]
+        with with_amqp.connect() as client:
+            self.bound(client.channel())
+        with_amqp.end(signal.SIGTERM)  # so that the other broker owns the queue
+        self.assertEqual(self.device().publish(f"{self.topic}/door", "open", 1), 0)
+        with_amqp.start()
+        wait_until("the message is counted",
+                   lambda: [queue.get("messages") for queue in self.server.manage("GET", "queues")] == [1], 15)
+
     def test_acknowledged_messages_outlast_the_kill_of_a_broker(self):
         self.server, ports = AmqpBrokers(3, ["geminga.mqttShards=6"]), free_ports(3)
         for broker, port in zip(self.server.brokers, ports, strict=True):

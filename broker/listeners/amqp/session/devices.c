@@ -355,7 +355,7 @@ static void unrouted_route(struct rt_flush *flush) {
         if (++count > TURN_MESSAGES) return rt_timer_after(&inlet->pause, 0);
         if (inlet->is_open && !next->message && inlet_has_routes(inlet))
             miss_report(next, false, "was not routed",
-                        RT_BYTES_LITERAL("its topic or payload is too long for a message of AMQP"));
+                        RT_BYTES_LITERAL("its topic or properties are too long for AMQP"));
         const uint64_t due_ns = inlet->is_open && next->message ? transfer_route(next) : 0;
         if (due_ns) return rt_timer_at(&inlet->pause, due_ns);
         rt_list_remove(&next->link);
@@ -449,10 +449,10 @@ static void exchange_publish(struct broker_topic_exchange *exchange, struct rt_b
     transfer->is_patient = message->is_patient;
     if (message->qos) transfer->letter = (struct amqp_letter){message->identity, message->is_copy};
     if (message->role.size) memcpy(transfer->role, message->role.data, message->role.size);
-    if (message->payload.size <= amqp_body_size_max(server))
-        transfer->message = amqp_message_of_device(
-            rt_loop_slabs(server->loop), message,
-            rt_machine_wall_ns(rt_loop_machine(server->loop)) / RT_NS_PER_MS);
+    // MQTT's limit of packets applies instead of AMQP's limit of bodies.
+    transfer->message =
+        amqp_message_of_device(rt_loop_slabs(server->loop), message,
+                               rt_machine_wall_ns(rt_loop_machine(server->loop)) / RT_NS_PER_MS);
     rt_list_push_back(&inlet->unrouted, &transfer->link);
     if (!server->is_stopping) inlet_wake(inlet);
 }
