@@ -214,6 +214,8 @@ static const struct web_error errors[] = {
     {"ContainerNotFound", RT_EINVAL, "there is no such container"},
     {"AuthenticationFailed", RT_EACCESS,
      "the key of the account is wrong, or the clock of this computer"},
+    {"BlobImmutableDueToPolicy", RT_EACCESS, "a retention policy protects the object"},
+    {"BlobImmutableDueToLegalHold", RT_EACCESS, "a legal hold protects the object"},
     {"Md5Mismatch", RT_EIO, "the bytes were damaged on their way to the store"},
     {"BlobBeingRehydrated", RT_EUNSUPPORTED, "the object is being restored from an archive"},
     {"ServerBusy", RT_EBUSY, "the store asks to slow down"},

@@ -103,6 +103,26 @@ Test(places, an_unlisted_backup_from_a_time_without_overwrites_keeps_its_packs) 
     stage_end();
 }
 
+static void roster_lose(const char *method, const char *key) {
+    if (strcmp(method, "PUT") == 0 && strstr(key, "rosters/"))
+        bucket_delete(bucket_object("rosters", 0));
+}
+
+Test(places, nothing_is_deleted_while_the_roster_lacks_the_newest_backup) {
+    stage_begin(1);
+    stage.options.keeping.newest = 1;
+    backups_expect(1, 20);
+    stage.on_request = roster_lose;
+    ledgers_replace(20);
+    cr_assert_eq(backup_take(first), RT_OK, "%s", first->why.text);
+    cr_expect_eq(bucket_count("manifests"), 2);
+    cr_expect(strstr(first->why.text, "lacks the newest backup"), "%s", first->why.text);
+    stage.on_request = NULL;
+    backup_expect(first);
+    cr_expect_eq(bucket_count("manifests"), 1);
+    stage_end();
+}
+
 static void list_after_checkpoint(const char *method, const char *key) {
     if (strcmp(method, "GET") == 0 && strstr(key, "checkpoints/"))
         newest("manifests")->is_unlisted = false;
