@@ -2,6 +2,11 @@
 // its watch has fired. A round reads the nodes that are due, level by level, and publishes the
 // result. The watches fire once and are set by each read, so they miss no change, also across a
 // reconnect. After the end of a session all nodes are due.
+//
+// A copy that has a user also has the earlier removal of its name. Events precede the replies that
+// reflect later changes, so the removal's bucket, or the root that lists it, is due once the user
+// has been read. A round therefore ends with the root and the buckets of ends, as far as they are
+// due, and publishes nothing while one of them is behind.
 #include <assert.h>
 
 #include "broker/auth/tables/edit.h"
@@ -43,7 +48,8 @@ static bool lacks_top(const struct tables_follower *self) {
 
 static void round_end(struct rt_task *task) {
     struct tables_follower *self = rt_container_of(task, struct tables_follower, published);
-    while (!self->stopped && !lacks_top(self) && !rt_list_is_empty(&self->served_syncs)) {
+    while (!self->stopped && !lacks_top(self) && !self->behind_count &&
+           !rt_list_is_empty(&self->served_syncs)) {
         struct broker_tables_sync *sync = rt_container_of(rt_list_pop_front(&self->served_syncs),
                                                           struct broker_tables_sync, link);
         sync->done(sync);
@@ -55,19 +61,28 @@ static void round_end(struct rt_task *task) {
     }
 }
 
+static void queue_refill(struct tables_follower *self) {
+    if (self->level + 1 != LEVEL_OF_ENDS || self->has_revisited_root)
+        return rt_list_splice(&self->queue, &self->due[++self->level]);
+    self->has_revisited_root = true;
+    if (!rt_list_is_linked(&self->root->due)) return;
+    rt_list_remove(&self->root->due);
+    rt_list_push_back(&self->queue, &self->root->due);
+}
+
 static void round_continue(struct tables_follower *self) {
     while (!self->stopped && self->reading_count < READS_MAX) {
         struct rt_list *link = rt_list_pop_front(&self->queue);
         if (link)
             node_read(self, rt_container_of(link, struct node, due));
         else if (!self->reading_count && self->level + 1 < LEVELS)
-            rt_list_splice(&self->queue, &self->due[++self->level]);
+            queue_refill(self);
         else
             break;
     }
     if (self->reading_count) return;
     rt_task_init(&self->published, round_end, "tables.published");
-    if (self->stopped || (lacks_top(self) && !self->tables->published))
+    if (self->stopped || self->behind_count || (lacks_top(self) && !self->tables->published))
         rt_defer(self->loop, &self->published);
     else
         tables_publish(self->tables, &self->published);
@@ -76,6 +91,7 @@ static void round_continue(struct tables_follower *self) {
 static void round_begin(struct rt_timer *timer) {
     struct tables_follower *self = rt_container_of(timer, struct tables_follower, next_round);
     self->is_running = true;
+    self->has_revisited_root = false;
     self->level = 0;
     rt_list_splice(&self->queue, &self->due[0]);
     rt_list_splice(&self->served_syncs, &self->syncs);

@@ -18,13 +18,15 @@ enum node_type {
     NODE_FORMER,
     NODE_BUCKET
 };
-enum { LEVELS = 3 };
+enum { LEVEL_OF_ENDS = 3, LEVELS };  // The buckets of BROKER_TABLE_ENDS are read last.
 
 struct node {
     UT_hash_handle hh;
     struct rt_list due;
     enum node_type type;
+    unsigned level;
     bool has_failed;  // the last read has, which was logged
+    bool is_behind;   // It is the root or a bucket of ends, and that failure can pass.
     // Of the root and of folders. `id` is "" if the namespace does not exist or is not known.
     struct rt_buf space;
     char id[BROKER_NAMESPACE_ID_SIZE];
@@ -57,6 +59,7 @@ struct tables_follower {
     struct rt_loop *loop;
     bool needs_secret;
     struct node *nodes, *root, *formers_top;
+    unsigned behind_count;           // of nodes
     struct meta_client_watch watch;  // for all nodes
     struct rt_list due[LEVELS];
     struct rt_list syncs;  // that wait for the next round
@@ -64,7 +67,7 @@ struct tables_follower {
     json_t *formers[BUCKETS_OF_USERS];  // for each bucket the users of 0.3, by name
 
     // The round.
-    bool is_running;
+    bool is_running, has_revisited_root;
     unsigned level, reading_count;
     struct rt_list queue, served_syncs;
     struct reading readings[READS_MAX];

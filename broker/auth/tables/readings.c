@@ -33,10 +33,18 @@ void follower_ask_round(struct tables_follower *self) {
     if (!self->is_running && !self->stopped) rt_timer_after(&self->next_round, 0);
 }
 
+static unsigned level_of(enum node_type type, struct rt_bytes path) {
+    enum broker_table_kind kind;
+    unsigned number;
+    const bool has_ends = type == NODE_BUCKET &&
+                          bucket_name_parse(proto_zk_path_name(path), "", &kind, &number) &&
+                          kind == BROKER_TABLE_ENDS;
+    return has_ends ? LEVEL_OF_ENDS : levels[type];
+}
+
 void follower_mark(struct tables_follower *self, struct node *node) {
     if (!node) return;
-    if (!rt_list_is_linked(&node->due))
-        rt_list_push_back(&self->due[levels[node->type]], &node->due);
+    if (!rt_list_is_linked(&node->due)) rt_list_push_back(&self->due[node->level], &node->due);
     follower_ask_round(self);
 }
 
@@ -47,6 +55,7 @@ struct node *follower_add(struct tables_follower *self, enum node_type type, str
     if (!node) {
         node = rt_alloc_zero(1, sizeof(*node) + path.size + 1);
         node->type = type;
+        node->level = level_of(type, path);
         rt_list_init(&node->due);
         memcpy(node->path, path.data, path.size);
         HASH_ADD_KEYPTR(hh, self->nodes, node->path, path.size, node);
@@ -85,6 +94,11 @@ static bool reading_is_over(struct reading *reading) {
     return true;
 }
 
+// After other errors the last state holds.
+static bool is_unreadable(rt_err err) {
+    return err == RT_ECORRUPT || err == RT_EACCESS || err == RT_ETOOBIG;
+}
+
 // Returns whether `err` leaves open what the record has.
 static bool failure_note(struct reading *reading, rt_err err) {
     struct tables_follower *self = reading->follower;
@@ -93,14 +107,14 @@ static bool failure_note(struct reading *reading, rt_err err) {
         rt_log_error("tables", "users or rules cannot be read; trying again path=%s err=%s",
                      reading->node->path, rt_err_name(err));
     reading->node->has_failed = has_failed;
+    self->behind_count -= reading->node->is_behind;
+    reading->node->is_behind =
+        has_failed && !is_unreadable(err) &&
+        (reading->node == self->root || reading->node->level == LEVEL_OF_ENDS);
+    self->behind_count += reading->node->is_behind;
     if (has_failed && !rt_timer_is_armed(&self->retry))
         rt_timer_after(&self->retry, RETRY_S * RT_NS_PER_S);
     return has_failed;
-}
-
-// After other errors the last state holds.
-static bool is_unreadable(rt_err err) {
-    return err == RT_ECORRUPT || err == RT_EACCESS || err == RT_ETOOBIG;
 }
 
 static void record_read(struct reading *reading, meta_record_done_fn *done) {

@@ -30,6 +30,7 @@ struct view {
     struct broker_tables_watch watch;
     struct rt_task task;
     unsigned told;
+    bool checks_order;  // A user's "m3" is written after that of its entry in BROKER_TABLE_ENDS.
     char watched[KINDS][KEYS][TEXT_SIZE];  // read only when the watch says so
     char texts[KINDS][KEYS][TEXT_SIZE];    // read by views_read; "": none; "?": unknown
 };
@@ -98,6 +99,12 @@ static void on_changed(struct broker_tables_watch *watch, enum broker_table_kind
     struct view *view = rt_container_of(watch, struct view, watch);
     (void)space;
     view->told++;
+    if (view->checks_order) {
+        char user[TEXT_SIZE], end[TEXT_SIZE];
+        text_read(view, BROKER_TABLE_USERS, 0, user);
+        text_read(view, BROKER_TABLE_ENDS, 0, end);
+        REQUIRE(!strstr(user, "m3") || strstr(end, "m3"));
+    }
     for (unsigned i = 0; (unsigned)kind < KINDS && i < KEYS; i++) {
         if (!key.size || rt_bytes_equal(key, rt_bytes_of(names[i])))
             text_read(view, kind, i, view->watched[kind][i]);
@@ -260,7 +267,8 @@ static void on_edited(struct broker_table_edit *edit, rt_err err) {
     self->is_busy = false;
     self->err = err;
     for (unsigned key = 0; !err && !edit->is_dry_run && key < KEYS; key++) {
-        if (self->keys >> key & 1) stage.acknowledged[edit->kind][key] |= 1ull << self->mark;
+        if ((unsigned)edit->kind < KINDS && self->keys >> key & 1)
+            stage.acknowledged[edit->kind][key] |= 1ull << self->mark;
     }
 }
 
@@ -336,6 +344,25 @@ Test(sim_tables, change_reaches_all_loops_and_names_its_key) {
     cr_expect_eq(strlen(first->secret), 64);
     cr_expect_str_eq(first->secret, second->secret);
     stage_close();
+}
+
+// The second process's read of the user's bucket is held up until both tables have changed.
+Test(sim_tables, user_is_not_known_before_an_earlier_removal) {
+    for (unsigned has_bucket = 0; has_bucket < 2; has_bucket++) {
+        stage_open(11, 1, false);
+        cr_assert(!edit(first, BROKER_TABLE_USERS, 1, 1));
+        if (has_bucket) cr_assert(!edit(first, BROKER_TABLE_ENDS, 1, 1));
+        time_pass(100);
+        for (unsigned i = 0; i < LOOPS; i++) second->views[i].checks_order = true;
+        rt_sim_cut(stage.world.sim, second->node, stage.world.sim_nodes[0]);
+        cr_assert(!edit(first, BROKER_TABLE_USERS, 1, 2));
+        cr_assert(!edit(first, BROKER_TABLE_ENDS, 1, 3));
+        cr_assert(!edit(first, BROKER_TABLE_USERS, 1, 3));
+        rt_sim_heal_all(stage.world.sim);
+        time_pass(10000);
+        cr_expect(strstr(text_of(second, BROKER_TABLE_USERS, 0), "m3"));
+        stage_close();
+    }
 }
 
 Test(sim_tables, dry_run_and_oversized_entry_change_nothing) {
