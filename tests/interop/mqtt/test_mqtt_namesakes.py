@@ -127,6 +127,29 @@ class Namesakes(unittest.TestCase):
             notes["user gus"] = note
         self.expect_kept_session("gus")
 
+    def test_a_will_waits_while_the_removal_of_its_user_is_damaged(self):
+        watcher = self.connect("admin")
+        watcher.subscribe("wills/#", 1)
+        self.add("ivy")
+        self.root.pulsar("DELETE", "users/ivy")
+        self.add("ivy")
+        for is_removed in (False, True):
+            device = self.connect("ivy", will=Will("wills/ivy", qos=1), **LASTING)
+            with self.bucket_of("ivy") as notes:
+                note, notes["user ivy"] = notes["user ivy"], "damaged"
+            self.add("hal")  # which waits for the broker's copy
+            device.close()
+            wait_until("it has left", lambda: not self.root.mqtt("GET", "session", clientId="ivy")["connected"])
+            watcher.publish("wills/first", qos=1)
+            self.assertEqual(watcher.receive().topic, "wills/first")
+            with self.bucket_of("ivy") as notes:
+                notes["user ivy"] = note | {"ms": note["ms"] + is_removed}
+            if not is_removed:
+                self.assertEqual(watcher.receive().topic, "wills/ivy")
+        wait_until("it has ended", lambda: self.root.attempt("GET", "session", clientId="ivy")[0] == 404)
+        watcher.publish("wills/last", qos=1)
+        self.assertEqual(watcher.receive().topic, "wills/last")
+
     def test_a_removal_by_a_clock_that_is_behind_ends_the_session(self):
         self.add("eve")
         self.root.pulsar("DELETE", "users/eve")

@@ -119,10 +119,19 @@ bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_me
     return err != RT_EACCESS;
 }
 
+// The will of a removed user must not be published.
+static bool is_removal_unknown(struct mqtt_session *session) {
+    const struct mqtt_server *server = session->space->served->engine->server;
+    struct broker_removal removal;
+    return server->config->authenticates &&
+           broker_removal_find(broker_service_tables(server->service),
+                               mqtt_session_actor(session).role, &removal) != RT_OK;
+}
+
 bool mqtt_will_awaits_rules(struct mqtt_session *session) {
     const struct mqtt_served_space *served = session->space->served;
     if (!session->will || session->is_orphan) return false;
-    if (!mqtt_space_has_rules(served)) return true;
+    if (!mqtt_space_has_rules(served) || is_removal_unknown(session)) return true;
     if (served->allows_all) return false;
     const struct mqtt_actor actor = actor_of(session, false);
     const struct rt_bytes name = mqtt_will_message(session->will).topic;
