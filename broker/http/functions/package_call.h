@@ -34,7 +34,7 @@ struct package_upload {
     int status;  // of the first reason to refuse the upload; 0: none
     const char *reason;
     rt_err store_err;
-    int64_t space_zxid;  // the creation of the namespace; 0: it did not exist at the start
+    int64_t space_zxid;  // the creation of the namespace
 };
 
 struct package_download {

@@ -32,12 +32,12 @@ static void on_removed(struct rt_work *work) {
 void admin_packages_remove(struct admin_call *call, const char *tenant, const char *space,
                            admin_step *next) {
     if (!call->site->config->functions.stores_packages || !package_is_folder_name(tenant) ||
-        (space && !package_is_folder_name(space)))
+        !package_is_folder_name(space))
         return next(call, RT_OK);
     struct removal *self = rt_arena_zero(call->arena, 1, sizeof(*self));
     self->call = call;
     self->next = next;
     self->access = package_access_of(call);
-    self->access.path = space ? rt_arena_print(call->arena, "%s/%s", tenant, space) : tenant;
+    self->access.path = rt_arena_print(call->arena, "%s/%s", tenant, space);
     rt_work_submit_detached(&self->work, rt_loop_current(), removal_run, on_removed, "packages");
 }

@@ -1,4 +1,4 @@
-// Deletes the packages of a namespace or tenant that is being deleted.
+// Deletes the packages of a namespace that is being deleted.
 //
 // Loop: the call's.
 #ifndef GEMINGA_BROKER_HTTP_FUNCTIONS_PACKAGE_REMOVAL_H
@@ -6,8 +6,7 @@
 
 #include "broker/http/call/call.h"
 
-// `space` NULL: those of the whole tenant. If the folder fails, refuses the call instead of calling
-// `next`, which may run at once.
+// If the folder fails, refuses the call instead of calling `next`, which may run at once.
 void admin_packages_remove(struct admin_call *call, const char *tenant, const char *space,
                            admin_step *next);
 

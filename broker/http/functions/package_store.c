@@ -89,7 +89,8 @@ static void file_close(struct package_access *a) {
 rt_err package_release_now(struct package_access *a) {
     file_close(a);
     if (a->scratch) RT_IGNORE(rt_path_remove_tree_now(a->machine, a->scratch));  // see the start
-    a->scratch = NULL;
+    if (a->anchor) RT_IGNORE(rt_path_remove_tree_now(a->machine, a->anchor));    // it is empty
+    a->scratch = a->anchor = NULL;
     return RT_OK;
 }
 
@@ -211,16 +212,26 @@ rt_err package_upload_write_now(struct package_access *a) {
     return err;
 }
 
-// A rename replaces an empty folder and fails on any other. So of two uploads of one version
-// exactly one succeeds, also through two brokers.
-rt_err package_upload_commit_now(struct package_access *a) {
+// No version has "@" in its name.
+rt_err package_upload_prepare_now(struct package_access *a) {
     rt_err err = package_upload_write_now(a);
     if (!err) err = rt_file_sync_now(a->file);
     file_close(a);
     if (!err) err = scratch_metadata_write(a);
     if (!err) err = rt_dir_sync_now(a->machine, a->scratch);
-    if (!err) err = rt_dir_create_now(a->machine, parent_of(a), &a->why);
-    if (!err) err = rt_path_rename_now(a->machine, a->scratch, folder_of(a));
+    if (err) return err;
+    uint64_t random = 0;
+    rt_machine_entropy(a->machine, &random, sizeof(random));
+    a->anchor = rt_arena_print(&a->arena, "%s/@%016" PRIx64, parent_of(a), random);
+    return rt_dir_create_now(a->machine, a->anchor, &a->why);
+}
+
+// A rename replaces an empty folder and fails on any other. So of two uploads of one version
+// exactly one succeeds, also through two brokers. The target's path leads through the anchor, so
+// the rename also fails if the package's folder has been deleted and created again.
+rt_err package_upload_commit_now(struct package_access *a) {
+    const char *target = rt_arena_print(&a->arena, "%s/..%s", a->anchor, strrchr(a->path, '/'));
+    rt_err err = rt_path_rename_now(a->machine, a->scratch, target);
     if (err) return err;
     err = rt_dir_sync_now(a->machine, parent_of(a));
     // A version that may not be durable is taken back; the client gets the first error.

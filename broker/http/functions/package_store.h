@@ -3,6 +3,8 @@
 //     STORAGE_PATH/function/tenant/namespace/name/version/data    the archive
 //     STORAGE_PATH/function/tenant/namespace/name/version/meta    package_metadata.h
 //     STORAGE_PATH/.scratch/SECONDS-RANDOM-BROKER                 an upload or deletion under way
+//     STORAGE_PATH/function/tenant/namespace/name/@RANDOM         an upload's anchor, an empty
+//     folder
 //
 // A version exists if it has `meta`. Apache's brokers leave empty folders behind, which count as
 // missing. All functions that end in _now block, and run on any thread.
@@ -28,6 +30,7 @@ struct package_access {
     // Private
     struct rt_file *file;
     const char *scratch;  // NULL: the operation has nothing in .scratch
+    const char *anchor;   // NULL: it has none
     struct rt_arena arena;
 };
 
@@ -44,15 +47,17 @@ void package_access_fini(struct package_access *access);
 rt_err package_metadata_read_now(struct package_access *access);
 rt_err package_metadata_replace_now(struct package_access *access);
 rt_err package_delete_now(struct package_access *access);
-// Deletes all packages of `path`, which is TENANT or TENANT/NAMESPACE here, without a type.
+// Deletes all packages of `path`, which is TENANT/NAMESPACE here, without a type.
 rt_err package_owner_delete_now(struct package_access *access);
 rt_err package_versions_list_now(struct package_access *access);
 rt_err package_names_list_now(struct package_access *access);
 
 // The first and the last job of an upload return RT_EEXIST if the version exists. Writing empties
-// `data`. The commit writes the rest and `metadata`; the version is durable when it returns.
+// `data`. Preparing writes the rest and `metadata`, and creates the anchor. The version is durable
+// when the commit returns. RT_ENOTFOUND: the namespace's packages were deleted, with the anchor.
 rt_err package_upload_begin_now(struct package_access *access);
 rt_err package_upload_write_now(struct package_access *access);
+rt_err package_upload_prepare_now(struct package_access *access);
 rt_err package_upload_commit_now(struct package_access *access);
 // The first job of a download sets `size`. Reading replaces `data` and advances `offset`.
 rt_err package_download_begin_now(struct package_access *access);

@@ -6,6 +6,7 @@
 
 enum { BATCH_SIZE = 512 << 10 };
 #define TOO_LARGE "The upload is larger than geminga.packageUploadMaxBytes"
+#define SPACE_DELETED "The namespace was deleted during the upload"
 
 static struct package_upload *upload_of(struct package_call *package) {
     return rt_container_of(package, struct package_upload, package);
@@ -33,8 +34,9 @@ static void on_released(struct package_call *package, rt_err err) {
     admin_refuse(&package->call, self->status, "%s", self->reason);
 }
 
-// THE NAMESPACE. Its deletion marks it before the packages go, so an upload that finds no mark
-// after its commit is either deleted with them or comes before the deletion.
+// THE COMMIT. A namespace's deletion marks its record before its packages go. The upload sets its
+// anchor, finds no mark, and then commits. So a deletion removes the version or the anchor, without
+// which the commit fails. Nothing has to be undone, so a crash leaves no version behind.
 
 static struct package_upload *upload_of_steps(struct broker_steps *steps) {
     return rt_container_of(steps, struct package_upload, package.call.steps);
@@ -48,9 +50,10 @@ static bool is_marked(struct rt_bytes record) {
     return is_deleted;
 }
 
-static void on_withdrawn(struct package_call *package, rt_err err) {
-    if (err && err != RT_ENOTFOUND) package_call_log_failure(package, err);
-    on_released(package, RT_OK);
+static void on_committed(struct package_call *package, rt_err err) {
+    if (err == RT_ENOTFOUND) refusal_note(upload_of(package), 404, SPACE_DELETED);
+    upload_of(package)->store_err = err;
+    package_call_run(package, package_release_now, on_released);
 }
 
 static void on_space_again(struct broker_steps *steps, rt_err err) {
@@ -58,23 +61,17 @@ static void on_space_again(struct broker_steps *steps, rt_err err) {
     if (err && err != RT_ENOTFOUND)
         refusal_note(self, 503, "The namespace could not be read; repeat the upload");
     else if (err || steps->record.made_zxid != self->space_zxid || is_marked(steps->record.data))
-        refusal_note(self, 404, "The namespace was deleted during the upload");
-    if (self->status) return package_call_run(&self->package, package_delete_now, on_withdrawn);
-    on_released(&self->package, RT_OK);
+        refusal_note(self, 404, SPACE_DELETED);
+    if (self->status) return package_call_run(&self->package, package_release_now, on_released);
+    package_call_run(&self->package, package_upload_commit_now, on_committed);
 }
 
-static void on_commit_released(struct package_call *package, rt_err err) {
-    struct package_upload *self = upload_of(package);
-    if (self->store_err || !self->space_zxid) return on_released(package, err);
+static void on_prepared(struct package_call *package, rt_err err) {
+    if (err) return on_committed(package, err);
     broker_steps_read_current(&package->call.steps, on_space_again);
 }
 
 // THE NEXT JOB
-
-static void on_committed(struct package_call *package, rt_err err) {
-    upload_of(package)->store_err = err;
-    package_call_run(package, package_release_now, on_commit_released);
-}
 
 static void form_check(struct package_upload *self) {
     if (!self->has_last_boundary)
@@ -106,7 +103,7 @@ static void advance(struct package_upload *self) {
     if (has_failed)
         package_call_run(package, package_release_now, on_released);
     else
-        package_call_run(package, package_upload_commit_now, on_committed);
+        package_call_run(package, package_upload_prepare_now, on_prepared);
 }
 
 static void on_written(struct package_call *package, rt_err err) {
@@ -179,7 +176,9 @@ static void on_space(struct broker_steps *steps, rt_err err) {
     struct package_call *package = &self->package;
     struct admin_call *call = &package->call;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    self->space_zxid = err ? 0 : steps->record.made_zxid;
+    if (err || is_marked(steps->record.data))
+        return admin_refuse(call, 404, "Namespace does not exist; create it before the upload");
+    self->space_zxid = steps->record.made_zxid;
     const char *type = rt_http_header(call->http, "content-type");
     uint64_t size = rt_http_body_size(call->http);
     if (size != RT_HTTP_SIZE_UNKNOWN && is_too_large(self, size))

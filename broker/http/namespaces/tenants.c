@@ -4,7 +4,6 @@
 #include "broker/catalog/policies/standby.h"
 #include "broker/catalog/policies/values.h"
 #include "broker/http/call/call.h"
-#include "broker/http/functions/package_removal.h"
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/typed_names.h"
 
@@ -177,16 +176,10 @@ static void standbys_listed(struct admin_call *call, rt_err err) {
     admin_delete_all(call, paths, count + 2, tenant_swept);
 }
 
-static void packages_deleted(struct admin_call *call, rt_err err) {
+static void roots_deleted(struct admin_call *call, rt_err err) {
     if (err) return tenant_swept(call, err);
     if (admin_path(call, BROKER_STANDBY_PATH "/%s", admin_param(call, "tenant")))
         admin_list(call, standbys_listed);
-}
-
-// An upload needs no namespace, so the tenant may still have packages.
-static void roots_deleted(struct admin_call *call, rt_err err) {
-    if (err) return tenant_swept(call, err);
-    admin_packages_remove(call, admin_param(call, "tenant"), NULL, packages_deleted);
 }
 
 static void deletes(struct admin_call *call) {

@@ -35,11 +35,22 @@ class PackageCase(unittest.TestCase):
         cls.server.start()
         cls.addClassCleanup(cls.server.end, signal.SIGTERM)
 
+    @classmethod
+    def create(cls, tenant, *spaces):
+        for path, body in ((f"tenants/{tenant}", b'{"allowedClusters": ["standalone"]}'),
+                           *((f"namespaces/{tenant}/{space}", None) for space in spaces)):
+            status, text = ask(cls.server.http_port, "PUT", f"/admin/v2/{path}", body,
+                               {"Content-Type": "application/json"})
+            assert status == 204, text
+
     def ask(self, method, path, body=None, headers=None):
         return ask(self.server.http_port, method, f"{ROUTES}/{path}", body, headers)
 
     def upload(self, path, body=SMALL, headers=None):
         return self.ask("POST", path, body, FORM | (headers or {}))[0]
+
+    def admin(self, method, path, body=None):
+        return ask(self.server.http_port, method, f"/admin/v2/{path}", body, {"Content-Type": "application/json"})[0]
 
     def get(self, path):
         status, text = self.ask("GET", path)
@@ -64,6 +75,7 @@ class Packages(PackageCase):
     @classmethod
     def setUpClass(cls):
         cls.start(Standalone, "geminga.packageUploadMaxBytes=7M")
+        cls.create("t", "n", "life", "apache", "java", "bad", "race")
 
     def test_a_package_is_stored_listed_changed_and_deleted(self):
         path = "function/t/life/f/1.0"
@@ -147,26 +159,38 @@ class Packages(PackageCase):
         self.assertEqual(peer.recv(12), b"HTTP/1.1 409")
         self.assertEqual(self.ask("GET", "function/t/race/f/1"), (200, b"archive"))
 
-    def admin(self, method, path, body=None):
-        return ask(self.server.http_port, method, f"/admin/v2/{path}", body, {"Content-Type": "application/json"})[0]
+    def test_an_upload_needs_its_namespace(self):
+        for space in "t/missing", "missing/n":
+            self.assertEqual(self.upload(f"function/{space}/f/1"), 404)
+            self.assertFalse((self.root / "function" / space).exists())
 
-    def test_packages_are_deleted_with_their_namespace_or_tenant(self):
-        self.assertEqual(self.admin("PUT", "tenants/gone", b'{"allowedClusters": ["standalone"]}'), 204)
-        self.assertEqual(self.admin("PUT", "namespaces/gone/n"), 204)
+    def test_a_package_that_is_older_than_its_namespace_is_kept(self):
+        self.assertEqual(self.upload("sink/t/n/early/1"), 204)
+        (self.root / "sink/t/n").rename(self.root / "sink/t/later")
+        self.assertEqual(self.admin("PUT", "namespaces/t/later"), 204)
+        self.assertEqual(self.ask("GET", "sink/t/later/early/1"), (200, b"archive"))
+
+    def test_packages_are_deleted_with_their_namespace(self):
+        self.create("gone", "n", "n2")
+        self.create("gone2", "n")
         for path in "function/gone/n", "sink/gone/n", "source/gone/n", "sink/gone/n2", "sink/gone2/n":
             self.assertEqual(self.upload(f"{path}/p/1"), 204)
         peer, rest = self.half_upload("function/gone/n/late/1")
         self.assertEqual([self.admin(method, "namespaces/gone/n") for method in ("DELETE", "PUT")], [204, 204])
+        self.assertEqual(self.upload("function/gone/n/late/1"), 204)
         peer.sendall(rest)
-        self.assertIn(b" 404 ", peer.recv(100))
+        self.assertIn(b" 404 ", peer.recv(100))  # not 409: it has not tried to commit
+        self.assertEqual([path.name for path in self.root.glob("function/gone/n/late/*")], ["1"])
+        self.assertEqual(self.ask("DELETE", "function/gone/n/late/1")[0], 204)
         self.assertEqual([self.get(f"{kind}/gone/n") for kind in ("function", "sink", "source")], [[], [], []])
         self.assertEqual(self.get("sink/gone/n2"), ["p"])
         away = self.root.rename(self.outer / "away")
         status = self.admin("DELETE", "namespaces/gone/n")
         away.rename(self.root)
         self.assertEqual(status, 503)
-        self.assertEqual((self.admin("DELETE", "namespaces/gone/n"), self.admin("DELETE", "tenants/gone")), (204, 204))
-        self.assertEqual((list(self.root.glob("*/gone")), self.scratch(), self.get("sink/gone2/n")), ([], [], ["p"]))
+        for path in "namespaces/gone/n", "namespaces/gone/n2", "tenants/gone":
+            self.assertEqual(self.admin("DELETE", path), 204)
+        self.assertEqual((list(self.root.glob("*/gone/*")), self.scratch(), self.get("sink/gone2/n")), ([], [], ["p"]))
 
     def test_a_missing_folder_is_an_error_and_not_an_empty_store(self):
         self.root.rename(self.outer / "away")
@@ -186,6 +210,7 @@ class FixedPort(Standalone):
 class Restarts(PackageCase):
     def test_a_stop_or_kill_during_transfers_keeps_only_whole_packages(self):
         self.start(FixedPort)
+        self.create("t", "n")
         self.assertEqual(self.upload("function/t/n/whole/1", form(file=ARCHIVE * 4, metadata={})), 204)
         for number, status in ((signal.SIGTERM, 0), (signal.SIGKILL, -signal.SIGKILL)):
             self.half_upload("function/t/n/half/1")
