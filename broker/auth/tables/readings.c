@@ -66,6 +66,7 @@ struct node *follower_add(struct tables_follower *self, enum node_type type, str
 
 void follower_forget(struct tables_follower *self, struct node *node) {
     HASH_DEL(self->nodes, node);
+    self->behind_count -= node->is_behind;
     rt_list_remove(&node->due);
     rt_buf_fini(&node->space);
     rt_free(node);

@@ -3,8 +3,7 @@
 //     STORAGE_PATH/function/tenant/namespace/name/version/data    the archive
 //     STORAGE_PATH/function/tenant/namespace/name/version/meta    package_metadata.h
 //     STORAGE_PATH/.scratch/SECONDS-RANDOM-BROKER                 an upload or deletion under way
-//     STORAGE_PATH/function/tenant/namespace/name/@RANDOM         an upload's anchor, an empty
-//     folder
+//     STORAGE_PATH/function/tenant/namespace/name/@RANDOM         an upload's anchor; empty
 //
 // A version exists if it has `meta`. Apache's brokers leave empty folders behind, which count as
 // missing. All functions that end in _now block, and run on any thread.
