@@ -16,6 +16,7 @@
 #include "broker/own_names.h"
 #include "broker/partitions.h"
 #include "broker/parts/parts.h"
+#include "broker/storage/log/origin.h"
 #include "broker/storage/log/record_codec.h"
 #include "broker/topic/entry.h"
 #include "broker/topic/mirror.h"
@@ -37,7 +38,7 @@ enum stage { STAGE_EMPTY, STAGE_GRACE, STAGE_DONE };
 
 struct grace {
     int64_t end_ms;
-    int64_t zxid;  // the creation of the newest cursor that the partition has seen before it
+    int64_t zxid;  // the partition has seen the cursors that were created up to this change
 };
 
 // The entries up to this ordinal had been stored by that time, by the broker's clock.
@@ -50,6 +51,7 @@ struct added {
     struct broker_part part;
     enum stage stage;
     struct grace grace;
+    int64_t lead_ms;  // the clock of the metadata service is at most this far ahead of the broker's
     struct rt_buf arrivals;  // struct arrival; at most one more in each ARRIVALS_STEP_MS
     struct taking *taking;  // NULL: none is under way
 };
@@ -101,7 +103,8 @@ static bool is_taken(const struct broker_topic *topic, struct rt_bytes name) {
 
 // `cursor` has read the record of a cursor of the first partition.
 static bool is_late(const struct added *self, const struct meta_record_op *cursor) {
-    return cursor->made_zxid > self->grace.zxid && cursor->made_ms <= self->grace.end_ms;
+    return cursor->made_zxid > self->grace.zxid &&
+           cursor->made_ms - self->lead_ms <= self->grace.end_ms;
 }
 
 // ARRIVALS. The publish times of messages do not serve, since they come from producers' clocks.
@@ -118,12 +121,13 @@ static void arrival_note(struct added *self, uint64_t ordinal) {
 }
 
 // Returns an ordinal up to which all entries were stored before a time of the metadata service. A
-// prompt consumer gets no allowance for that clock, since it does not want earlier messages.
+// prompt consumer gets the least allowance for that clock, since it does not want earlier messages.
 static uint64_t stored_before(const struct added *self, int64_t ms) {
     const struct arrival *arrivals = (const struct arrival *)self->arrivals.data;
     const int64_t delay_ms = now_ms(self->part.topic) - ms - PROMPT_MS;
     uint64_t last = broker_ledger_list_first(managed_ledger_spans(self->part.topic->log));
-    if (delay_ms > 0) ms -= delay_ms < SKEW_MAX_MS ? delay_ms : SKEW_MAX_MS;
+    const int64_t allowance_ms = delay_ms < SKEW_MAX_MS ? delay_ms : SKEW_MAX_MS;
+    ms -= allowance_ms > self->lead_ms ? allowance_ms : self->lead_ms;
     for (size_t i = 0; i < self->arrivals.size / sizeof(*arrivals) && arrivals[i].ms < ms; i++) {
         if (arrivals[i].ordinal > last) last = arrivals[i].ordinal;
     }
@@ -177,15 +181,25 @@ static bool goes_on(struct taking *self, rt_err err) {
     return false;
 }
 
+// The metadata service has dated the mark no earlier than the broker has begun to write it.
+static void on_dated(struct meta_record_op *op, rt_err err) {
+    struct taking *self = rt_container_of(op, struct taking, record);
+    if (!goes_on(self, err)) return;
+    const int64_t lead_ms = op->changed_ms - (self->grace.end_ms - GRACE_MS);
+    self->added->lead_ms = lead_ms > 0 ? lead_ms : 0;
+    grace_begin(self->added, self->grace);
+    taking_end(self);
+}
+
 static void on_marked(struct managed_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, op);
     if (!goes_on(self, err)) return;
-    if (self->added->stage == STAGE_EMPTY) {
-        grace_begin(self->added, self->grace);
-    } else {
-        self->added->stage = STAGE_DONE;
-        rt_buf_fini(&self->added->arrivals);
-    }
+    if (self->added->stage == STAGE_EMPTY)
+        return meta_record_follow(records_of(self->topic), &self->record,
+                                  rt_bytes_of(managed_ledger_path(self->topic->log)), &self->arena,
+                                  NULL, on_dated);
+    self->added->stage = STAGE_DONE;
+    rt_buf_fini(&self->added->arrivals);
     taking_end(self);
 }
 
@@ -261,7 +275,6 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
     if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     if (err || (self->added->stage == STAGE_GRACE && !is_late(self->added, op)))
         return subscription_next(self);
-    if (op->made_zxid > self->grace.zxid) self->grace.zxid = op->made_zxid;
     cursor_decode(self, op->data);
     if (is_mirror(self)) return subscription_next(self);
     struct broker_subscription *found = broker_topic_subscription(self->topic, name);
@@ -305,6 +318,7 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
 static void on_synced(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    self->grace.zxid = err ? 0 : op->children_zxid;
     meta_record_list(records_of(self->topic), op, rt_bytes_of(self->first_path), &self->arena, NULL,
                      on_listed);
 }
@@ -421,6 +435,7 @@ static void added_configure(struct broker_topic *topic) {
     struct grace grace = {0};
     if (taken.size && !grace_read(taken, &grace)) return;
     struct added *self = RT_NEW(struct added);
+    self->lead_ms = SKEW_MAX_MS;  // unless this owner writes the mark
     broker_part_add(topic, &self->part, &broker_part_added_partition);
     if (taken.size) grace_begin(self, grace);
 }

@@ -211,6 +211,8 @@ static void read_answered(struct meta_record_request *request, int32_t zk_err,
     request->owner->made_ms = reply->body.stat.ctime_ms;
     request->made_zxid = reply->body.stat.czxid;
     request->owner->child_count = reply->body.stat.children;
+    request->owner->children_zxid = reply->body.stat.pzxid;
+    request->owner->changed_ms = reply->body.stat.mtime_ms;
     if (request->owner->arena)
         request->owner->data = rt_arena_copy(request->owner->arena, reply->body.data);
     meta_request_end(request, RT_OK);

@@ -1,6 +1,8 @@
 // Growths of a topic and deletions of a namespace, while one of two brokers fails.
 #include <stdio.h>
 
+#include "broker/parts/parts.h"
+#include "broker/topic/entry.h"
 #include "tests/sim/service/managing.h"
 
 #define P "/admin/v2/persistent/public/default/p"
@@ -15,9 +17,9 @@ static void start(void *managing) {
     managing_start(managing);
 }
 
-static unsigned first_owner(void) {
+static unsigned owner_of(unsigned partition) {
     char name[MANAGING_NAME_SIZE];
-    return managing_load(managing_partition(name, "p", 0));
+    return managing_load(managing_partition(name, "p", partition));
 }
 
 // Both brokers keep the bundles of the deleted topic. Returns the owner of the only partition.
@@ -30,7 +32,7 @@ static unsigned topic_open(void) {
     EXPECT_OK(REQUEST(CREATE_PARTITIONED, .topic = "p", .request.partitions = 1));
     cr_assert_eq(cluster_admin(0, "PUT", P "/subscription/s", "{\"properties\":{\"a\":\"1\"}}"),
                  204);
-    return first_owner();
+    return owner_of(0);
 }
 
 // Checks the partitions that clients know, and returns their number.
@@ -187,23 +189,22 @@ Test(manage, an_added_partition_takes_missing_subscriptions_before_its_first_mes
     cluster_close();
 }
 
-static unsigned second_owner(void) {
-    char name[MANAGING_NAME_SIZE];
-    return managing_load(managing_partition(name, "p", 1));
+static void second_unload(void) {
+    cr_assert_eq(cluster_admin(owner_of(1), "PUT", P "-partition-1/unload", NULL), 204);
 }
 
 // Returns -1 if the second partition lacks the subscription.
 static int64_t second_backlog(const char *subscription) {
     char name[MANAGING_NAME_SIZE];
     const struct broker_subscription *found = broker_topic_subscription(
-        cluster_topic(second_owner(), managing_partition(name, "p", 1)), rt_bytes_of(subscription));
+        cluster_topic(owner_of(1), managing_partition(name, "p", 1)), rt_bytes_of(subscription));
     return found ? (int64_t)broker_subscription_backlog(found) : -1;
 }
 
 static void subscribe_at_end(unsigned partition, const char *subscription) {
     char path[2 * MANAGING_NAME_SIZE];
     snprintf(path, sizeof(path), P "-partition-%u/subscription/%s", partition, subscription);
-    cr_assert_eq(cluster_admin(partition ? second_owner() : first_owner(), "PUT", path, NULL), 204);
+    cr_assert_eq(cluster_admin(owner_of(partition), "PUT", path, NULL), 204);
 }
 
 Test(manage, a_subscription_that_reaches_an_added_partition_late_misses_no_message) {
@@ -224,21 +225,69 @@ Test(manage, a_subscription_that_reaches_an_added_partition_late_misses_no_messa
     cr_expect_eq(second_backlog("prompt"), 0);
     subscribe_at_end(1, "alone");
     cr_expect_eq(second_backlog("alone"), 0);
-    cr_assert_eq(cluster_admin(second_owner(), "PUT", P "-partition-1/unload", NULL), 204);
+    second_unload();
     subscribe_at_end(1, "moved");
     cr_expect_geq(second_backlog("moved"), 3);
+    cluster_close();
+}
+
+Test(manage, an_added_partition_allows_for_the_clock_of_the_metadata_service) {
+    EXPECT_OK(GROWTH(.broker = topic_open()));
+    rt_sim_clock_jump(cluster.world.service.sim_node, 3 * (int64_t)RT_NS_PER_S);
+    for (unsigned is_moved = 0; is_moved < 2; is_moved++) {
+        publish_to(1);
+        if (is_moved) second_unload();
+        cluster_pass_ms(10000);
+        subscribe_at_end(0, is_moved ? "b" : "a");
+        publish_to(1);
+        subscribe_at_end(1, is_moved ? "b" : "a");
+        cr_expect_eq(second_backlog(is_moved ? "b" : "a"), 1, "moved %u", is_moved);
+    }
+    cluster_close();
+}
+
+static void taking_begin(void *topic) {
+    struct broker_publish publish = {.producer =
+                                         &(struct broker_producer){.state = BROKER_PRODUCER_IN},
+                                     .facts = &(struct broker_entry_facts){.messages = 1}};
+    struct broker_part *part = broker_part_of(topic, &broker_part_added_partition);
+    cr_assert_eq(part->kind->publish(part, &publish, RT_BYTES(NULL, 0)), BROKER_TURN_WAITS);
+}
+
+Test(manage, a_recreated_subscription_hides_no_other_from_an_added_partition) {
+    char name[MANAGING_NAME_SIZE], path[2 * MANAGING_NAME_SIZE];
+    const unsigned first = topic_open(), other = 1 - first;
+    unsigned added = 1;
+    EXPECT_OK(GROWTH(.broker = first));
+    while (managing_load(managing_partition(name, "p", added)) == first) added++;
+    struct broker_topic *topic = cluster_topic(other, name);
+    for (const char *at = "abcd"; *at; at++) subscribe_at_end(0, at);
+    cluster_run(topic->loop, taking_begin, topic);
+    while (HASH_COUNT(topic->subscriptions) < 2) cluster_pass_ms(1);
+    rt_sim_pause(cluster.brokers[other].sim_node);
+    cr_assert_eq(cluster_admin(first, "PUT", P "-partition-0/subscription/late", NULL), 204);
+    for (const char *at = "abcd"; *at; at++) {
+        snprintf(path, sizeof(path), P "-partition-0/subscription/%s", at);
+        cr_assert_eq(cluster_admin(first, "DELETE", path, NULL), 204);
+        cr_assert_eq(cluster_admin(first, "PUT", path, NULL), 204);
+    }
+    rt_sim_resume(cluster.brokers[other].sim_node);
+    publish_to(added);
+    subscribe_at_end(added, "late");
+    cr_expect_eq(broker_subscription_backlog(broker_topic_subscription(topic, rt_bytes_of("late"))),
+                 1);
     cluster_close();
 }
 
 Test(manage, a_moved_added_partition_gives_a_late_subscription_no_old_message) {
     EXPECT_OK(GROWTH(.broker = topic_open()));
     publish_to(1);
-    cr_assert_eq(cluster_admin(second_owner(), "PUT", P "-partition-1/unload", NULL), 204);
+    second_unload();
     cluster_pass_ms(10000);
     subscribe_at_end(0, "late");
     subscribe_at_end(0, "absent");
     publish_to(1);
-    const unsigned owner = second_owner();
+    const unsigned owner = owner_of(1);
     cluster_kill(owner);
     cluster_pass_ms(SESSION_END_MS);
     cluster_start(owner);
@@ -254,24 +303,22 @@ Test(manage, an_added_partition_keeps_messages_for_a_consumer_that_never_learns_
     EXPECT_OK(GROWTH(.broker = topic_open()));
     subscribe_at_end(0, "deleted");
     publish_to(1);
-    cr_assert_eq(
-        cluster_admin(second_owner(), "DELETE", P "-partition-1/subscription/deleted", NULL), 204);
+    cr_assert_eq(cluster_admin(owner_of(1), "DELETE", P "-partition-1/subscription/deleted", NULL),
+                 204);
     subscribe_at_end(0, "late");
     for (unsigned i = 0; i < 2; i++) {
         publish_to(1);
-        cr_assert_eq(cluster_admin(second_owner(), "PUT", P "-partition-1/unload", NULL), 204);
+        second_unload();
     }
-    cr_assert_eq(
-        cluster_admin(second_owner(), "POST", P "-partition-1/subscription/s/skip_all", NULL), 204);
+    cr_assert_eq(cluster_admin(owner_of(1), "POST", P "-partition-1/subscription/s/skip_all", NULL),
+                 204);
     cluster_pass_ms(13 * 60000);
     cr_assert_eq(second_backlog("late"), 3);
     cr_expect_eq(second_backlog("deleted"), -1);
     cr_assert_eq(
-        cluster_admin(second_owner(), "POST", P "-partition-1/subscription/late/skip_all", NULL),
-        204);
+        cluster_admin(owner_of(1), "POST", P "-partition-1/subscription/late/skip_all", NULL), 204);
     cluster_pass_ms(3 * 60000);
-    const struct broker_topic *topic =
-        cluster_topic(second_owner(), managing_partition(name, "p", 1));
+    const struct broker_topic *topic = cluster_topic(owner_of(1), managing_partition(name, "p", 1));
     cr_expect_gt(broker_ledger_list_first(managed_ledger_spans(topic->log)), 0,
                  "nothing is trimmed");
     cluster_close();
