@@ -247,6 +247,22 @@ bool broker_chunking_take_abandoned(struct broker_chunking *chunks, uint64_t ord
     return broker_ordinal_set_remove(&chunks->abandoned, ordinal);
 }
 
+bool broker_chunk_is_given_up(const struct broker_subscription *subscription, uint64_t ordinal) {
+    const struct broker_chunking *self = broker_chunking_of(subscription);
+    return broker_acks_has(broker_subscription_acks(subscription), ordinal) ||
+           (self && broker_ordinal_set_has(&self->abandoned, ordinal)) ||
+           (broker_pending_of(subscription, ordinal) && !broker_chunked_of(subscription, ordinal));
+}
+
+void broker_chunking_prolong(struct broker_subscription *subscription, uint64_t first) {
+    const struct broker_chunking *self = broker_chunking_of(subscription);
+    for (struct broker_loose_group *at = self ? self->groups : NULL; at; at = at->hh.next) {
+        if (!bsearch(&first, at->items, at->count, sizeof(*at->items), ordinal_compare)) continue;
+        at->grown_ns = rt_loop_now(subscription->topic->loop);
+        at->horizon = 0;
+    }
+}
+
 // COMPLETE MESSAGES
 
 // Adds a loose chunk. If that completes a message, returns it; its chunks are loose no longer.

@@ -104,6 +104,12 @@ void broker_chunking_depart(struct broker_consumer *consumer);
 
 // Returns true, once, for a chunk that is to be sent without the rest of its message.
 bool broker_chunking_take_abandoned(struct broker_chunking *chunks, uint64_t ordinal);
+// Whether the subscription has acknowledged the first chunk of an incomplete message, or sends it
+// alone.
+bool broker_chunk_is_given_up(const struct broker_subscription *subscription, uint64_t ordinal);
+// Another chunk of the message that begins at `first` is about to be stored. The subscription waits
+// a further hour for it, even if it reads that chunk late.
+void broker_chunking_prolong(struct broker_subscription *subscription, uint64_t first);
 // Notes a chunk that `consumer` could get now. If that completes a message, returns it: the caller
 // makes all its chunks pending.
 struct broker_chunked_message *broker_chunking_add(struct broker_chunking *chunks,

@@ -436,7 +436,9 @@ static void on_last(struct managed_backward_read *read, const struct managed_ent
     }
     if (sight == BROKER_SIGHT_SKIPPED || (!err && is_hidden(self->topic, entry, &facts)))
         return last_read(self, read->ordinal - 1);
-    // All earlier records are deleted, too.
+    // All earlier records are deleted, too. The rest of a chunked message may never come, so a
+    // chunk counts by its own offset.
+    facts.is_chunk = false;
     if (!err && facts.messages &&
         broker_offsets_count_deleted(self->topic, NULL, entry, &facts) == facts.messages)
         return last_read(self, 0);

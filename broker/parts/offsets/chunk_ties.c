@@ -230,11 +230,9 @@ static enum broker_turn refuse(struct broker_publish *publish, const char *why) 
     return BROKER_TURN_REFUSED;
 }
 
-// Consumers acknowledge the first chunk of a message that they give up (chunks.h).
-static bool is_acknowledged(const struct broker_topic *topic, uint64_t ordinal) {
+static bool is_given_up(const struct broker_topic *topic, uint64_t ordinal) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (at->cursor && !at->is_system && !at->is_mirror &&
-            broker_acks_has(broker_subscription_acks(at), ordinal))
+        if (at->cursor && !at->is_system && !at->is_mirror && broker_chunk_is_given_up(at, ordinal))
             return true;
     }
     return false;
@@ -254,11 +252,11 @@ static enum broker_turn tie_recover(struct broker_offsets *self, struct broker_p
     if (self->deleted_below && first.offset < self->deleted_below &&
         !is_awaited(self, key, first.ordinal, true))
         return BROKER_TURN_GOES_ON;
-    if (!broker_chunk_ties_await(self, key, first.ordinal)) {
-        if (!first.has_end && is_acknowledged(publish->topic, first.ordinal))
-            return BROKER_TURN_GOES_ON;
-        if (publish->topic->trimming) return chunk_check_postpone(ties->check);
-    }
+    if (!first.has_end && is_given_up(publish->topic, first.ordinal)) return BROKER_TURN_GOES_ON;
+    if (publish->topic->trimming && !broker_chunk_ties_await(self, key, first.ordinal))
+        return chunk_check_postpone(ties->check);
+    for (struct broker_subscription *at = publish->topic->subscriptions; at; at = at->hh.next)
+        broker_chunking_prolong(at, first.ordinal);
     *tie = tie_add(self, (struct tie){.before = first.ordinal - 1,
                                       .last = last_of(self),
                                       .first = first.ordinal,

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/topic/chunks.h"
 #include "broker/topic/entry.h"
 #include "client/consumer.h"
 #include "proto/pulsar/metadata_fields.h"
@@ -29,11 +30,12 @@ struct half {
     struct broker_topic *topic;
     uint8_t letter;
     uint16_t serial;
+    rt_err err;
     bool is_stored;
 };
 
 static void on_stored(struct broker_publish *stored, rt_err err) {
-    cr_assert_eq(err, RT_OK);
+    rt_container_of(stored, struct half, publish)->err = err;
     rt_container_of(stored, struct half, publish)->is_stored = true;
 }
 
@@ -64,19 +66,23 @@ static void half_publish(void *argument) {
     rt_slice_drop(&entry);
 }
 
+static rt_err half_store(char letter) {
+    static uint16_t serial;
+    struct half half = {.topic = the_topic(), .letter = (uint8_t)letter};
+    if (letter == 'x') half.serial = ++serial;
+    cluster_run(half.topic->loop, half_publish, &half);
+    cluster_await(&half.is_stored);
+    return half.err;
+}
+
 // Each character is an entry: "a" and "A" are the first and last chunk of a message, "-" is none.
 // Each "x" begins another message, which never ends.
 static void store(const char *log) {
-    static uint16_t serial;
     for (; *log; log++) {
-        if (*log == '-') {
+        if (*log == '-')
             publish("k=-");
-            continue;
-        }
-        struct half half = {.topic = the_topic(), .letter = (uint8_t)*log};
-        if (*log == 'x') half.serial = ++serial;
-        cluster_run(half.topic->loop, half_publish, &half);
-        cluster_await(&half.is_stored);
+        else
+            cr_assert_eq(half_store(*log), RT_OK);
     }
 }
 
@@ -273,4 +279,84 @@ Test(sim_cut_chunks, only_the_compacted_ledger_may_have_the_first_chunks) {
     cr_expect_eq(fetch_here(EARLIEST(.reads_compacted = true))->fetched.count, 3);
     cr_expect_str_eq(RECEIVED(.read_compacted = true), "aA-");
     reading_close();
+}
+
+Test(sim_cut_chunks, a_chunk_below_the_log_start_is_not_the_last_message) {
+    struct cluster_http http = {.request = "GET " TOPIC_PATH
+                                           "/lastMessageId HTTP/1.1\r\nHost: x\r\n"
+                                           "Connection: close\r\n\r\n"};
+    numbered_begin();
+    store("-a");
+    cr_assert_eq(reading_delete_below(-1), 2);
+    http.broker = cluster_owner(TOPIC);
+    cr_assert_eq(cluster_http_send(&http), 200);
+    cluster_await(&http.is_closed);
+    cr_expect_not_null(strstr(http.received, "\"entryId\":-1"), "%s", http.received);
+    reading_close();
+}
+
+// A PRODUCER THAT PAUSES
+
+enum { HOUR_MS = 3600000 };
+
+static void arrival_ignore(struct client_consumer_owner *owner) {
+    (void)owner;
+}
+
+// Opens a Shared consumer that has room for one message, and takes none by itself.
+static const struct broker_subscription *slow_user_open(void) {
+    user = (struct user){{.subscription = "s", .type = PROTO_PULSAR_SUB_SHARED, .queue_size = 1},
+                         .owner = {.opened = on_opened, .arrived = arrival_ignore}};
+    cluster_run(cluster.user_loop, user_open, NULL);
+    cluster_pass_ms(300);
+    return broker_topic_subscription(the_topic(), rt_bytes_of("s"));
+}
+
+static void slow_user_close(void) {
+    cluster_run(cluster.user_loop, user_close, NULL);
+    cluster_await(&user.is_closed);
+    reading_close();
+}
+
+static void user_take(void *unused) {
+    (void)unused;
+    on_arrived(&user.owner);
+}
+
+Test(sim_cut_chunks, a_late_chunk_is_refused_by_a_new_owner_too) {
+    numbered_begin();
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/subscription/s", NULL), 204);
+    store("-a");
+    cluster_pass_ms(700000);
+    cr_assert_eq(owner_admin("POST", TOPIC_PATH "/subscription/s/skip_all", NULL), 204);
+    store("b");
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/unload", NULL), 204);
+    cluster_pass_ms(5000);
+    store("-");
+    cr_expect_eq(half_store('A'), RT_EREFUSED);
+    cr_expect_eq(half_store('B'), RT_OK);
+    reading_close();
+}
+
+Test(sim_cut_chunks, a_late_chunk_is_refused_once_the_first_one_is_sent_alone) {
+    numbered_begin();
+    const struct broker_subscription *subscription = slow_user_open();
+    store("a");
+    cluster_pass_ms(HOUR_MS + 5000);
+    cr_assert(subscription->pending);
+    cr_expect_eq(half_store('A'), RT_EREFUSED);
+    slow_user_close();
+}
+
+Test(sim_cut_chunks, a_slow_subscription_keeps_the_first_chunk_for_a_late_one_that_is_stored) {
+    numbered_begin();
+    const struct broker_subscription *subscription = slow_user_open();
+    store("a-");
+    cluster_pass_ms(HOUR_MS + 5000);
+    store("---A");
+    cluster_run(cluster.user_loop, user_take, NULL);
+    cluster_pass_ms(5000);
+    cr_assert_str_eq(user.text, "-");
+    cr_expect_eq(broker_chunking_of(subscription)->abandoned.count, 0);
+    slow_user_close();
 }
