@@ -33,6 +33,7 @@ struct message_call {
     struct broker_search search;
     struct broker_piece_search piece;
     int64_t numbers[2];
+    bool is_peek;  // The subscription may still keep records that DeleteRecords has hidden.
 };
 
 static struct message_call *own_of(struct topic_call *self) {
@@ -265,11 +266,24 @@ static void entry_reply(struct topic_call *self, const struct managed_entry *ent
     rt_buf_fini(&plain);
 }
 
+// The rest of a chunked message may never come, so a chunk counts by its own offset.
+static bool is_deleted(struct topic_call *self, const struct managed_entry *entry,
+                       struct broker_entry_facts facts) {
+    const struct broker_subscription *subscription =
+        own_of(self)->is_peek
+            ? broker_topic_subscription(self->topic, admin_subscription(&self->call))
+            : NULL;
+    facts.is_chunk = false;
+    return facts.messages &&
+           broker_offsets_count_deleted(self->topic, subscription, entry, &facts) == facts.messages;
+}
+
 static void stored_reply(struct topic_call *self, const struct managed_entry *stored) {
     struct managed_entry entry = *stored;
     struct broker_entry_facts facts;
     if (broker_entry_facts(rt_slice_bytes(stored->payload), &facts))
         return entry_reply(self, stored);
+    if (is_deleted(self, stored, facts)) return topic_refuse(self, 404, "The message was deleted");
     entry.payload = broker_pulsar_form_hold(self->topic, stored, BROKER_FOR_CONSUMER, &facts);
     entry_reply(self, &entry);
     rt_slice_drop(&entry.payload);
@@ -309,6 +323,7 @@ static bool number_read(struct admin_call *call, const char *name, unsigned inde
 
 static void peek(struct topic_call *self, const struct broker_subscription *subscription) {
     int64_t n = own_of(self)->numbers[0];
+    own_of(self)->is_peek = true;
     if (n < 1 || (uint64_t)n > broker_subscription_backlog(subscription))
         return topic_refuse(self, 404, "Message not found");
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(self->topic->log));
@@ -371,6 +386,8 @@ static void each_examine(struct topic_call *self) {
     const char *text = admin_query(&self->call, "messagePosition");
     const long long wanted = text ? strtoll(text, NULL, 10) : 1;
     uint64_t n = wanted < 1 ? 1 : (uint64_t)wanted;
+    const uint64_t deleted = broker_offsets_last_deleted(self->topic);
+    if (first <= deleted) first = deleted + 1;
     if (first > last)
         return topic_refuse(self, 412,
                             "Could not examine messages due to the total message is zero");
@@ -436,12 +453,8 @@ static void on_last(struct managed_backward_read *read, const struct managed_ent
     }
     if (sight == BROKER_SIGHT_SKIPPED || (!err && is_hidden(self->topic, entry, &facts)))
         return last_read(self, read->ordinal - 1);
-    // All earlier records are deleted, too. The rest of a chunked message may never come, so a
-    // chunk counts by its own offset.
-    facts.is_chunk = false;
-    if (!err && facts.messages &&
-        broker_offsets_count_deleted(self->topic, NULL, entry, &facts) == facts.messages)
-        return last_read(self, 0);
+    // All earlier records are deleted, too.
+    if (!err && is_deleted(self, entry, facts)) return last_read(self, 0);
     self->call.result = topic_id_json(self, entry->position);
     if (!err && facts.is_batch) field_int(self->call.result, "batchIndex", facts.messages - 1);
     managed_backward_read_fini(read);

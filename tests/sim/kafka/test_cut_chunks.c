@@ -295,6 +295,24 @@ Test(sim_cut_chunks, a_chunk_below_the_log_start_is_not_the_last_message) {
     reading_close();
 }
 
+Test(sim_cut_chunks, the_admin_api_shows_no_deleted_record) {
+    char by_id[128];
+    numbered_begin();
+    store("--a");
+    cr_assert_eq(reading_delete_below(-1), 3);
+    store("-");
+    const struct broker_ledger_list *spans = managed_ledger_spans(the_topic()->log);
+    for (uint64_t ordinal = 2; ordinal <= 4; ordinal++) {
+        const struct proto_ml_position at = broker_position_of(spans, ordinal);
+        snprintf(by_id, sizeof(by_id), TOPIC_PATH "/ledger/%lld/entry/%lld", (long long)at.ledger,
+                 (long long)at.entry);
+        cr_expect_eq(owner_admin("GET", by_id, NULL), ordinal == 4 ? 200 : 404);
+    }
+    cr_expect_eq(owner_admin("GET", TOPIC_PATH "/examinemessage?initialPosition=earliest", NULL),
+                 200);
+    reading_close();
+}
+
 // A PRODUCER THAT PAUSES
 
 enum { HOUR_MS = 3600000 };
