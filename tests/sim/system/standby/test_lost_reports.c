@@ -217,7 +217,7 @@ static void start_has_another_class(void) {
 
 Test(sim_system, lost_reports_let_no_position_pass_a_start_of_another_class) {
     // With this seed "c" is the last entry of its ledger, so the trim removes it.
-    script_check_without_retention(start_has_another_class, 7, 0);
+    script_check_without_retention(start_has_another_class, 19, 0);
 }
 
 // East keeps both messages for another subscription, and has no "work" until west makes one.
