@@ -312,7 +312,7 @@ class FailuresTest(OwnersCase):
             f"{part}/internal-info",
             f"{part}/trace?id={last['ledgerId']}:{last['entryId']}",
             f"{whole}/subscription/{group}/why-blocked",
-            "namespaces/public/default/topicSummaries?groups=true",
+            "namespaces/public/default/topicSummaries?groups=true&limit=5000",
         )
 
         def naming(role):
