@@ -163,6 +163,7 @@ class BadCertificates(TiersCase):
         tiers.issue("stranger", "stranger", "DNS:broker.example")
         third = tiers.metas[2]
         third.keys["ssl.quorum.keyStore.location"] = tiers.path("stranger-combined.pem")
+        (tiers.metas[0].folder / "data/initialize").touch()  # or the new cluster would wait for the third
         third.launch()
         tiers.start_together(tiers.metas[:2])
         tiers.metas[0].wait_logged("refused a peer whose certificate does not name the host")
