@@ -285,7 +285,8 @@ ROWS = [
     Row("allowedClusters", None, ["standalone"], None,
         {"": f"{STORAGE} a_topic_is_replicated_only_to_the_allowed_clusters_of_its_namespace"}),
     Row("replication", "replication", ["standalone"], None,
-        {"": "interop/broker/test_geo_replication.py cluster_that_leaves_the_list_of_a_topic_gets_nothing"}),
+        {"": "interop/broker/test_geo_replication.py "
+             "cluster_that_leaves_the_list_of_a_topic_gets_nothing_until_it_returns"}),
     Row(None, "shadowTopics", ["persistent://public/default/shadow"], None,
         {"": "interop/broker/test_shadow_topics.py it_has_the_messages_of_its_source"}),
     Row("properties", None, {"a": "b"}, None,
