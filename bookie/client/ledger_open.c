@@ -158,6 +158,8 @@ bool ledger_client_has_bookies(struct ledger_client *client, const struct ledger
     if (ledger_shape_check(&recipe->shape, &why)) return false;
     if (!knows_bookies(client)) return true;
     struct proto_ledger_metadata metadata = {
+        .state = PROTO_LEDGER_OPEN,
+        .digest = PROTO_DIGEST_CRC32C,
         .ensemble_size = recipe->shape.ensemble_size,
         .write_quorum = recipe->shape.write_quorum,
         .ack_quorum = recipe->shape.ack_quorum,

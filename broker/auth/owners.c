@@ -66,7 +66,7 @@ bool broker_owned_of(const struct broker_access_request *wish, struct broker_own
 // Of the grants on topics only that on `topic` counts, so the cost does not grow with their number.
 bool broker_group_description_wish(const struct broker_name *topic, struct rt_bytes subscription,
                                    struct broker_access_request *wish) {
-    struct broker_owned owned = {0};
+    struct broker_owned owned = {.kind = BROKER_OWNED_KAFKA_GROUP};
     (void)subscription_own(&owned, subscription);  // a group that can have no owner counts too
     if (owned.question.resource != BROKER_ON_GROUP) return false;
     *wish = (struct broker_access_request){.action = BROKER_CONSUME,

@@ -32,7 +32,7 @@ struct broker_owned {
 
 struct broker_name_owner {
     struct rt_bytes role, cluster;
-    uint64_t ms;  // since 1970
+    uint64_t ms;                           // since 1970
     const struct broker_name_owner *next;  // the claim of another cluster; NULL: there is none
 };
 extern const struct broker_table_form broker_owners_form;

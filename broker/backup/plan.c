@@ -36,7 +36,7 @@ struct planning {
     struct rt_buf jobs;      // struct backup_job, one for each ledger
     struct rt_arena scratch, page_scratch;
     struct rt_why *why;
-    const char *owner;        // the record whose rows are being noted; NULL: a shadow topic
+    const char *owner;  // the record whose rows are being noted; NULL: a shadow topic
 };
 
 // Compares structs that begin with an id.

@@ -53,7 +53,7 @@ struct added {
     struct grace grace;
     int64_t lead_ms;  // the clock of the metadata service is at most this far ahead of the broker's
     struct rt_buf arrivals;  // struct arrival; at most one more in each ARRIVALS_STEP_MS
-    struct taking *taking;  // NULL: none is under way
+    struct taking *taking;   // NULL: none is under way
 };
 
 // Holds the topic, also between two attempts.

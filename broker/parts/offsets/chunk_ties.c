@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "broker/parts/offsets/chunk_lookback.h"
-#include "broker/parts/offsets/log_start.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/recovery/chunk_check.h"
@@ -380,7 +379,7 @@ uint64_t broker_chunk_ties_trim(struct broker_offsets *self, uint64_t consumed,
     if (!self->ties) return broker_chunk_ties_limit(self, consumed);
     copies_give_up(self);
     const uint64_t limit = broker_chunk_ties_limit(self, consumed);
-    const uint64_t start = broker_log_start_ordinal(&self->part, self->deleted_below);
+    const uint64_t start = broker_segments_last_below(&self->segments, self->deleted_below);
     const uint64_t passed = start > unretained ? start : unretained;
     const uint64_t tied = noted_limit(self, passed);
     return tied < passed && tied < limit ? tied : limit;

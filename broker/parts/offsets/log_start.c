@@ -13,14 +13,6 @@
 
 enum { WORD_BITS = 64 };
 
-uint64_t broker_log_start_ordinal(const struct broker_part *part, int64_t start) {
-    const struct broker_segments *segments =
-        &rt_container_of(part, const struct broker_offsets, part)->segments;
-    size_t count =
-        start ? broker_segments_find(segments, (struct broker_offset_point){0, start}) : 0;
-    return count ? segments->items[count - 1].end.ordinal : 0;
-}
-
 uint64_t broker_offsets_last_deleted(const struct broker_topic *topic) {
     const struct broker_offsets *self = broker_offsets_of(topic);
     if (!self || !self->is_known || !self->deleted_below) return 0;
@@ -47,7 +39,7 @@ static uint32_t count_below(const struct broker_offsets *self, int64_t start,
                             const struct broker_entry_facts *facts, uint32_t later) {
     struct broker_offset_stamp stamp;
     if (!broker_offset_stamp_read(&facts->parts, &stamp)) {
-        uint64_t last = self->is_known ? broker_log_start_ordinal(&self->part, start) : 0;
+        uint64_t last = self->is_known ? broker_segments_last_below(&self->segments, start) : 0;
         return entry->ordinal && entry->ordinal + later <= last ? facts->messages : 0;
     }
     if (stamp.offset >= start - later) return 0;
@@ -128,7 +120,7 @@ static struct broker_log_cut cut_of(const struct broker_subscription *subscripti
     const int64_t start = subscription->cursor ? start_of(subscription) : self->deleted_below;
     return (struct broker_log_cut){
         .offset = start,
-        .ordinal = self->is_known ? broker_log_start_ordinal(&self->part, start) : 0};
+        .ordinal = self->is_known ? broker_segments_last_below(&self->segments, start) : 0};
 }
 
 enum broker_sight broker_log_start_sees(struct broker_subscription *subscription,

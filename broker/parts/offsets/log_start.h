@@ -11,7 +11,5 @@ void broker_log_start_opened(struct broker_subscription *subscription);
 enum broker_sight broker_log_start_sees(struct broker_subscription *subscription,
                                         const struct managed_entry *entry,
                                         const struct broker_entry_facts *facts);
-// Returns the last ordinal of the segments that lie wholly below this offset; 0: there is none.
-uint64_t broker_log_start_ordinal(const struct broker_part *part, int64_t start);
 
 #endif

@@ -616,7 +616,7 @@ static uint64_t last_unretained(const struct broker_offsets *self, uint64_t most
 
 // Unnoted entries are read only if a ledger would be deleted without them.
 static void unnoted_look_after(struct broker_offsets *self, uint64_t consumed) {
-    const uint64_t start = broker_log_start_ordinal(&self->part, self->deleted_below);
+    const uint64_t start = broker_segments_last_below(&self->segments, self->deleted_below);
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
     const bool cursor_decides = consumed < self->unnoted.last &&
                                 (consumed < start || last_unretained(self, first + 1) > first);
@@ -646,9 +646,9 @@ static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
 }
 
 static uint64_t offsets_discard(const struct broker_part *part) {
-    const uint64_t below = broker_log_start_ordinal(part, offsets_of(part)->deleted_below);
-    const uint64_t deleted = broker_chunk_ties_limit(offsets_of(part), below);
-    const uint64_t expired = last_expired(offsets_of(part));
+    const struct broker_offsets *self = offsets_of(part);
+    const uint64_t below = broker_segments_last_below(&self->segments, self->deleted_below);
+    const uint64_t deleted = broker_chunk_ties_limit(self, below), expired = last_expired(self);
     return deleted > expired ? deleted : expired;
 }
 

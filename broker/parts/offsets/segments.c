@@ -100,6 +100,12 @@ size_t broker_segments_find(const struct broker_segments *segments,
     return low;
 }
 
+uint64_t broker_segments_last_below(const struct broker_segments *segments, int64_t offset) {
+    const size_t count =
+        offset ? broker_segments_find(segments, (struct broker_offset_point){0, offset}) : 0;
+    return count ? segments->items[count - 1].end.ordinal : 0;
+}
+
 // THE TOPIC'S RECORD
 
 // Reads a decimal number within these limits, and the character behind it.

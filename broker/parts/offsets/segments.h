@@ -54,6 +54,8 @@ void broker_segments_trim(struct broker_segments *segments, uint64_t ordinal);
 // Returns the index of the first segment that ends behind both members of `point`, or `count`.
 size_t broker_segments_find(const struct broker_segments *segments,
                             struct broker_offset_point point);
+// Returns the last ordinal of the segments that lie wholly below this offset; 0: there is none.
+uint64_t broker_segments_last_below(const struct broker_segments *segments, int64_t offset);
 
 // THE TOPIC'S RECORD
 

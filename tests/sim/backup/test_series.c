@@ -163,8 +163,10 @@ static void timer_fire(struct rt_timer *timer) {
     }
     if (cutter.is_held) return rt_timer_after(timer, INTERVAL_MS * RT_NS_PER_MS);
     if (cutter.wanted) {
-        const struct ledger_recipe recipe = {
-            .shape = {2, 2, 2}, .custom = cutter.wanted, .custom_count = 1};
+        const struct ledger_recipe recipe = {.shape = {2, 2, 2},
+                                             .digest = PROTO_DIGEST_CRC32C,
+                                             .custom = cutter.wanted,
+                                             .custom_count = 1};
         return ledger_create(cutter.access.ledgers, &cutter.open, &recipe, on_created);
     }
     cutter.steps_before = stage.step_count - (stage.stepping != NULL);

@@ -15,7 +15,8 @@ static struct proto_ledger_metadata original;
 static struct ledger_copy copy;
 
 static void begin(uint64_t seed) {
-    original = (struct proto_ledger_metadata){.has_password = true,
+    original = (struct proto_ledger_metadata){.state = PROTO_LEDGER_OPEN,
+                                              .has_password = true,
                                               .digest = PROTO_DIGEST_CRC32,
                                               .password = RT_BYTES_LITERAL("secret"),
                                               .has_ctime = true,
