@@ -264,8 +264,13 @@ static void rights_give(unsigned region) {
     "{\"permission\":\"" permission                        \
     "\",\"operation\":\"All\",\"resourceType\":\"Topic\"," \
     "\"name\":\"" name "\"}"
-    static const char acls[] = "[{\"principal\":\"User:application\",\"add\":{\"kafka\":[" ACL(
-        "Allow", "*") "," ACL("Deny", "salaries") "]}}]";
+#define RULES(more)                                                                        \
+    "[{\"principal\":\"User:application\",\"add\":{\"kafka\":[" ACL("Allow", "*") "," ACL( \
+        "Deny", "salaries") more "]}}]"
+    // A role with a Deny needs an ACL by name for dead letters of unknown origin
+    // (docs/security.md).
+    const char *acls =
+        standby_has_amqp() ? RULES("," ACL("Allow", "amqp.failed-unsent")) : RULES("");
     if (run.plan->seed % 2 && !uses(MQTT))
         rest_insist(region, "POST", acls, SPACE_PATH "/rules");
     else
