@@ -9,7 +9,7 @@
 // LATE SUBSCRIPTIONS. A consumer may read the number of partitions before the growth, and subscribe
 // after that first message. So a grace period follows, in which nothing is trimmed. A subscription
 // that the first partition gets in this period starts here no later than it did there. At the end
-// of the period the partition takes those that it still lacks.
+// of the period the partition takes the subscriptions that it still lacks.
 #include <inttypes.h>
 #include <string.h>
 

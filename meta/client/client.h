@@ -171,7 +171,7 @@ void meta_client_create_guarded(struct meta_client *client, struct meta_client_o
 // node. Neither changes the parent's pzxid or its number for sequential names. The node reads back
 // with the given stat, except that `children` counts its children in this tree; cversion differs by
 // as many, as it is twice the number for sequential names less the children. The zxids of all later
-// changes are above those that were put, and so may be above the zxid in the header of a reply.
+// changes exceed every zxid that was put, and so may exceed the zxid in the header of a reply.
 // Watches fire as for other writes. If a put was made while a client was disconnected, all its
 // one-time watches on existing nodes fire.
 //

@@ -61,7 +61,7 @@ struct broker_owner_sweep {
     uint8_t key[BROKER_OWNED_KEY_MAX];
 };
 // Looks at some owners behind those of the last step. It releases the names that have ended, and
-// claims for their owners those that live here and that only other clusters have claimed. A role
+// claims for their owners the names that live here and only other clusters have claimed. A role
 // that has used half of its room also loses its older names that are idle for longer than they were
 // in use.
 void broker_owner_sweep_step(struct broker_owner_sweep *sweep, struct broker_service *service);

@@ -331,7 +331,7 @@ static bool shows_paths(const char *name) {
 
 // The whitelist has words separated by commas, or "*". With read-only mode it also has `isro`:
 // clients of a read-only server look for one with a leader by this word. `hlth` is always allowed.
-// A word comes without a login, so where clients need one, "*" leaves out those that show paths.
+// A word comes without a login, so where clients need one, "*" omits the words that show paths.
 static bool is_allowed(const struct meta_server *server, const char *name) {
     struct rt_bytes rest = rt_bytes_of(server->options.words);
     const bool needs_name = server->options.enforce_auth && shows_paths(name);
