@@ -118,8 +118,7 @@ void ledger_store_cancel(struct ledger_store_op *op) {
     if (request->retry.is_parked) request_free(request);
 }
 
-void ledger_store_close(struct ledger_store *store, struct rt_task *closed) {
-    assert(!store->closed && closed);
+static void requests_cancel(struct ledger_store *store) {
     while (!rt_list_is_empty(&store->retries.parked)) {
         struct ledger_request *request =
             request_of(rt_container_of(store->retries.parked.next, struct meta_retry_op, link));
@@ -132,6 +131,16 @@ void ledger_store_close(struct ledger_store *store, struct rt_task *closed) {
         request->retry.is_abandoned = true;
         if (request->owner) op_end_later(request, RT_ECANCELED);
     }
+}
+
+void ledger_store_suspend(struct ledger_store *store, bool is_suspended) {
+    store->is_suspended = is_suspended;
+    if (is_suspended) requests_cancel(store);
+}
+
+void ledger_store_close(struct ledger_store *store, struct rt_task *closed) {
+    assert(!store->closed && closed);
+    requests_cancel(store);
     store->closed = closed;
     maybe_closed(store);
 }

@@ -27,6 +27,8 @@ struct ledger_store *ledger_store_open(struct rt_loop *loop, const char *root,
 // with the new client.
 void ledger_store_set_client(struct ledger_store *store, struct meta_client *client);
 bool ledger_store_is_reachable(const struct ledger_store *store);  // its metadata service
+// While the store is suspended, all operations end with RT_ECANCELED, also those under way.
+void ledger_store_suspend(struct ledger_store *store, bool is_suspended);
 // Operations end with RT_ECANCELED. `closed` is posted when their requests to the metadata service
 // have ended too: when they are answered or the client is closed.
 void ledger_store_close(struct ledger_store *store, struct rt_task *closed);

@@ -31,6 +31,7 @@ struct ledger_store {
     enum { LEDGER_IDS_UNKNOWN, LEDGER_IDS_SHORT, LEDGER_IDS_LONG } ids;
     int64_t high;  // upper half of long ids, from the newest HOB- node; 0: unknown
     struct rt_task *closed;
+    bool is_suspended;
 };
 
 // The state of a listing: a walk through the tree of ledger nodes (store_list.c).

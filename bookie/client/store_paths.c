@@ -97,6 +97,7 @@ static void layout_answered(struct ledger_request *request, int32_t zk_err,
 
 void ledger_request_begin(struct ledger_request *request) {
     struct ledger_store *store = request->store;
+    if (store->is_suspended) return ledger_request_end(request, RT_ECANCELED);
     if (store->manager != LEDGER_MANAGER_UNKNOWN) return ledger_request_go(request, request->first);
     // Runs again when the answer was lost or a client is available.
     request->step = ledger_request_begin;

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/backup/records.h"
+#include "broker/storage/backup/snapshot.h"
 #include "meta/client/records_mount.h"
 
 enum { READS_MAX = 64, PAGE_BYTES = 256 << 10 };
@@ -125,14 +126,8 @@ static const struct proto_zk_acls *acl_keep(struct backup_tree *tree,
     for (const struct backup_acl *known = tree->acls; known; known = known->next) {
         if (acls_are_equal(&known->list, list)) return &known->list;
     }
-    struct proto_zk_acl *items = rt_arena_zero(arena, list->count + 1, sizeof(*items));
-    for (size_t i = 0; i < list->count; i++) {
-        items[i].perms = list->items[i].perms;
-        items[i].id.scheme = rt_arena_copy(arena, list->items[i].id.scheme);
-        items[i].id.id = rt_arena_copy(arena, list->items[i].id.id);
-    }
     struct backup_acl *added = rt_arena_alloc(arena, sizeof(*added));
-    *added = (struct backup_acl){tree->acls, {.items = items, .count = list->count}};
+    *added = (struct backup_acl){tree->acls, backup_acl_copy(list, arena)};
     tree->acls = added;
     return &added->list;
 }
@@ -253,6 +248,12 @@ static void on_watching(struct meta_client_op *op, rt_err err, const struct prot
     reads_begin(tree);
 }
 
+static void on_synced(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct backup_tree *tree = rt_container_of(op, struct backup_tree, syncing);
+    (void)reply;
+    if (err) fail(tree, rt_why_set(&tree->why, err, "reading the metadata: %s", rt_err_text(err)));
+}
+
 static void on_state(struct meta_client *client, enum meta_client_state state) {
     struct backup_tree *tree =
         rt_container_of(meta_client_owner(client), struct backup_tree, owner);
@@ -287,6 +288,8 @@ void backup_tree_open(struct backup_tree *tree, struct rt_loop *loop,
     tree->watch.fired = watch_fired;
     if (meta_client_open(loop, &own, &tree->client, &tree->why))
         rt_panic("the servers of an open session are malformed: %s", tree->why.text);
+    if (tree->syncs)
+        meta_client_sync(tree->client, &tree->syncing, RT_BYTES_LITERAL("/"), on_synced);
     meta_client_add_watch(tree->client, &tree->watching, RT_BYTES_LITERAL("/"),
                           PROTO_ZK_ADD_PERSISTENT_RECURSIVE, &tree->watch, on_watching);
 }

@@ -36,6 +36,7 @@ struct backup_tree {
     // Set by the owner, who zeroes all others.
     const char *ledgers_root;
     bool collects_changes;
+    bool syncs;  // the copy has every change that was committed before it was opened
     // Called whenever the copy becomes quiet, and with an error, after which it is useless. `why`
     // explains the error.
     void (*changed)(struct backup_tree *tree, rt_err err);
@@ -51,7 +52,7 @@ struct backup_tree {
 
     struct meta_client_owner owner;  // private from here
     struct meta_client_watch watch;
-    struct meta_client_op watching;
+    struct meta_client_op syncing, watching;
     struct rt_list wanted, postponed;
     struct rt_arena acl_arena;
     struct backup_acl *acls;

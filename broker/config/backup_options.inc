@@ -1,4 +1,4 @@
-// The options of backups, a part of the table in options.c.
+// The options of backups and of standby clusters, a part of the table in options.c.
     TEXT("geminga.backupUrl", backup.url, "",
          "Place of the scheduled backups: s3://BUCKET/PREFIX, gs://, azure:// or oss://, with the "
          "parameters endpoint and region, or a folder. If it is empty, there is no schedule."),
@@ -27,3 +27,14 @@
     TIME_IN(S, "geminga.claimIntervalSeconds", backup.claim_interval_s, "60", 1, 3600, FIXED,
             "Interval at which the cluster renews its claim in object storage. After a start it "
             "deletes no object for 2.5 intervals, in which a running original can object."),
+    TEXT("geminga.standbyKeyFile", standby.key_file, "",
+         "File with a secret of at least 32 characters that a primary and its standby cluster "
+         "share. It gives access to all data. If it is empty, the cluster can be neither."),
+    BOOL("geminga.startAsStandby", standby.starts_as_standby, "false", FIXED,
+         "An empty cluster becomes a standby, and serves no clients until it is promoted. A "
+         "cluster with data or with a role ignores this."),
+    TIME_IN(MS, "geminga.standbyIntervalMs", standby.interval_ms, "1000", 100, 3600000, FIXED,
+            "Time from one cut that a primary ships to its standby to the next."),
+    TEXT("geminga.regionName", standby.region, "",
+         "Tells a primary and its standby apart in `geminga region`, since both have the same "
+         "clusterName."),

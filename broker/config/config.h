@@ -60,6 +60,13 @@ struct broker_config_backup {
     int64_t restore_bytes_per_s, restore_disk_percent;
 };
 
+// A pair of a primary and a standby cluster. An empty text: not set.
+struct broker_config_standby {
+    char *region, *key_file;
+    uint64_t interval_ms;
+    bool starts_as_standby;
+};
+
 struct broker_config_functions {
     bool expects_worker;   // functionsWorkerEnabled
     bool stores_packages;  // enablePackagesManagement
@@ -258,6 +265,7 @@ struct broker_config {
     struct broker_config_load load;
     struct broker_config_offload offload;
     struct broker_config_backup backup;
+    struct broker_config_standby standby;
     struct broker_config_functions functions;
 
     // The values of the keys that listeners bring (broker/node/listener_table.h). broker_options
@@ -294,6 +302,8 @@ bool broker_config_has_certificate(const struct broker_config *config);
 // For connections to other brokers. These get credentials, so their certificates are verified,
 // unless `may_believe` is set and the client has no trusted certificates of its own.
 struct rt_tls broker_config_client_tls(const struct broker_config *config, bool may_believe);
+// How the bookies of new ledgers are chosen. Borrows from the configuration.
+struct ledger_spread broker_config_spread(const struct broker_config *config);
 // Fills in and returns `tls`. NULL: connections to bookies are plain.
 const struct rt_tls *broker_config_bookie_tls(const struct broker_config *config,
                                               struct rt_tls *tls);

@@ -141,3 +141,13 @@ void broker_config_settings(const struct broker_config *config, struct broker_se
 struct broker_listeners broker_config_listeners(const struct broker_config *config) {
     return (struct broker_listeners){config->listeners, config->internal_listener};
 }
+
+struct ledger_spread broker_config_spread(const struct broker_config *config) {
+    return (struct ledger_spread){.policy = config->region_aware ? PLACEMENT_REGIONAWARE
+                                                                 : PLACEMENT_RACKAWARE,
+                                  .racks_min = (unsigned)config->racks_min,
+                                  .enforces_racks = config->racks_enforced,
+                                  .ignores_racks = !config->rack_aware && !config->region_aware,
+                                  .isolation_groups = config->isolation_groups,
+                                  .secondary_isolation_groups = config->secondary_isolation_groups};
+}

@@ -127,7 +127,7 @@ struct early_request {
 };
 
 static bool is_early(const struct broker_admin *admin) {
-    return !admin->site && !admin->is_closing &&
+    return !admin->site && !admin->is_closing && !admin->hindrance &&
            rt_loop_clock(admin->loop) - admin->opened_ns < START_PATIENCE_NS;
 }
 
@@ -180,6 +180,10 @@ static void call_begin(struct rt_http_request *request) {
     if (!is_served && route->need != ADMIN_ANYBODY) {
         if (is_early(admin)) return early_request_hold(admin, request);
         const char *why = admin->is_closing ? "The broker is stopping" : "The broker is starting";
+        if (admin->hindrance)
+            why = rt_arena_print(rt_http_arena(request),
+                                 "This cluster serves no clients (%s); see `geminga region status`",
+                                 admin->hindrance);
         rt_http_reply_reason(request, 503, why);
         return;
     }
@@ -370,7 +374,16 @@ static void standby_watch_ended(struct rt_task *task) {
     admin_call_ended(admin);
 }
 
+void broker_admin_set_pair(struct broker_admin *admin, struct broker_admin_guest *guest,
+                           const char *hindrance) {
+    const bool is_new = hindrance && !admin->hindrance;
+    admin->pair = guest;
+    admin->hindrance = hindrance;
+    if (is_new) early_requests_resume(admin);
+}
+
 void broker_admin_attach(struct broker_admin *admin, const struct broker_admin_site *site) {
+    admin->is_closing = false;
     admin->site = site;
     admin_workers_warn(site->config);
     admin_websockets_open(admin);

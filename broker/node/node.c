@@ -21,6 +21,7 @@
 #include "broker/service/resolve.h"
 #include "broker/service/tenants/meter.h"
 #include "broker/service/transactions/calls.h"
+#include "broker/standby/role.h"
 #include "runtime/log.h"
 
 enum { UNREACHABLE_MS = 10000 };
@@ -381,6 +382,24 @@ static void migration_guard(struct broker_node *node) {
     meta_migration_open(&node->migration, node->loop, node->parts[0].shard.storage.context.records);
 }
 
+// Without the key a broker would serve whatever the role of its cluster is.
+static void on_role(struct meta_record_op *op, rt_err err) {
+    struct broker_node *node = rt_container_of(op, struct broker_node, recovery.op);
+    node->recovery.is_reading = false;
+    if (node->closed) return broker_node_close(node, node->closed);
+    if (err == RT_ENOTFOUND) return migration_guard(node);
+    node->options.failed(node, err ? err : RT_EREFUSED,
+                         err ? "reading the record " STANDBY_ROLE_PATH
+                             : "the cluster is a primary or a standby: set geminga.standbyKeyFile");
+}
+
+static void role_guard(struct broker_node *node) {
+    if (node->config->standby.key_file[0]) return migration_guard(node);
+    node->recovery.is_reading = true;
+    meta_record_stat(node->parts[0].shard.storage.context.records, &node->recovery.op,
+                     RT_BYTES_LITERAL(STANDBY_ROLE_PATH), on_role);
+}
+
 // OPENING
 
 // Returns the host of an address such as "tcp://0.0.0.0:6650", to be freed by the caller.
@@ -440,7 +459,7 @@ rt_err broker_node_open(struct rt_machine *machine, const struct broker_node_opt
     node_owners_open(node);
     broker_auth_start(node->auth);
     *opened = node;
-    migration_guard(node);
+    role_guard(node);
     return RT_OK;
 }
 

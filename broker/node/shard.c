@@ -83,19 +83,6 @@ static void offload_configure(struct broker_shard *shard, unsigned index) {
     if (index == 0) offload_custody_walk(shard->storage.offload);
 }
 
-// Configures on which bookies new ledgers are placed.
-static void placement_configure(struct broker_shard *shard) {
-    const struct broker_config *config = &shard->config;
-    const struct ledger_spread spread = {
-        .policy = config->region_aware ? PLACEMENT_REGIONAWARE : PLACEMENT_RACKAWARE,
-        .racks_min = (unsigned)config->racks_min,
-        .enforces_racks = config->racks_enforced,
-        .ignores_racks = !config->rack_aware && !config->region_aware,
-        .isolation_groups = config->isolation_groups,
-        .secondary_isolation_groups = config->secondary_isolation_groups};
-    ledger_client_spread(shard->storage.access.ledgers, &spread);
-}
-
 static void on_dynamic(struct broker_dynamic *dynamic) {
     struct broker_shard *shard = rt_container_of(dynamic, struct broker_shard, dynamic);
     topics_configure(shard);
@@ -179,7 +166,8 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     if (err) return rt_why_prefix(why, err, "broker");
     config_copy(shard, config);
     backup_source_set_login(shard->storage.access.ledgers, backup_login_of(shard));
-    placement_configure(shard);
+    const struct ledger_spread spread = broker_config_spread(&shard->config);
+    ledger_client_spread(shard->storage.access.ledgers, &spread);
     shard->count = shard_count;
     shard->storage.tails.bytes_max /= shard_count;
     offload_configure(shard, index);

@@ -9,6 +9,7 @@
 #include "broker/config/offload.h"
 #include "broker/node/extensible.h"
 #include "broker/node/listener_table.h"
+#include "broker/standby/pair.h"
 #include "client/auth_params.h"
 #include "client/credentials.h"
 #include "runtime/log.h"
@@ -69,6 +70,7 @@ rt_err broker_start_check_now(struct rt_machine *machine, const struct broker_co
     if (!err) err = broker_extensible_check(config, why);
     if (!err) err = broker_config_offload_check(config, machine, why);
     if (!err) err = backup_config_read_now(machine, config, &(struct backup_key){0}, why);
+    if (!err) err = standby_config_check_now(machine, config, why);
     if (!err) err = broker_listener_table_check(config, why);
     if (!err) err = broker_auth_open(machine, config, auth, why);
     if (err) return err;

@@ -15,6 +15,7 @@ struct standby_ledger {
     struct ledger_cut_end end;
     const struct backup_node *node;
     struct rt_list unwritten;  // linked while no loop is known to write it
+    bool is_foreign;
     struct rt_list grown;      // linked until a cut with its end has succeeded
 };
 
@@ -83,6 +84,7 @@ static void ends_note(struct standby_series *series) {
         struct standby_ledger *ledger = ledger_find(series, ends[i].id);
         if (!ledger) continue;
         rt_list_remove(&ledger->unwritten);
+        ledger->is_foreign = false;
         if (ends[i].last_entry > ledger->end.last_entry && !rt_list_is_linked(&ledger->grown))
             rt_list_push_back(&series->grown, &ledger->grown);
         ledger->end = ends[i];
@@ -101,6 +103,35 @@ static bool is_of_topic(const struct standby_series *series, int64_t id,
         if (record.info.ledgers[i].ledger == id) return true;
     }
     return false;
+}
+
+static bool has_own_origin(const struct standby_series *series,
+                           const struct proto_ledger_metadata *metadata, struct rt_arena *arena) {
+    const struct backup_node *root = backup_tree_find(&series->cut.tree, BROKER_TOPICS_ROOT);
+    char store[MANAGED_STORE_ID_SIZE];
+    struct managed_origin origin;
+    if (!root) return false;
+    managed_store_id_print(store, root->stat.ctime_ms, root->stat.czxid, false);
+    return managed_origin_read(metadata, rt_bytes_of(store), arena, &origin);
+}
+
+rt_err standby_series_ledger(const struct standby_series *series, int64_t id,
+                             struct rt_arena *arena, struct standby_original *original) {
+    const struct standby_ledger *open = ledger_find(series, id);
+    const struct proto_ledger_metadata *metadata = &original->metadata;
+    char path[PROTO_LEDGER_PATH_SIZE];
+    proto_ledger_path(id, path);
+    original->node = backup_tree_find(&series->cut.tree,
+                                      rt_arena_print(arena, "%s%s", series->access->root, path));
+    if (!original->node) return RT_ENOTFOUND;
+    if (!metadata_decode(original->node, arena, &original->metadata)) return RT_ECORRUPT;
+    original->end =
+        open ? open->end : (struct ledger_cut_end){id, metadata->last_entry, metadata->length};
+    return open && open->is_foreign ? RT_ELOCKED : RT_OK;
+}
+
+bool standby_series_has_writers(const struct standby_series *series) {
+    return HASH_COUNT(series->ledgers) > series->foreign;
 }
 
 // ENDING A CUT
@@ -142,15 +173,15 @@ static void on_recovered(struct ledger_open *open, rt_err err) {
     strays_recover(series, true);
 }
 
-static void unwritten_check(struct standby_series *series, const struct standby_ledger *ledger,
+static void unwritten_check(struct standby_series *series, struct standby_ledger *ledger,
                             struct rt_arena *arena) {
     struct proto_ledger_metadata metadata;
-    struct managed_origin origin;
     if (ledger->node->stat.czxid > series->cut.pause_zxid ||
         !metadata_decode(ledger->node, arena, &metadata))
         return;
-    if (!managed_origin_read(&metadata, *series->store_id, arena, &origin) &&
-        !is_of_topic(series, ledger->end.id, &metadata, arena)) {
+    ledger->is_foreign = !has_own_origin(series, &metadata, arena) &&
+                         !is_of_topic(series, ledger->end.id, &metadata, arena);
+    if (ledger->is_foreign) {
         series->foreign++;
         return;
     }

@@ -13,7 +13,6 @@
 struct standby_series {
     // Set by the owner, who zeroes all others.
     struct ledger_access *access;
-    const struct rt_bytes *store_id;  // of broker/storage/log/origin.h
     const char *broker;               // as in struct backup_cut
     int64_t alone_since_ms;           // likewise
     // After an error, the next cut has the differences from the last one that succeeded.
@@ -37,6 +36,18 @@ struct standby_series {
     bool is_open, is_taking, was_taken;
     struct rt_task closed;
 };
+
+// A ledger as it is in the last cut.
+struct standby_original {
+    const struct backup_node *node;
+    struct proto_ledger_metadata metadata;
+    struct ledger_cut_end end;
+};
+// RT_ENOTFOUND. RT_ELOCKED: it is one of the `foreign` ones. RT_ECORRUPT: its metadata.
+rt_err standby_series_ledger(const struct standby_series *series, int64_t id,
+                             struct rt_arena *arena, struct standby_original *original);
+bool standby_series_has_writers(
+    const struct standby_series *series);  // a broker has an open ledger
 
 void standby_series_take(struct standby_series *series);    // not while a `done` is due
 void standby_series_cancel(struct standby_series *series);  // a `done` that is due follows

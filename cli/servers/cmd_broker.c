@@ -6,8 +6,8 @@
 
 #include "broker/config/functions.h"
 #include "broker/node/listener_table.h"
-#include "broker/node/node.h"
 #include "broker/node/start_checks.h"
+#include "broker/node/supervisor.h"
 #include "cli/servers/broker_login.h"
 #include "cli/servers/broker_stores.h"
 #include "cli/servers/changed_defaults.h"
@@ -47,8 +47,7 @@ struct process {
     struct rt_machine *machine;
     struct broker_admin *admin;
     struct rt_tls tls;  // for HTTPS
-    struct broker_node *node;
-    struct broker_node_owner owner;
+    struct broker_supervisor broker;
     struct rt_signals signals;
     struct rt_why why;
     rt_err err;
@@ -94,7 +93,8 @@ static const char *reason_to_end(struct process *p, uint64_t now_ns, unsigned to
     p->topics_left = topics_left;
     if (took_ms >= p->config.shutdown_ms) return "brokerShutdownTimeoutMs";
     if (took_ms < CUT_OFF_MS) return NULL;
-    if (broker_node_is_cut_off(p->node)) return "metadata or bookies do not answer";
+    if (p->broker.node && broker_node_is_cut_off(p->broker.node))
+        return "metadata or bookies do not answer";
     bool is_stalled = now_ns - p->progress_ns >= STALLED_MS * RT_NS_PER_MS;
     return is_stalled ? "the last topics do not close" : NULL;
 }
@@ -102,7 +102,7 @@ static const char *reason_to_end(struct process *p, uint64_t now_ns, unsigned to
 static void limit_check(struct rt_timer *timer) {
     struct process *p = rt_container_of(timer, struct process, limit);
     uint64_t now = rt_loop_now(timer->loop);
-    unsigned topics_left = broker_node_topics_left(p->node);
+    unsigned topics_left = p->broker.node ? broker_node_topics_left(p->broker.node) : 0;
     const char *reason = reason_to_end(p, now, topics_left);
     if (!reason) return rt_timer_after(timer, CHECK_MS * RT_NS_PER_MS);
     rt_log_warn(command_name,
@@ -125,7 +125,7 @@ static void stop(struct process *p) {
     limit_start(p);
     rt_task_init(&p->node_closed, node_closed, "broker.closed");
     rt_task_init(&p->admin_closed, admin_closed, "broker.admin_closed");
-    broker_node_close(p->node, &p->node_closed);
+    broker_supervisor_close(&p->broker, &p->node_closed);
 }
 
 static void on_stop(struct rt_signals *signals, int number) {
@@ -148,8 +148,8 @@ static void stop_run(struct rt_task *task) {
 }
 
 // Ends the process, so that its supervisor (systemd, Kubernetes) notices the failure.
-static void on_failed(struct broker_node *node, rt_err err, const char *what) {
-    struct process *p = rt_container_of(broker_node_owner(node), struct process, owner);
+static void on_failed(struct broker_supervisor *broker, rt_err err, const char *what) {
+    struct process *p = rt_container_of(broker, struct process, broker);
     fprintf(stderr, "geminga broker: %s: %s\n", what, rt_err_text(err));
     if (p->has_failed) return;
     p->has_failed = true;
@@ -165,8 +165,7 @@ static void open_ports_list(struct process *p, int64_t port, int64_t web_port) {
                          (struct cli_client_port){"webServicePort", web_port, true});
 }
 
-static void on_serving(struct broker_node *node) {
-    struct process *p = rt_container_of(broker_node_owner(node), struct process, owner);
+static void serving_print(struct process *p, const struct broker_node *node) {
     char place[RT_ADDRESS_SIZE];
     if (broker_node_port(node))
         rt_address_print(place, sizeof(place), NULL, p->host, broker_node_port(node));
@@ -182,6 +181,15 @@ static void on_serving(struct broker_node *node) {
         "start_ms=%" PRIu64 "\n",
         place, admin_any_web_url(p->admin), p->config.cluster, p->config.metadata, rt_process_id(),
         rt_process_age_ms());
+}
+
+static void on_ready(struct broker_supervisor *broker, const char *hindrance) {
+    struct process *p = rt_container_of(broker, struct process, broker);
+    if (hindrance)
+        printf("geminga broker is ready role=%s http=%s cluster=%s metadata=%s pid=%d\n", hindrance,
+               admin_any_web_url(p->admin), p->config.cluster, p->config.metadata, rt_process_id());
+    else
+        serving_print(p, broker->node);
     fflush(stdout);
 }
 
@@ -215,11 +223,9 @@ static rt_err node_open(struct process *p, struct rt_why *why) {
                                              .version = cli_version(),
                                              .config = &p->config,
                                              .founds = true,
-                                             .serving = on_serving,
-                                             .failed = on_failed,
-                                             .owner = &p->owner,
                                              .admin = p->admin};
-    return broker_node_open(p->machine, &node, &p->node, why);
+    p->broker = (struct broker_supervisor){.ready = on_ready, .failed = on_failed};
+    return broker_supervisor_open(&p->broker, p->machine, &node, why);
 }
 
 static void start_run(struct rt_task *task) {
@@ -309,7 +315,6 @@ static rt_err run(struct process *p, const struct rt_config_source *source) {
 static int serve_with(const struct rt_config_source *source) {
     struct process *p = RT_NEW(struct process);
     rt_signals_block();
-    p->owner.name = command_name;
     if (broker_node_config_load(&p->config, source, &p->report)) {
         cli_print_report(command_name, &p->report);
         return CLI_USAGE;

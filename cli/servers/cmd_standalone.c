@@ -304,7 +304,7 @@ static void log_open_ports(struct process *p) {
     const char *address = p->config.bind_address;
     const struct standalone *node = &p->node;
     struct standalone_options ports = node_options(p);
-    if (!ports.broker_port) ports.broker_port = broker_node_port(node->broker);
+    if (!ports.broker_port) ports.broker_port = broker_node_port(node->broker.node);
     if (!ports.http_port) ports.http_port = broker_admin_port(node->admin);
     if (!ports.bookie_port) ports.bookie_port = standalone_bookie_port(&node->places[0].bookie);
     if (!ports.meta_port) ports.meta_port = meta_node_client_port(node->meta);
@@ -317,23 +317,32 @@ static void log_open_ports(struct process *p) {
 
 // Prints the addresses of all listeners but Pulsar's, which is the first.
 static void print_other_listeners(const struct standalone *node) {
-    for (const struct broker_address *at = broker_node_addresses(node->broker) + 1; at->listener;
-         at++) {
+    for (const struct broker_address *at = broker_node_addresses(node->broker.node) + 1;
+         at->listener; at++) {
         const char *url = at->url ? at->url : at->url_tls;
         if (url) printf(" %s=%s", at->listener, url);
     }
 }
 
-// Errors of stdout (closed, disk full) are ignored: the log contains the same information.
-static void on_serving(struct standalone *node) {
-    struct process *p = rt_container_of(node, struct process, node);
+static void serving_print(struct process *p) {
     log_open_ports(p);
     printf(
         "geminga standalone is ready broker=%s meta=%s bookie=%s http=%s data=%s pid=%d "
         "start_ms=%" PRIu64,
         p->node.broker_address, p->node.meta_address, p->node.bookie_address, p->node.http_url,
         p->config.data_dir, rt_process_id(), rt_process_age_ms());
-    print_other_listeners(node);
+    print_other_listeners(&p->node);
+}
+
+// Errors of stdout (closed, disk full) are ignored: the log contains the same information.
+static void on_serving(struct standalone *node) {
+    struct process *p = rt_container_of(node, struct process, node);
+    if (node->hindrance)
+        printf("geminga standalone is ready role=%s meta=%s bookie=%s http=%s data=%s pid=%d",
+               node->hindrance, node->meta_address, node->bookie_address, node->http_url,
+               p->config.data_dir, rt_process_id());
+    else
+        serving_print(p);
     putchar('\n');
     fflush(stdout);
     rt_host_report_ready();

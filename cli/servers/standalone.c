@@ -111,9 +111,11 @@ static struct standalone *standalone_of(const struct meta_node *meta) {
 
 // BROKER: its quorums are limited to the number of bookies.
 
-static void broker_serving(struct broker_node *broker) {
-    struct standalone *node =
-        rt_container_of(broker_node_owner(broker), struct standalone, broker_owner);
+static void broker_ready(struct broker_supervisor *supervisor, const char *hindrance) {
+    struct standalone *node = rt_container_of(supervisor, struct standalone, broker);
+    const struct broker_node *broker = supervisor->node;
+    node->hindrance = hindrance;
+    if (hindrance) return node->serving(node);
     if (node->broker_port < 0)
         snprintf(node->broker_address, sizeof(node->broker_address), "%s",
                  strstr(broker_node_addresses(broker)->url_tls, "://") + 3);
@@ -123,9 +125,8 @@ static void broker_serving(struct broker_node *broker) {
     node->serving(node);
 }
 
-static void broker_failed(struct broker_node *broker, rt_err err, const char *what) {
-    struct standalone *node =
-        rt_container_of(broker_node_owner(broker), struct standalone, broker_owner);
+static void broker_failed(struct broker_supervisor *supervisor, rt_err err, const char *what) {
+    struct standalone *node = rt_container_of(supervisor, struct standalone, broker);
     node->failed(node, err, what);
 }
 
@@ -164,11 +165,10 @@ static void broker_open(struct standalone *node) {
                                                 .config = node->config,
                                                 .is_alone = true,
                                                 .founds = true,
-                                                .serving = broker_serving,
-                                                .failed = broker_failed,
-                                                .owner = &node->broker_owner,
                                                 .admin = node->admin};
-    rt_err err = broker_node_open(node->machine, &options, &node->broker, &why);
+    node->broker = (struct broker_supervisor){.ready = broker_ready, .failed = broker_failed};
+    rt_err err = broker_supervisor_open(&node->broker, node->machine, &options, &why);
+    node->has_broker = !err;
     if (err) node->failed(node, err, why.text);
 }
 
@@ -360,7 +360,7 @@ rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
     if (err) return err;
     node->place_count = options->bookies;
     node->loop = rt_machine_loop(machine, 0);
-    node->meta_owner.name = node->broker_owner.name = "standalone";
+    node->meta_owner.name = "standalone";
     node->opened_ns = rt_loop_clock(node->loop);
     err = directory_take(node, options->data_dir, why);
     if (err) return err;
@@ -403,7 +403,7 @@ static void bookie_closed(struct rt_task *task) {
 
 static void broker_closed(struct rt_task *task) {
     struct standalone *node = rt_container_of(task, struct standalone, broker_closed);
-    node->broker = NULL;
+    node->has_broker = false;
     bookie_closed(&node->bookie_closed);
 }
 
@@ -414,8 +414,8 @@ void standalone_close(struct standalone *node, void (*closed)(struct standalone 
     rt_task_init(&node->meta_closed, meta_closed, "standalone.meta_closed");
     rt_task_init(&node->bookie_closed, bookie_closed, "standalone.bookie_closed");
     rt_task_init(&node->broker_closed, broker_closed, "standalone.broker_closed");
-    if (node->broker)
-        broker_node_close(node->broker, &node->broker_closed);
+    if (node->has_broker)
+        broker_supervisor_close(&node->broker, &node->broker_closed);
     else
         rt_defer(node->loop, &node->broker_closed);
 }

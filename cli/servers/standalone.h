@@ -7,7 +7,7 @@
 #define GEMINGA_CLI_SERVERS_STANDALONE_H
 
 #include "broker/http/call/admin.h"
-#include "broker/node/node.h"
+#include "broker/node/supervisor.h"
 #include "cli/servers/standalone_bookie.h"
 #include "meta/server/node/node.h"
 #include "runtime/file.h"
@@ -56,8 +56,9 @@ struct standalone {
     struct rt_budget meta_budget;
     struct standalone_place *places;  // one for each bookie
     unsigned place_count, started;    // bookies are started one after the other
-    struct broker_node *broker;
-    struct broker_node_owner broker_owner;
+    struct broker_supervisor broker;
+    bool has_broker;
+    const char *hindrance;  // for `serving`: why the broker serves no clients; NULL: it does
     struct rt_task meta_closed, bookie_closed, broker_closed, admin_closed;
     void (*serving)(struct standalone *node);
     void (*failed)(struct standalone *node, rt_err err, const char *what);

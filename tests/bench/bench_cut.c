@@ -19,7 +19,6 @@ struct cutter {
     uint64_t interval_ns, began_ns;
     struct ledger_access access;
     struct standby_series series;
-    struct rt_bytes store_id;  // empty: only the ledgers that topics name are recovered
     struct rt_timer timer;
     struct rt_task opening;
 };
@@ -53,8 +52,7 @@ static void open_run(struct rt_task *task) {
         .servers = self->servers, .root = "/ledgers", .session_timeout_ms = 30000};
     struct rt_why why;
     if (ledger_access_open(&self->access, self->loop, &options, &why)) bench_die(why.text);
-    self->series = (struct standby_series){
-        .access = &self->access, .store_id = &self->store_id, .done = on_cut};
+    self->series = (struct standby_series){.access = &self->access, .done = on_cut};
     rt_timer_init(&self->timer, self->loop, timer_fire, "bench.cut");
     rt_timer_after(&self->timer, 0);
 }

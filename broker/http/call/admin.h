@@ -16,8 +16,8 @@ struct broker_admin;
 struct broker_load_manager;
 struct broker_service;
 
-// Another component of the process that answers requests below /api/v1/bookie: the bookie of a
-// standalone.
+// Another component of the process that answers some requests: the bookie of a standalone below
+// /api/v1/bookie, or the pair of clusters below /admin/v2/standby.
 struct broker_admin_guest {
     void (*answer)(struct broker_admin_guest *guest, struct rt_http_request *request);
 };
@@ -66,6 +66,12 @@ const char *admin_broker_id(const struct broker_admin *admin);    // "host:8080"
 // Prints each route and the right that it needs, as rows of a Markdown table.
 void broker_admin_rights_print(struct rt_buf *out);
 
+// `guest` is borrowed; NULL: none. `hindrance` is a static word for why no broker is attached, such
+// as "standby", or NULL.
+void broker_admin_set_pair(struct broker_admin *admin, struct broker_admin_guest *guest,
+                           const char *hindrance);
+
+// May follow broker_admin_detach.
 void broker_admin_attach(struct broker_admin *admin, const struct broker_admin_site *site);
 // Answers new requests with 503 and ends the current ones, then posts `detached`. May be called
 // without an attached site.

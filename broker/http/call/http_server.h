@@ -25,7 +25,8 @@ struct broker_admin {
     size_t route_count;
     struct rt_http_owner owner;
     const struct broker_admin_site *site;  // NULL: no broker is attached
-    struct broker_admin_guest *guest;
+    struct broker_admin_guest *guest, *pair;
+    const char *hindrance;                 // of broker_admin_set_pair
     struct rt_task *stop;                  // NULL: not possible, or posted already
     struct broker_websockets *websockets;  // NULL: not enabled, or closed
     struct rt_task websockets_closed;

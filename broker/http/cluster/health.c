@@ -1,7 +1,7 @@
 // Endpoints for load balancers, probes and browsers: health, readiness, the index page.
 #include <inttypes.h>
 
-#include "broker/http/call/call.h"
+#include "broker/http/call/http_server.h"
 #include "broker/service/reach/reach.h"
 #include "runtime/file.h"
 #include "runtime/work.h"
@@ -11,15 +11,21 @@ static bool is_ready(const struct admin_call *call) {
            !broker_reach_problem(call->site->service);
 }
 
+// The broker of a standby does its work, and its partner has to reach it.
+static bool is_healthy(const struct admin_call *call) {
+    return is_ready(call) || call->admin->hindrance;
+}
+
 static const char *state_of(const struct admin_call *call) {
     if (is_ready(call)) return "ok";
+    if (call->admin->hindrance) return call->admin->hindrance;
     if (admin_is_closing(call->admin)) return "stopping";
     return call->site ? "stepped aside" : "starting";
 }
 
 static void get_health(struct admin_call *call) {
     uint64_t uptime_ms = admin_uptime_ms(call->admin);
-    int status = is_ready(call) ? 200 : 503;
+    int status = is_healthy(call) ? 200 : 503;
     const char *body = rt_arena_print(
         call->arena, "{\"status\":\"%s\",\"uptimeSeconds\":%" PRIu64 ".%03u,\"version\":\"%s\"}\n",
         state_of(call), uptime_ms / 1000, (unsigned)(uptime_ms % 1000), admin_version(call->admin));
@@ -59,7 +65,7 @@ static void get_status(struct admin_call *call) {
 static void get_ready(struct admin_call *call) {
     const char *text =
         rt_arena_print(call->arena, "%s\n", is_ready(call) ? "ready" : state_of(call));
-    admin_reply_text(call, is_ready(call) ? 200 : 503, text);
+    admin_reply_text(call, is_healthy(call) ? 200 : 503, text);
 }
 
 // `geminga bookie gc`, `compact` and `readonly` use this path.
@@ -67,6 +73,13 @@ static void any_bookie(struct admin_call *call) {
     struct broker_admin_guest *guest = admin_guest(call->admin);
     if (!guest) return admin_refuse(call, 404, "There is no bookie in this process");
     guest->answer(guest, admin_take_request(call));
+}
+
+// The pair checks its own key, since a standby has no users yet.
+static void any_pair(struct admin_call *call) {
+    struct broker_admin_guest *pair = call->admin->pair;
+    if (!pair) return admin_refuse(call, 412, "This broker has no geminga.standbyKeyFile");
+    pair->answer(pair, admin_take_request(call));
 }
 
 static void list(struct rt_buf *page, const struct admin_table *table) {
@@ -95,10 +108,12 @@ static const struct admin_route routes[] = {
     {"GET", "/", ADMIN_ANYBODY, get_index, .help = "This page"},
     {"GET", "/health", ADMIN_ANYBODY, get_health, .help = "Get status, uptime and version as JSON"},
     {"GET", "/ready", ADMIN_ANYBODY, get_ready,
-     .help = "Answers 200 while the broker serves requests, otherwise 503"},
+     .help = "Answers 200 while the broker serves requests or is a standby's, otherwise 503"},
     {"GET", "/status.html", ADMIN_ANYBODY, get_status, sizeof(struct status_call),
      "Answers OK while load balancers may send requests to this broker"},
     {"*", "/api/v1/bookie/*", ADMIN_SUPERUSER, any_bookie,
      .help = "Admin API of the bookie that runs in the same process"},
+    {"*", "/admin/v2/standby/*", ADMIN_ANYBODY, any_pair,
+     .help = "The link to a standby cluster, and its role; needs geminga.standbyKeyFile"},
 };
 const struct admin_table admin_plain = ADMIN_TABLE(routes);

@@ -15,9 +15,7 @@ enum { NAMED_ID_MAX = INT32_MAX };
 #define SCHEMAS_ROOT "/schemas"
 
 void broker_store_id_print(const struct broker_orphans *self, char id[BROKER_STORE_ID_SIZE]) {
-    (void)snprintf(id, BROKER_STORE_ID_SIZE, "%" PRIx64 "-%" PRIx64 "%s",
-                   (uint64_t)self->record.made_ms, (uint64_t)self->record.made_zxid,
-                   self->are_remote ? "-remote" : "");
+    managed_store_id_print(id, self->record.made_ms, self->record.made_zxid, self->are_remote);
 }
 
 static void sweep_end(struct broker_orphans *self, rt_err err) {

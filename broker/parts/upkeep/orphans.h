@@ -160,7 +160,6 @@ void broker_orphan_spaces_sweep(struct broker_orphans *self);
 void broker_orphan_objects_erase(struct broker_orphans *self);
 void broker_orphan_objects_abandon(struct broker_orphans *self);  // waits for no object store
 
-#define BROKER_TOPICS_ROOT "/managed-ledgers"
 // Writes the identity of the store, once `record` has found BROKER_TOPICS_ROOT.
 void broker_store_id_print(const struct broker_orphans *self, char id[BROKER_STORE_ID_SIZE]);
 // Removes the last of the names, and returns its path.

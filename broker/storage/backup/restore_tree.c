@@ -6,22 +6,15 @@
 #include "broker/json.h"
 #include "broker/recovery.h"
 #include "broker/standby_names.h"
+#include "broker/storage/backup/jump.h"
 #include "broker/storage/backup/restore.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody.h"
 #include "meta/client/records_mount.h"
 #include "proto/zookeeper/zookeeper_limit.h"
 
-// The lost cluster is assumed to have used no more ledger ids, and no more offsets of a topic or
-// transaction ids of a coordinator, than this in a second, on average since the cut.
-// The margin is for clocks that differ, and for offsets that a topic's record did not have yet.
-enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
-
 #define OFFLOAD_FOLDERS "/admin/offload-folders"
 #define TOPICS_ROOT "/managed-ledgers"
-#define OFFSETS_PROPERTY "geminga.offsets"  // "LEDGER:ENTRY,END_OFFSET,…"
-#define TRANSACTION_LOGS TOPICS_ROOT "/pulsar/system/persistent/__transaction_log_"
-#define TRANSACTIONS_PROPERTY "max_local_txn_id"
 
 // What describes the former cluster, not its data.
 static const char *const left_out[] = {"/zookeeper", "/admin/backup", "/admin/ledger-instance",
@@ -223,61 +216,6 @@ static rt_err pages_remake(struct tree *self, const struct backup_record *node,
 
 // THE RECORDS OF TOPICS
 
-static const char *text_of(struct tree *self, const struct proto_ml_info *info, const char *key) {
-    for (size_t i = 0; i < info->property_count; i++) {
-        if (rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)))
-            return rt_arena_text(&self->arena, info->properties[i].value);
-    }
-    return "";
-}
-
-// Returns the number in the property, behind its first comma if it has one. 0: there is none.
-static int64_t number_of(struct tree *self, const struct proto_ml_info *info, const char *key) {
-    const char *text = text_of(self, info, key), *comma = strchr(text, ',');
-    long long number = strtoll(comma ? comma + 1 : text, NULL, 10);
-    return number > 0 && number < INT64_MAX / 2 ? number : 0;
-}
-
-// The epoch 0 only says that the topic can do without the floor of an earlier restore.
-static bool drops_floor(const struct proto_ml_property *property) {
-    return rt_bytes_equal(property->key, RT_BYTES_LITERAL(BROKER_LEAP_KEY)) &&
-           rt_bytes_equal(property->value, RT_BYTES_LITERAL("0"));
-}
-
-static void property_set(struct tree *self, struct proto_ml_info *info, const char *key,
-                         const char *value) {
-    struct proto_ml_property *kept =
-        rt_arena_zero(&self->arena, info->property_count + 1, sizeof(*kept));
-    size_t count = 0;
-    for (size_t i = 0; i < info->property_count; i++) {
-        if (!rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)) &&
-            !drops_floor(&info->properties[i]))
-            kept[count++] = info->properties[i];
-    }
-    kept[count++] = (struct proto_ml_property){rt_bytes_of(key), rt_bytes_of(value)};
-    info->properties = kept;
-    info->property_count = count;
-}
-
-// Returns a number for the property beyond all that the lost cluster has used since `reached`.
-static const char *number_raise(struct tree *self, const struct proto_ml_info *info,
-                                const char *key, int64_t reached) {
-    const int64_t old = number_of(self, info, key);
-    return rt_arena_print(&self->arena, "%" PRId64,
-                          (old > reached ? old : reached) + self->seconds * NUMBERS_PER_S);
-}
-
-// A topic without offsets may have got them after the cut.
-static void floors_raise(struct tree *self, struct proto_ml_info *info) {
-    const char *floor =
-        number_raise(self, info, BACKUP_OFFSET_FLOOR, number_of(self, info, OFFSETS_PROPERTY));
-    const int64_t first = info->ledger_count ? info->ledgers[info->ledger_count - 1].ledger + 1 : 0;
-    property_set(self, info, BACKUP_LEDGER_FLOORS,
-                 rt_arena_print(&self->arena, "%s%" PRId64 ",%s;",
-                                text_of(self, info, BACKUP_LEDGER_FLOORS), first, floor));
-    property_set(self, info, BACKUP_OFFSET_FLOOR, floor);
-}
-
 // A record that cannot be decoded stays as it is, and its topic says so when it is loaded.
 static rt_err topic_change(struct tree *self, const struct backup_record *node,
                            struct rt_bytes *changed) {
@@ -289,11 +227,7 @@ static rt_err topic_change(struct tree *self, const struct backup_record *node,
         return RT_OK;
     }
     offloads_drop(self, info);
-    if (rt_bytes_starts_with(node->path, RT_BYTES_LITERAL(TRANSACTION_LOGS)))
-        property_set(self, info, TRANSACTIONS_PROPERTY,
-                     number_raise(self, info, TRANSACTIONS_PROPERTY, 0));
-    else
-        floors_raise(self, info);
+    backup_jump_topic(node->path, info, self->seconds, &self->arena);
     rt_err err = record.directory.count ? pages_remake(self, node, &record) : RT_OK;
     broker_record_encode(&record, &(struct broker_record_codec){0}, &self->data);
     if (self->data.size > size_max_at(self, node->path))
@@ -320,17 +254,6 @@ static struct rt_bytes standby_change(struct tree *self, struct rt_bytes stored)
 
 // THE NODES OF THE SNAPSHOT
 
-static void acl_keep(struct tree *self, const struct proto_zk_acls *acl) {
-    struct rt_arena *arena = &self->restore->arena;
-    struct proto_zk_acl *items = rt_arena_zero(arena, acl->count + 1, sizeof(*items));
-    for (size_t i = 0; i < acl->count; i++) {
-        const struct proto_zk_id *id = &acl->items[i].id;
-        items[i] = (struct proto_zk_acl){
-            acl->items[i].perms, {rt_arena_copy(arena, id->scheme), rt_arena_copy(arena, id->id)}};
-    }
-    self->acl = (struct proto_zk_acls){.items = items, .count = acl->count};
-}
-
 static rt_err node_take(struct tree *self, const struct backup_record *record) {
     const struct proto_zk_stat *seen = &record->stat;
     if (record->kind != BACKUP_RECORD_NODE || is_below(record->path, self->manifest->ledgers_root))
@@ -351,7 +274,8 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
     }
     if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH)))
         self->custody = rt_arena_copy(&self->restore->arena, record->data);
-    if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(TOPICS_ROOT))) acl_keep(self, &record->acl);
+    if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(TOPICS_ROOT)))
+        self->acl = backup_acl_copy(&record->acl, &self->restore->arena);
     const struct proto_zk_stored_stat stat = {
         .czxid = seen->czxid,
         .mzxid = seen->mzxid,
@@ -428,7 +352,6 @@ static rt_err offloaded_ledgers_make(struct tree *self) {
     return err;
 }
 
-// Ids come from counters of 31 bits (bookie/client/store_ids.c).
 static rt_err counter_make(struct tree *self) {
     const struct backup_manifest *manifest = self->manifest;
     const struct rt_bytes none = {0};
@@ -437,24 +360,16 @@ static rt_err counter_make(struct tree *self) {
         next <= (uint64_t)manifest->ledgers[manifest->ledger_count - 1].id)
         next = (uint64_t)manifest->ledgers[manifest->ledger_count - 1].id + 1;
     self->restore->restored.ledgers_below = next;
-    next += (uint64_t)self->seconds * LEDGERS_PER_S;
-    uint64_t high = next >> 32, low = next & UINT32_MAX;
-    if (low >= INT32_MAX) {
-        high++;
-        low = (low - INT32_MAX) % INT32_MAX;
-    }
-    const char *counter =
-        high ? rt_arena_print(&self->arena, "/idgen-long/HOB-%010" PRIu64, high) : "/idgen";
-    return node_make(self, manifest->ledgers_root, counter, none, (int32_t)low);
+    const struct backup_counter counter =
+        backup_counter_of(backup_jump_ledger(next, self->seconds), &self->arena);
+    return node_make(self, manifest->ledgers_root, counter.path, none, counter.creates);
 }
 
-// A coordinator that was first used after the cut has no log in which its ids could be raised.
 static rt_err recovery_make(struct tree *self) {
     const struct backup_restored *restored = &self->restore->restored;
-    const struct broker_recovery recovery = {
-        .time_ms = (int64_t)restored->restored_ms,
-        .first_ledger = (int64_t)restored->ledgers_below,
-        .first_txn = self->earlier.first_txn + self->seconds * NUMBERS_PER_S};
+    const struct broker_recovery recovery =
+        backup_jump_recovery(self->earlier, self->seconds, (int64_t)restored->restored_ms,
+                             (int64_t)restored->ledgers_below);
     rt_buf_clear(&self->data);
     broker_recovery_encode(recovery, &self->data);
     return node_make(self, BROKER_RECOVERY_PATH, "", rt_buf_bytes(&self->data), 0);
@@ -482,13 +397,11 @@ static rt_err cluster_make(struct tree *self) {
 rt_err backup_restore_tree(struct backup_restore *restore, struct backup_tree_sink *sink,
                            struct rt_why *why) {
     struct backup_restored *restored = &restore->restored;
-    uint64_t age_ms =
-        restored->restored_ms > restored->cut_ms ? restored->restored_ms - restored->cut_ms : 0;
     struct tree self = {.restore = restore,
                         .manifest = &restore->manifest,
                         .sink = sink,
                         .why = why,
-                        .seconds = (int64_t)(age_ms / 1000) + MARGIN_S};
+                        .seconds = backup_jump_seconds(restored->cut_ms, restored->restored_ms)};
     self.is_settled =
         rt_arena_zero(&restore->arena, restore->manifest.ledger_count + 1, sizeof(bool));
     restored->ledgers = restored->bytes = 0;

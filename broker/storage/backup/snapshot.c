@@ -39,7 +39,7 @@ static void nonce_set(struct rt_seal *seal, uint64_t number, bool is_last) {
 
 // RECORDS
 
-static void record_write(struct rt_writer *w, const struct backup_record *record) {
+void backup_record_write(struct rt_writer *w, const struct backup_record *record) {
     const struct proto_zk_stat *stat = &record->stat;
     rt_write_u8(w, (uint8_t)record->kind);
     if (record->kind == BACKUP_RECORD_LEDGER) {
@@ -58,6 +58,16 @@ static void record_write(struct rt_writer *w, const struct backup_record *record
         backup_write_sized(w, record->acl.items[i].id.scheme);
         backup_write_sized(w, record->acl.items[i].id.id);
     }
+}
+
+struct proto_zk_acls backup_acl_copy(const struct proto_zk_acls *acl, struct rt_arena *arena) {
+    struct proto_zk_acl *items = rt_arena_zero(arena, acl->count + 1, sizeof(*items));
+    for (size_t i = 0; i < acl->count; i++) {
+        const struct proto_zk_id *id = &acl->items[i].id;
+        items[i] = (struct proto_zk_acl){
+            acl->items[i].perms, {rt_arena_copy(arena, id->scheme), rt_arena_copy(arena, id->id)}};
+    }
+    return (struct proto_zk_acls){.items = items, .count = acl->count};
 }
 
 static void acl_read(struct rt_reader *r, struct rt_arena *arena, struct proto_zk_acls *acl) {
@@ -126,7 +136,7 @@ static void chunk_write(struct backup_snapshot_writer *writer, bool is_last) {
 void backup_snapshot_add(struct backup_snapshot_writer *writer,
                          const struct backup_record *record) {
     struct rt_writer w = rt_writer_into(&writer->chunk);
-    record_write(&w, record);
+    backup_record_write(&w, record);
     if (writer->chunk.size >= CHUNK_BYTES) chunk_write(writer, false);
 }
 

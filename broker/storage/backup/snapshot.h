@@ -65,7 +65,10 @@ rt_err backup_snapshot_next(struct backup_snapshot_reader *reader, struct backup
                             struct rt_why *why);
 void backup_snapshot_reader_fini(struct backup_snapshot_reader *reader);
 
-// Reads one record. For tests, since nothing but a holder of the key reaches it otherwise.
+struct proto_zk_acls backup_acl_copy(const struct proto_zk_acls *acl, struct rt_arena *arena);
+
+// One record in clear.
+void backup_record_write(struct rt_writer *w, const struct backup_record *record);
 bool backup_record_read(struct rt_reader *r, struct rt_arena *arena, struct backup_record *record);
 
 #endif

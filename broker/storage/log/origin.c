@@ -1,5 +1,7 @@
 #include "broker/storage/log/origin.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,4 +51,10 @@ bool managed_origin_read(const struct proto_ledger_metadata *metadata, struct rt
     if (version < MANAGED_ORIGIN_ANY_VERSION || version > INT32_MAX) return false;
     *origin = (struct managed_origin){end + 1, (int32_t)version};
     return true;
+}
+
+void managed_store_id_print(char id[MANAGED_STORE_ID_SIZE], int64_t made_ms, int64_t made_zxid,
+                            bool has_remote_ledgers) {
+    (void)snprintf(id, MANAGED_STORE_ID_SIZE, "%" PRIx64 "-%" PRIx64 "%s", (uint64_t)made_ms,
+                   (uint64_t)made_zxid, has_remote_ledgers ? "-remote" : "");
 }

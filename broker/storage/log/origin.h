@@ -11,6 +11,7 @@
 #include "broker/storage/log/managed.h"
 
 #define MANAGED_ORIGIN_KEY "geminga/origin"
+#define BROKER_TOPICS_ROOT "/managed-ledgers"
 
 enum {
     // The creator of the ledger is going to create the record, in the namespace that its path
@@ -25,6 +26,12 @@ struct managed_origin {
     // Only a write that replaces this version of the record may be the first to name the ledger.
     int32_t version;
 };
+
+// The identity of a store is the creation of its root of topics, and whether the ledgers' metadata
+// are on other servers.
+enum { MANAGED_STORE_ID_SIZE = 48 };
+void managed_store_id_print(char id[MANAGED_STORE_ID_SIZE], int64_t made_ms, int64_t made_zxid,
+                            bool has_remote_ledgers);
 
 const char *managed_ledger_path(const struct managed_ledger *ledger);  // of its record
 

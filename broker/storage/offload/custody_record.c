@@ -187,6 +187,11 @@ void offload_custody_note_rival(json_t *record, const char *lineage,
     number_set(copy_mark(record, is_tied ? "tied" : "claimed", now_ms), "epoch", claim->epoch);
 }
 
+void offload_custody_note_move(json_t *record, const char *home, const char *instance) {
+    text_set(record, "home", home);
+    list_add(record, "formers", instance);
+}
+
 // The clock orders adoptions that know nothing of each other.
 void offload_custody_note_adoption(json_t *record, const char *home, int64_t now_ms) {
     int64_t own = number_of(record, "epoch");

@@ -56,6 +56,8 @@ void offload_custody_note_claim(json_t *record, const char *lineage, const char 
                                 bool is_proven, struct offload_claim *claim);
 void offload_custody_note_rival(json_t *record, const char *lineage,
                                 const struct offload_claim *claim, bool is_tied, int64_t now_ms);
+// The metadata have moved to `home`, from the cluster with this instance id.
+void offload_custody_note_move(json_t *record, const char *home, const char *instance);
 void offload_custody_note_adoption(json_t *record, const char *home, int64_t now_ms);
 
 #endif

@@ -1,0 +1,145 @@
+#include "broker/standby/follower.h"
+
+#include "broker/storage/backup/fields.h"
+#include "runtime/backoff.h"
+
+enum { PAGE_BYTES_MAX = 16 << 20, AGAIN_MS = 100 };
+
+// ONE CUT. An error of the link or of a copy loses no work, so the next cut is asked for. After
+// other errors the follower ends, and the next one begins with a survey.
+
+static void cut_ask(struct standby_follower *self);
+
+static void cut_give_up(struct standby_follower *self, const char *problem) {
+    const struct rt_backoff pauses = {200, 5000};
+    standby_problem_set(self->pair, problem);
+    standby_follower_pause(
+        self, rt_backoff_ns(pauses, ++self->failures, rt_loop_random(self->pair->loop)), cut_ask);
+}
+
+static void cut_applied(struct standby_follower *self) {
+    self->has_committed = true;
+    self->failures = 0;
+    standby_problem_set(self->pair, "");
+    cut_ask(self);
+}
+
+static void cut_committed(struct standby_follower *self) {
+    standby_apply(self, cut_applied);
+}
+
+// A promotion that has begun meanwhile has told the operator the time of the cut before.
+static void cut_commit(struct standby_follower *self) {
+    struct standby_role *role = &self->pair->role;
+    if (role->state != STANDBY_FOLLOWING)
+        return standby_follower_pause(self, RT_NS_PER_S, cut_commit);
+    standby_journal_extend(self);
+    role->last_cut = self->head.cut.number;
+    role->complete = self->head.cut;
+    standby_follower_store(self, cut_committed);
+}
+
+static void on_copied(struct standby_copies *copies, rt_err err) {
+    struct standby_follower *self = rt_container_of(copies, struct standby_follower, copies);
+    if (!standby_follower_goes_on(self, RT_OK)) return;
+    if (err) return cut_give_up(self, copies->why.text);
+    standby_journal_write(self, cut_commit);
+}
+
+static void entries_copy(struct standby_follower *self) {
+    self->copies.done = on_copied;
+    standby_copies_run(&self->copies, self->head.cut.number);
+}
+
+// A primary that has lost this cut could have other entries at the same ids, and is refused once
+// the number is stored.
+static void cut_compare(struct standby_follower *self) {
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->fetched));
+    standby_head_read(&r, &(struct standby_head){.age_ms = 0});
+    const rt_err err = standby_compare(self, r);
+    standby_survey_forget(self);
+    rt_buf_fini(&self->fetched);
+    if (!standby_follower_goes_on(self, err)) return;
+    if (!standby_copies_have_work(&self->copies)) return standby_journal_write(self, cut_commit);
+    self->pair->role.last_cut = self->head.cut.number;
+    standby_follower_store(self, entries_copy);
+}
+
+// Returns RT_EAGAIN if more pages follow.
+static rt_err page_take(struct standby_follower *self, struct rt_bytes body) {
+    struct rt_reader r = rt_reader_over(body);
+    const uint64_t size = rt_read_varint(&r);
+    const bool is_first = !self->fetched.size;
+    struct rt_buf page = {0};
+    rt_err err = backup_expand(rt_read_rest(&r), PAGE_BYTES_MAX, &page);
+    if (!err && !page.size) err = RT_ECORRUPT;
+    if (!err) rt_buf_append(&self->fetched, rt_buf_bytes(&page));
+    rt_buf_fini(&page);
+    if (!err && is_first) {
+        r = rt_reader_over(rt_buf_bytes(&self->fetched));
+        standby_head_read(&r, &self->head);
+        const int64_t local_ms = standby_wall_ms(self->pair) - self->head.age_ms;
+        self->head.cut.local_ms = local_ms > 0 ? local_ms : 0;
+        if (rt_reader_failed(&r) || self->head.cut.number <= self->pair->role.last_cut)
+            err = RT_ECORRUPT;
+    }
+    return err || self->fetched.size > size ? RT_ECORRUPT
+           : self->fetched.size < size      ? RT_EAGAIN
+                                            : RT_OK;
+}
+
+static void page_ask(struct standby_follower *self) {
+    struct rt_buf request = {0};
+    struct rt_writer w = rt_writer_into(&request);
+    rt_write_varint(&w, (uint64_t)self->head.cut.number);
+    rt_write_varint(&w, self->fetched.size);
+    standby_call_start(self->pair, &self->call, NULL, "page", rt_buf_bytes(&request));
+    rt_buf_fini(&request);
+}
+
+static void on_page(struct standby_call *call, rt_err err) {
+    struct standby_follower *self = rt_container_of(call, struct standby_follower, call);
+    if (!standby_follower_goes_on(self, RT_OK)) return;
+    if (err == RT_EAGAIN) {
+        self->failures = 0;
+        standby_problem_set(self->pair, "");
+        return standby_follower_pause(self, AGAIN_MS * RT_NS_PER_MS, cut_ask);
+    }
+    if (err) return cut_give_up(self, call->why.text);
+    if (standby_release_compare(call->greeting.release, self->pair->options.release) > 0)
+        return cut_give_up(self, "the primary runs a newer release; upgrade the standby");
+    err = page_take(self, call->body);
+    if (err == RT_EAGAIN) return page_ask(self);
+    if (err) return cut_give_up(self, "a cut has arrived damaged");
+    self->head.is_whole ? standby_survey(self, cut_compare) : cut_compare(self);
+}
+
+static void cut_ask(struct standby_follower *self) {
+    rt_buf_fini(&self->fetched);
+    rt_buf_fini(&self->changes);
+    self->call.done = on_page;
+    standby_call_start(self->pair, &self->call, NULL, "cut", (struct rt_bytes){0});
+}
+
+// BEGINNING
+
+static void journal_load(struct standby_follower *self) {
+    const rt_err err = standby_journal_load(self);
+    const bool follows = self->pair->worker_state == STANDBY_FOLLOWING;
+    standby_survey_forget(self);
+    if (standby_follower_goes_on(self, err))
+        standby_apply(self, follows ? cut_ask : standby_takeover_begin);
+}
+
+static void begin(struct standby_follower *self) {
+    standby_survey(self, journal_load);
+}
+
+struct standby_worker *standby_follower_open(struct standby_pair *pair) {
+    struct standby_follower *self = RT_NEW(struct standby_follower);
+    self->worker.cancel = standby_follower_cancel;
+    self->pair = self->copies.pair = pair;
+    standby_copies_init(&self->copies);
+    standby_follower_pause(self, 0, begin);
+    return &self->worker;
+}

@@ -1,0 +1,16 @@
+#include "broker/standby/token.h"
+
+#include <stdio.h>
+
+static void token_make(const struct backup_key *key, const char *direction, char *token) {
+    const struct backup_key derived = backup_key_derive(key, "standby", rt_bytes_of(direction));
+    for (size_t i = 0; i < sizeof(derived.bytes); i++)
+        snprintf(token + 2 * i, 3, "%02x", derived.bytes[i]);
+}
+
+struct standby_tokens standby_tokens_of(const struct backup_key *key) {
+    struct standby_tokens tokens;
+    token_make(key, "request", tokens.request);
+    token_make(key, "answer", tokens.answer);
+    return tokens;
+}

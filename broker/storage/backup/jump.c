@@ -1,0 +1,119 @@
+#include "broker/storage/backup/jump.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/standby_names.h"
+#include "broker/storage/backup/restored.h"
+#include "broker/storage/log/origin.h"
+
+// The lost cluster is assumed to have used no more ledger ids, and no more offsets of a topic or
+// transaction ids of a coordinator, than this in a second, on average since the cut.
+// The margin is for clocks that differ, and for offsets that a topic's record did not have yet.
+enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
+
+#define OFFSETS_PROPERTY "geminga.offsets"  // "LEDGER:ENTRY,END_OFFSET,…"
+#define TRANSACTION_LOGS BROKER_TOPICS_ROOT "/pulsar/system/persistent/__transaction_log_"
+#define TRANSACTIONS_PROPERTY "max_local_txn_id"
+
+struct jump {
+    int64_t seconds;
+    struct rt_arena *arena;
+};
+
+int64_t backup_jump_seconds(uint64_t cut_ms, uint64_t now_ms) {
+    return (int64_t)((now_ms > cut_ms ? now_ms - cut_ms : 0) / 1000) + MARGIN_S;
+}
+
+// THE RECORDS OF TOPICS
+
+static const char *text_of(struct jump *self, const struct proto_ml_info *info, const char *key) {
+    for (size_t i = 0; i < info->property_count; i++) {
+        if (rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)))
+            return rt_arena_text(self->arena, info->properties[i].value);
+    }
+    return "";
+}
+
+// Returns the number in the property, behind its first comma if it has one. 0: there is none.
+static int64_t number_of(struct jump *self, const struct proto_ml_info *info, const char *key) {
+    const char *text = text_of(self, info, key), *comma = strchr(text, ',');
+    long long number = strtoll(comma ? comma + 1 : text, NULL, 10);
+    return number > 0 && number < INT64_MAX / 2 ? number : 0;
+}
+
+// The epoch 0 only says that the topic can do without the floor of an earlier restore.
+static bool drops_floor(const struct proto_ml_property *property) {
+    return rt_bytes_equal(property->key, RT_BYTES_LITERAL(BROKER_LEAP_KEY)) &&
+           rt_bytes_equal(property->value, RT_BYTES_LITERAL("0"));
+}
+
+static void property_set(struct jump *self, struct proto_ml_info *info, const char *key,
+                         const char *value) {
+    struct proto_ml_property *kept =
+        rt_arena_zero(self->arena, info->property_count + 1, sizeof(*kept));
+    size_t count = 0;
+    for (size_t i = 0; i < info->property_count; i++) {
+        if (!rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)) &&
+            !drops_floor(&info->properties[i]))
+            kept[count++] = info->properties[i];
+    }
+    kept[count++] = (struct proto_ml_property){rt_bytes_of(key), rt_bytes_of(value)};
+    info->properties = kept;
+    info->property_count = count;
+}
+
+// Returns a number for the property beyond all that the lost cluster has used since `reached`.
+static const char *number_raise(struct jump *self, const struct proto_ml_info *info,
+                                const char *key, int64_t reached) {
+    const int64_t old = number_of(self, info, key);
+    return rt_arena_print(self->arena, "%" PRId64,
+                          (old > reached ? old : reached) + self->seconds * NUMBERS_PER_S);
+}
+
+// A topic without offsets may have got them after the cut.
+static void floors_raise(struct jump *self, struct proto_ml_info *info) {
+    const char *floor =
+        number_raise(self, info, BACKUP_OFFSET_FLOOR, number_of(self, info, OFFSETS_PROPERTY));
+    const int64_t first = info->ledger_count ? info->ledgers[info->ledger_count - 1].ledger + 1 : 0;
+    property_set(self, info, BACKUP_LEDGER_FLOORS,
+                 rt_arena_print(self->arena, "%s%" PRId64 ",%s;",
+                                text_of(self, info, BACKUP_LEDGER_FLOORS), first, floor));
+    property_set(self, info, BACKUP_OFFSET_FLOOR, floor);
+}
+
+void backup_jump_topic(struct rt_bytes path, struct proto_ml_info *info, int64_t seconds,
+                       struct rt_arena *arena) {
+    struct jump self = {seconds, arena};
+    if (!rt_bytes_starts_with(path, RT_BYTES_LITERAL(TRANSACTION_LOGS)))
+        return floors_raise(&self, info);
+    property_set(&self, info, TRANSACTIONS_PROPERTY,
+                 number_raise(&self, info, TRANSACTIONS_PROPERTY, 0));
+}
+
+// THE CLUSTER
+
+uint64_t backup_jump_ledger(uint64_t next, int64_t seconds) {
+    return next + (uint64_t)seconds * LEDGERS_PER_S;
+}
+
+// A coordinator that was first used after the cut has no log in which its ids could be raised.
+struct broker_recovery backup_jump_recovery(struct broker_recovery earlier, int64_t seconds,
+                                            int64_t now_ms, int64_t first_ledger) {
+    return (struct broker_recovery){.time_ms = now_ms,
+                                    .first_ledger = first_ledger,
+                                    .first_txn = earlier.first_txn + seconds * NUMBERS_PER_S};
+}
+
+// Ids come from counters of 31 bits (bookie/client/store_ids.c).
+struct backup_counter backup_counter_of(uint64_t next, struct rt_arena *arena) {
+    uint64_t high = next >> 32, low = next & UINT32_MAX;
+    if (low >= INT32_MAX) {
+        high++;
+        low = (low - INT32_MAX) % INT32_MAX;
+    }
+    if (!high) return (struct backup_counter){"/idgen", NULL, (int32_t)low};
+    return (struct backup_counter){rt_arena_print(arena, "/idgen-long/HOB-%010" PRIu64, high),
+                                   "/idgen-long", (int32_t)low};
+}
