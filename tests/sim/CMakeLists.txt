@@ -190,6 +190,7 @@ endif()
 gem_sim_test(replication
     SOURCES
         test_replication.c test_replication_apart.c test_replication_purges.c regions/clients.c
+        test_replication_groups.c kafka/link.c kafka/requests.c
         regions/flood.c regions/founding.c regions/operator.c regions/pair.c
         regions/servers.c ledger/founder.c ledger/nodes.c ledger/stack.c
     DEPENDS gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node

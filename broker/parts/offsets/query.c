@@ -15,7 +15,7 @@
 // A search is given up when its client has done so, or the repeated ones would pile up.
 enum { WAIT_MAX_MS = 5000, SEARCH_MAX_MS = 25000, SCAN_BYTES = 256 << 10 };
 enum { VISITS_MAX = 100 };  // so many entries without a record count as one
-enum { RECHECK_BYTES_MAX = 4 << 20 };
+enum { RECHECK_BYTES_MAX = 4 << 20, RECORD_STEP_BYTES = 16 << 10 };
 
 struct inquiry {
     struct broker_offset_query *query;
@@ -32,7 +32,7 @@ struct inquiry {
     struct managed_op proof;
     struct broker_form_scratch scratch;
     rt_err err;
-    unsigned visits;  // of a search for a position
+    unsigned visits;  // of a search for a position or a record
     bool is_found;
     bool looks_further;  // for a later timestamp than the one that was found
 };
@@ -122,6 +122,81 @@ static void rough_position_find(void *inquiry, rt_err err) {
     if (segment && broker_offsets_place_roughly(self->offsets, segment, point.offset, answer))
         return inquiry_end(self, RT_OK);
     position_find(self, point);
+}
+
+// THE NEXT RECORD
+
+// Returns the offset of the entry's first record from `least` on; -1: it has none. Only a chunk or
+// a compacted batch has offsets without records, so other entries are not expanded.
+static int64_t first_record_of(struct inquiry *self, const struct broker_walked_entry *entry,
+                               int64_t least) {
+    struct broker_records records;
+    struct proto_kafka_record record;
+    self->scratch.pulsar_plain_max = broker_expansion_max(self->walk.topic->loop);
+    if ((!self->walk.reads_compacted && !entry->facts.is_chunk) ||
+        broker_records_open(&records, &self->scratch, &entry->facts.parts))
+        return least;
+    while (proto_kafka_record_next(&records.reader, &record)) {
+        if (entry->offset + record.offset_delta >= least)
+            return entry->offset + record.offset_delta;
+    }
+    return rt_reader_failed(&records.reader) ? least : -1;
+}
+
+// The search pauses at an entry whose transaction has no known outcome.
+static bool record_visit(struct broker_offset_walk *walk, const struct broker_walked_entry *entry) {
+    struct inquiry *self = inquiry_of(walk);
+    struct broker_offset_answer *answer = &self->query->answer;
+    enum broker_sight sight = entry->facts.is_marker ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
+    if (!entry->facts.is_marker && entry->facts.has_txn && entry->stored->ordinal)
+        sight = broker_txn_sight(walk->topic, entry->stored, &entry->facts);
+    if (entry->offset > answer->offset) answer->offset = entry->offset;
+    self->is_found = self->visits++ >= VISITS_MAX || sight == BROKER_SIGHT_WAITS;
+    if (self->is_found || sight == BROKER_SIGHT_SKIPPED) return !self->is_found;
+    const int64_t offset = first_record_of(self, entry, answer->offset);
+    if (offset < 0) return true;
+    answer->offset = offset;
+    self->query->messages = entry->facts.messages;
+    self->is_found = true;
+    return false;
+}
+
+// Ends the search at an offset that cannot be read, and may have had a record.
+static void record_presume(struct inquiry *self, int64_t offset) {
+    self->query->answer.offset = offset;
+    self->query->messages = 1;
+    inquiry_end(self, RT_OK);
+}
+
+static bool is_trimmed(struct inquiry *self, int64_t offset) {
+    broker_offsets_forget_trimmed(self->offsets);
+    return offset < (self->walk.reads_compacted
+                         ? self->query->answer.bounds.start
+                         : broker_segments_begin(&self->offsets->segments).offset);
+}
+
+// The walk silently passes entries that are trimmed during the search.
+static void record_step(struct broker_offset_walk *walk, rt_err err) {
+    struct inquiry *self = inquiry_of(walk);
+    const int64_t from = self->query->question.value;
+    if (walk->topic->state == BROKER_TOPIC_READY && is_trimmed(self, from))
+        return record_presume(self, from);
+    if (walk_goes_on(self, err)) return;
+    if (self->err == RT_ECORRUPT) return record_presume(self, walk->from.offset);
+    if (!self->is_found) self->query->answer.offset = self->offsets->segments.end.offset;
+    inquiry_end(self, self->err);
+}
+
+static void record_find(struct inquiry *self) {
+    struct broker_offset_query *query = self->query;
+    struct broker_offset_walk *walk = &self->walk;
+    walk->reads_compacted = broker_offsets_are_compacted(walk->topic);
+    query->answer.offset = query->question.value;
+    walk->visit = record_visit;
+    walk->done = record_step;
+    self->step_bytes = RECORD_STEP_BYTES;
+    broker_offset_walk_seek(walk, query->question.value, (struct broker_walk_place){0});
+    record_step(walk, RT_OK);
 }
 
 // TIMESTAMPS
@@ -335,6 +410,7 @@ static bool can_answer(struct inquiry *self) {
     case BROKER_OFFSET_LAG:
     case BROKER_OFFSET_CONFIRMED_END: return true;
     case BROKER_OFFSET_TO_POSITION:
+    case BROKER_OFFSET_NEXT_RECORD:
         return !broker_offset_is_uncounted(self->walk.topic, question->value);
     case BROKER_OFFSET_BEHIND_POSITION:
         return asked_ordinal(self) >= broker_segments_begin(&offsets->segments).ordinal;
@@ -381,6 +457,7 @@ static void answer_find(struct inquiry *self) {
         return position_find(self, (struct broker_offset_point){0, in_log});
     case BROKER_OFFSET_BEHIND_POSITION:
         return position_find(self, (struct broker_offset_point){asked_ordinal(self), -1});
+    case BROKER_OFFSET_NEXT_RECORD: return record_find(self);
     case BROKER_OFFSET_AT_TIME: return given_time_find(self);
     case BROKER_OFFSET_AT_LARGEST_TIME: return largest_time_find(self);
     case BROKER_OFFSET_DELETE_BELOW: return start_raise(self, question->value);

@@ -40,7 +40,12 @@ enum broker_offset_subject {
     // `offset` is the last one in tiered storage; -1: there is none.
     BROKER_OFFSET_LAST_TIERED,
     // `offset` is the number of offsets from `value` to bounds.end, without jumps.
-    BROKER_OFFSET_LAG
+    BROKER_OFFSET_LAG,
+    // No record has an offset from `value` to before `offset`. Markers, and what was aborted or
+    // compacted away, are no records; what DeleteRecords has deleted still is. If `messages` of the
+    // query is 0, the search has paused or reached the end. If not, a record is or may have been at
+    // `offset`. Only the topic's own broker can ask it.
+    BROKER_OFFSET_NEXT_RECORD
 };
 
 struct broker_offset_question {

@@ -41,6 +41,8 @@ struct committing {
     bool settles;      // nothing is left to commit, if the mirror shows the coordinator's offset
     bool is_undoing;   // a reset or deletion had arrived before it began
     bool is_earlier;   // it repeats an earlier commit, and the latest one has to follow
+    // The offset of the mirror's position, and the end of the offsets between it and the commit.
+    int64_t target, passed_end;
     struct broker_offset_query query;
     struct managed_op flush;
     struct broker_topic *held;  // during the flush
@@ -157,33 +159,78 @@ static void arrived_store(struct committing *self, struct broker_subscription *m
     managed_cursor_flush(mirror->cursor, &self->flush, on_flushed);
 }
 
+static void commit_keep(struct committing *self, const struct broker_subscription *mirror) {
+    self->settles = true;
+    coordinator_ask(self, mirror);
+}
+
+static void commit_replace(struct committing *self, struct broker_subscription *mirror) {
+    struct replication_group group = replication_group_load(mirror);
+    // The move for the last commit has not come yet, and has to be recognized.
+    self->is_earlier = group.arrived >= 0 && group.arrived < self->target;
+    self->commit.act = BROKER_MIRROR_COMMITS;
+    self->commit.offset = group.arrived = self->is_earlier ? group.arrived : self->target;
+    replication_group_store(mirror, &group);
+    arrived_store(self, mirror);
+}
+
+static void on_record(struct broker_offset_query *query, rt_err err);
+
+// A cursor passes markers and aborted records by itself, and a position may return from another
+// cluster. So a commit, which has a client's metadata, is replaced only if a record is passed.
+static void record_seek(struct committing *self, const struct broker_subscription *mirror,
+                        int64_t from) {
+    if (from >= self->passed_end) return commit_keep(self, mirror);
+    self->query = (struct broker_offset_query){
+        .question = {BROKER_OFFSET_NEXT_RECORD, from, .reads_uncommitted = true},
+        .done = on_record};
+    broker_offsets_ask(mirror->topic, &self->query);
+}
+
+// The cursor may have advanced meanwhile, for which the next round commits.
+static void on_record(struct broker_offset_query *query, rt_err err) {
+    struct committing *self = rt_container_of(query, struct committing, query);
+    struct broker_subscription *mirror = mirror_of(self);
+    const int64_t next = query->answer.offset;
+    if (!mirror || err || replication_group_load(mirror).epoch != self->epoch ||
+        broker_subscription_acks(mirror)->done < self->done ||
+        broker_mirror_state(mirror).offset != self->commit.shown)
+        return committing_end(self, false);
+    if (query->messages && next < self->passed_end) return commit_replace(self, mirror);
+    if (next <= query->question.value) return committing_end(self, false);
+    record_seek(self, mirror, next);
+}
+
 static void on_offset(struct broker_offset_query *query, rt_err err) {
     struct committing *self = rt_container_of(query, struct committing, query);
     struct broker_subscription *mirror = mirror_of(self);
     if (!mirror || err || broker_subscription_acks(mirror)->done != self->done)
         return committing_end(self, false);
-    struct replication_group group = replication_group_load(mirror);
+    const struct replication_group group = replication_group_load(mirror);
     int64_t shown = broker_mirror_state(mirror).offset, offset = offset_of(mirror, &query->answer);
     if (offset < 0 || group.epoch != self->epoch) return committing_end(self, false);
     // A kept cursor may lie in front of its offset: at the start of a trimmed log, or of a batch.
     if (offset < shown && offset < group.kept_offset)
         offset = group.kept_offset < shown ? group.kept_offset : shown;
     self->commit.shown = shown;
-    if (offset > shown || (offset < shown && (group.flags & REPLICATION_GROUP_GOES_BACK))) {
-        self->commit.act = BROKER_MIRROR_COMMITS;
-        self->commit.offset = offset;
-    } else {
-        self->settles = true;
-        self->partial = broker_mirror_partial(mirror);
+    self->partial = broker_mirror_partial(mirror);
+    self->target = offset;
+    if (shown < 0) return commit_replace(self, mirror);
+    const bool goes_back = group.flags & REPLICATION_GROUP_GOES_BACK;
+    // The clusters of a standby namespace have the same offsets, also between records.
+    if (mirror->topic->settings.standby && (offset > shown || (offset < shown && goes_back)))
+        return commit_replace(self, mirror);
+    // The offset is at least the log start, but the cursor may be in front of deleted records.
+    const int64_t consumed = query->answer.offset + self->partial;
+    const int64_t start = query->answer.bounds.start;
+    // A commit below the log start would make a consumer reset its offset, by default to the end.
+    if (shown < start && (goes_back || consumed >= start)) return commit_replace(self, mirror);
+    if (goes_back) {
+        self->passed_end = offset > shown ? offset : shown;
+        return record_seek(self, mirror, offset < shown ? offset : shown);
     }
-    // The move for the last commit has not come yet, and has to be recognized.
-    self->is_earlier =
-        self->commit.act == BROKER_MIRROR_COMMITS && group.arrived >= 0 && group.arrived < offset;
-    if (self->is_earlier) self->commit.offset = group.arrived;
-    if (self->commit.act == BROKER_MIRROR_COMMITS) group.arrived = self->commit.offset;
-    replication_group_store(mirror, &group);
-    if (self->commit.act == BROKER_MIRROR_COMMITS) return arrived_store(self, mirror);
-    coordinator_ask(self, mirror);
+    self->passed_end = consumed < offset ? consumed : offset;
+    record_seek(self, mirror, shown);
 }
 
 static bool commit_start(void *service, struct broker_subscription *mirror,

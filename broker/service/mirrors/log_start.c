@@ -22,6 +22,7 @@ struct cut {
     struct rt_arena arena;
     uint64_t done;     // of the mirror, when the offset was asked for
     uint32_t partial;  // the acknowledged messages at the front of the next entry, likewise
+    int64_t below;     // the offset of that position; 0: it is not known
 };
 
 static struct broker_subscription *mirror_of(const struct cut *self) {
@@ -100,12 +101,30 @@ static void position_ask(struct cut *self) {
 
 // FOR ANOTHER CLUSTER: the log start rises to the first record that it has not named.
 
+// A group keeps its commit while the position of its mirror has passed no record (commits.c).
+// The deletion may have put such a commit out of range, so that position is committed now.
+static void groups_advance(const struct cut *self) {
+    for (struct broker_subscription *at = self->topic->subscriptions; at; at = at->hh.next) {
+        if (!at->is_mirror || broker_mirror_is_of_log_start(at) ||
+            !replication_position_travels(at) || replication_mirror_is_displaced(at))
+            continue;
+        const int64_t shown = broker_mirror_state(at).offset;
+        const uint64_t done = broker_subscription_acks(at)->done;
+        if (shown < 0 || shown >= self->below || done < self->done ||
+            (done == self->done && broker_mirror_partial(at) < self->partial))
+            continue;
+        replication_group_flag(at, REPLICATION_GROUP_ADVANCES, true);
+        replication_mirror_commit_later(at);
+    }
+}
+
 // A report that has arrived meanwhile needs another round.
 static void arrival_end(struct cut *self, rt_err err) {
     struct broker_subscription *mirror = mirror_of(self);
     if (!mirror || broker_subscription_acks(mirror)->done != self->done ||
         broker_mirror_partial(mirror) != self->partial)
         err = RT_EAGAIN;
+    if (!err) groups_advance(self);
     if (!err) replication_group_flag(mirror, REPLICATION_GROUP_ADVANCES, false);
     cut_end(self, err);
 }
@@ -117,10 +136,10 @@ static void on_deleted(struct broker_offset_query *query, rt_err err) {
 static void on_offset(struct broker_offset_query *query, rt_err err) {
     struct cut *self = rt_container_of(query, struct cut, query);
     if (err) return arrival_end(self, err);
-    const int64_t offset = query->answer.offset + self->partial;
-    if (offset <= query->answer.bounds.start) return arrival_end(self, RT_OK);
+    self->below = query->answer.offset + self->partial;
+    if (self->below <= query->answer.bounds.start) return arrival_end(self, RT_OK);
     *query = (struct broker_offset_query){.question = {.subject = BROKER_OFFSET_DELETE_BELOW,
-                                                       .value = offset,
+                                                       .value = self->below,
                                                        .reads_uncommitted = true},
                                           .done = on_deleted};
     broker_offsets_ask(self->topic, query);

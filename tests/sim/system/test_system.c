@@ -130,8 +130,6 @@ static struct totals seeds_judge(struct test_seeds seeds, uint64_t given_feature
                                  size_t inelastic_count) {
     struct totals totals = {.deliveries = 0};
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
-        // An open fault (docs/known-issues.md: a group's offset moves). GEMINGA_SEED=39 shows it.
-        if (given_features == WITH(KAFKA) && seed == 39 && seeds.count > 1) continue;
         struct plan plan;
         plan_draw(&plan, seed,
                   given_features == WITH(QUEUES) ? queue_features_of(seed) : given_features);

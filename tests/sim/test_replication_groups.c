@@ -1,0 +1,280 @@
+// The commits of a Kafka group that has no members, in two clusters.
+#include <criterion/criterion.h>
+
+#include "proto/kafka/configs.h"
+#include "proto/kafka/groups.h"
+#include "proto/kafka/records/batch.h"
+#include "proto/kafka/topics.h"
+#include "proto/kafka/transactions.h"
+#include "tests/sim/kafka/link.h"
+#include "tests/sim/kafka/requests.h"
+#include "tests/sim/regions/pair.h"
+
+#define GROUP "readers"
+#define METADATA "of the application"
+
+enum { TRIES = 20, SETTLE_S = 6, RETURN_S = 30, TIMEOUT_MS = 60000 };
+
+static const struct sim_kafka_partition partition = {"t", 0};
+
+static struct {
+    struct sim_kafka_link link;
+    struct rt_arena arena;
+    struct rt_arena responses;  // in the memory of the caller's node, which ends with the simulator
+    unsigned at;
+    const struct proto_kafka_api *api;
+    int version;
+    int32_t sequence;  // of the transaction's next record
+    const void *request, *response;
+} client;
+
+static void on_answered(struct sim_kafka_link *link, void *response) {
+    sim_kafka_link_drop(link);
+    client.response = response;
+    caller.is_done = true;
+}
+
+static void on_lost(struct sim_kafka_link *link, rt_err why) {
+    cr_assert_fail("%s: %s", link->host, rt_err_name(why));
+}
+
+static void request_send(struct rt_task *task) {
+    (void)task;
+    client.link = (struct sim_kafka_link){.loop = caller.loop,
+                                          .arena = &client.responses,
+                                          .timeout_ms = TIMEOUT_MS,
+                                          .answered = on_answered,
+                                          .lost = on_lost};
+    sim_kafka_link_dial(&client.link, rt_sim_node_name(regions.items[client.at].broker.sim_node));
+    sim_kafka_link_send(&client.link, client.api, client.version, client.request);
+}
+
+static const void *call(unsigned at, const struct proto_kafka_api *api, int version,
+                        const void *request) {
+    client.at = at;
+    client.api = api;
+    client.version = version;
+    client.request = request;
+    caller_run(request_send);
+    return client.response;
+}
+
+// Declares `response`, and repeats the request until the member `error` of that is 0.
+#define INSIST(at, name, version, request, error)                                              \
+    const struct proto_kafka_##name##_response *response;                                      \
+    for (unsigned tries = 0;                                                                   \
+         (response = call(at, &proto_kafka_##name##_api, version, request))->error; pass_s(1)) \
+    cr_assert_lt(++tries, TRIES, #name ": error %d", response->error)
+
+static void coordinator_find(unsigned at, enum sim_kafka_coordinator type) {
+    const struct proto_kafka_find_coordinator_request request = {.key = RT_BYTES_LITERAL(GROUP),
+                                                                 .key_type = (int8_t)type};
+    INSIST(at, find_coordinator, 2, &request, error_code);
+}
+
+static void topic_create(unsigned at) {
+    INSIST(at, metadata, 8, sim_kafka_metadata(&client.arena, partition.topic, true),
+           topics->error_code);
+}
+
+static void configure(const char *name, const char *value) {
+    struct proto_kafka_incremental_alter_configs_request_config config = {
+        .name = rt_bytes_of(name), .value = rt_bytes_of(value)};
+    struct proto_kafka_incremental_alter_configs_request_resource resource = {
+        2, rt_bytes_of(partition.topic), &config, 1};
+    const struct proto_kafka_incremental_alter_configs_request request = {&resource, 1, false};
+    INSIST(WEST, incremental_alter_configs, 1, &request, responses->error_code);
+}
+
+// Sends one batch with a record for each key. Returns the offset behind it.
+static int64_t produce(unsigned at, const char *keys,
+                       const struct proto_kafka_init_producer_id_response *transaction) {
+    struct rt_buf batch = {0};
+    struct proto_kafka_builder builder = proto_kafka_builder_begin(&batch, 0);
+    int32_t count = 0;
+    if (transaction) {
+        builder.batch.producer_id = transaction->producer_id;
+        builder.batch.producer_epoch = transaction->producer_epoch;
+        builder.batch.base_sequence = client.sequence;
+        builder.batch.attributes = PROTO_KAFKA_BATCH_TRANSACTIONAL;
+    }
+    for (; keys[count]; count++) {
+        const struct rt_bytes key = RT_BYTES(&keys[count], 1);
+        proto_kafka_builder_add(
+            &builder, PROTO_KAFKA_ABSENT,
+            (struct proto_kafka_record){.offset_delta = count, .key = key, .value = key});
+    }
+    proto_kafka_builder_end(&builder);
+    struct proto_kafka_produce_request *request =
+        sim_kafka_produce(&client.arena, partition, rt_buf_bytes(&batch));
+    if (transaction) request->transactional_id = RT_BYTES_LITERAL(GROUP);
+    INSIST(at, produce, 12, request, responses->partition_responses->error_code);
+    rt_buf_fini(&batch);
+    if (transaction) client.sequence += count;
+    return response->responses->partition_responses->base_offset + count;
+}
+
+static const struct proto_kafka_init_producer_id_response *transaction_begin(void) {
+    const struct proto_kafka_init_producer_id_request request = {RT_BYTES_LITERAL(GROUP),
+                                                                 TIMEOUT_MS, -1, -1};
+    coordinator_find(WEST, SIM_KAFKA_OF_TRANSACTION);
+    INSIST(WEST, init_producer_id, 4, &request, error_code);
+    return response;
+}
+
+static void transaction_abort(const struct proto_kafka_init_producer_id_response *transaction) {
+    const struct proto_kafka_end_txn_request request = {.transactional_id = RT_BYTES_LITERAL(GROUP),
+                                                        .producer_id = transaction->producer_id,
+                                                        .producer_epoch =
+                                                            transaction->producer_epoch};
+    INSIST(WEST, end_txn, 5, &request, error_code);
+}
+
+static void records_delete(unsigned at, int64_t below) {
+    struct proto_kafka_delete_records_request_partition item = {.offset = below};
+    struct proto_kafka_delete_records_request_topic topic = {
+        .name = rt_bytes_of(partition.topic), .partitions = &item, .partitions_count = 1};
+    const struct proto_kafka_delete_records_request request = {.topics = &topic, .topics_count = 1};
+    INSIST(at, delete_records, 1, &request, topics->partitions->error_code);
+}
+
+static int64_t offset_list(unsigned at, int64_t timestamp) {
+    INSIST(at, list_offsets, 5, sim_kafka_list_offsets(&client.arena, partition, timestamp),
+           topics->partitions->error_code);
+    return response->topics->partitions->offset;
+}
+
+static int64_t log_end(unsigned at) {
+    return offset_list(at, SIM_KAFKA_LATEST);
+}
+
+static void commit(unsigned at, int64_t offset) {
+    struct proto_kafka_offset_commit_request *request =
+        sim_kafka_offset_commit(&client.arena, GROUP, partition, offset);
+    request->topics->partitions->committed_metadata = RT_BYTES_LITERAL(METADATA);
+    INSIST(at, offset_commit, 7, request, topics->partitions->error_code);
+    pass_s(SETTLE_S);
+}
+
+static const struct proto_kafka_offset_fetch_response_partition *committed(unsigned at) {
+    INSIST(at, offset_fetch, 7, sim_kafka_offset_fetch(&client.arena, GROUP, partition),
+           error_code);
+    return response->topics->partitions;
+}
+
+// THE SCENES. West's group has committed the offset behind two records.
+
+enum { COMMITTED = 2 };
+enum { ABORTED_BATCHES = 120 };  // more than one search for a record reads
+
+static void scene_begin(const char *keys) {
+    pair_build("--kafkaListeners=PLAINTEXT://0.0.0.0:9092",
+               "--brokerServiceCompactionMonitorIntervalInSeconds=1");
+    topic_create(WEST);
+    cr_assert_eq(produce(WEST, keys, NULL), (int64_t)rt_bytes_of(keys).size);
+    coordinator_find(EAST, SIM_KAFKA_OF_GROUP);
+    coordinator_find(WEST, SIM_KAFKA_OF_GROUP);
+    commit(WEST, COMMITTED);
+    cr_assert_geq(committed(EAST)->committed_offset, COMMITTED);
+}
+
+// East's group consumes all that it has, with a record of its own. West gets that record behind one
+// that east lacks, so its group cannot pass either. Returns the offset behind west's record.
+static int64_t apart_consume(const char *key) {
+    link_cut();
+    commit(EAST, produce(EAST, "e", NULL));
+    return produce(WEST, key, NULL);
+}
+
+// West's commit has to last until east's group passes a record that west's has not.
+static void scene_end(void) {
+    rt_sim_heal_all(regions.sim);
+    pass_s(RETURN_S);
+    const struct proto_kafka_offset_fetch_response_partition *kept = committed(WEST);
+    cr_expect_eq(kept->committed_offset, COMMITTED, "%lld", (long long)kept->committed_offset);
+    cr_expect(rt_bytes_equal(kept->metadata, RT_BYTES_LITERAL(METADATA)));
+    const int64_t end = produce(WEST, "z", NULL);
+    pass_s(SETTLE_S);
+    commit(EAST, log_end(EAST));
+    cr_expect_geq(committed(WEST)->committed_offset, end);
+    rt_sim_free(regions.sim);
+    rt_arena_fini(&client.arena);
+}
+
+Test(sim_replication, commit_outlasts_a_position_behind_markers) {
+    scene_begin("ab");
+    cr_assert_gt(apart_consume("w"), COMMITTED + 1);
+    scene_end();
+}
+
+Test(sim_replication, commit_outlasts_a_position_behind_aborted_records) {
+    scene_begin("ab");
+    const struct proto_kafka_init_producer_id_response *transaction = transaction_begin();
+    for (unsigned i = 0; i < ABORTED_BATCHES; i++) produce(WEST, "xy", transaction);
+    transaction_abort(transaction);
+    apart_consume("w");
+    scene_end();
+}
+
+// The offset lies within a batch, whose last record is compacted away.
+Test(sim_replication, commit_outlasts_a_position_behind_compacted_records) {
+    scene_begin("abc");
+    apart_consume("c");
+    configure("cleanup.policy", "compact");
+    configure("segment.ms", "1000");
+    pass_s(SETTLE_S);
+    scene_end();
+}
+
+Test(sim_replication, commit_outlasts_a_position_in_front_of_deleted_records) {
+    scene_begin("ab");
+    records_delete(WEST, apart_consume("w"));
+    scene_end();
+}
+
+Test(sim_replication, commit_outlasts_a_reset_to_the_same_record) {
+    scene_begin("ab");
+    const int64_t end = log_end(EAST);
+    commit(EAST, end);
+    commit(EAST, end - 1);
+    scene_end();
+}
+
+Test(sim_replication, commit_follows_a_position_within_a_batch_in_both_directions) {
+    scene_begin("abcd");
+    const int64_t offset = committed(EAST)->committed_offset;
+    commit(EAST, offset + 1);
+    cr_expect_eq(committed(WEST)->committed_offset, COMMITTED + 1);
+    commit(EAST, offset);
+    cr_expect_eq(committed(WEST)->committed_offset, COMMITTED);
+    rt_sim_free(regions.sim);
+    rt_arena_fini(&client.arena);
+}
+
+// A consumer whose offset is out of range skips to the end by default.
+static void range_check(void) {
+    pass_s(SETTLE_S);
+    const int64_t start = offset_list(WEST, SIM_KAFKA_EARLIEST);
+    const int64_t offset = committed(WEST)->committed_offset;
+    cr_expect_geq(start, COMMITTED);
+    cr_expect_geq(offset, start, "%lld < %lld", (long long)offset, (long long)start);
+    rt_sim_free(regions.sim);
+    rt_arena_fini(&client.arena);
+}
+
+Test(sim_replication, commit_stays_in_range_if_a_deletion_follows_the_position) {
+    scene_begin("ab");
+    const int64_t end = log_end(EAST);
+    commit(EAST, end);
+    records_delete(EAST, end);
+    range_check();
+}
+
+Test(sim_replication, commit_gets_into_range_if_a_position_follows_the_deletion) {
+    scene_begin("ab");
+    const int64_t end = apart_consume("w") - 1;
+    records_delete(WEST, end);
+    rt_sim_heal_all(regions.sim);
+    pass_s(RETURN_S);
+    range_check();
+}
