@@ -4,7 +4,7 @@
 // only what its own loop is responsible for.
 //
 // The report finds these without a source: namespaces and topics without replication, backlogs of
-// replicators, subscriptions that are not replicated, the standby state and the age of the backup.
+// replicators, subscriptions that are not replicated, and the age of the backup.
 //
 // Loop: the one whose list has the source.
 #ifndef GEMINGA_BROKER_GAPS_H
@@ -14,23 +14,16 @@
 #include "runtime/list.h"
 
 // Constant, name in JSON and in metrics, and the text for people.
-#define BROKER_GAP_KINDS(X)                                                                     \
-    X(BROKER_GAP_TOPIC, "topics", "topics without replication")                                 \
-    X(BROKER_GAP_SUBSCRIPTION, "subscriptions", "subscriptions that are not replicated")        \
-    X(BROKER_GAP_MEMORY_QUEUE, "memoryQueues", "queues in memory")                              \
-    X(BROKER_GAP_MQTT_SESSION, "mqttSessions", "MQTT sessions")                                 \
-    X(BROKER_GAP_HALF_MESSAGE, "halfMessages", "open half messages")                            \
-    X(BROKER_GAP_USER, "users", "users that are not replicated")                                \
-    X(BROKER_GAP_DEFINITION, "definitions", "definitions that have not arrived")                \
-    X(BROKER_GAP_CONFLICT, "conflicts", "names that mean something else in another region")     \
-    X(BROKER_GAP_OFFSETS, "offsets",                                                            \
-      "topics whose oldest messages may have other offsets in the other region")                \
-    X(BROKER_GAP_PARTNER, "partners", "clusters that take messages only")                       \
-    X(BROKER_GAP_COPY, "copies",                                                                \
-      "standbys that lack deletions and older retained messages until 'geminga restore adopt'") \
-    X(BROKER_GAP_POSITIONS, "positions",                                                        \
-      "standbys that take no positions until their refill ends")                                \
-    X(BROKER_GAP_LOST, "lostMessages", "topics with messages that the active cluster has lost")
+#define BROKER_GAP_KINDS(X)                                                                 \
+    X(BROKER_GAP_TOPIC, "topics", "topics without replication")                             \
+    X(BROKER_GAP_SUBSCRIPTION, "subscriptions", "subscriptions that are not replicated")    \
+    X(BROKER_GAP_MEMORY_QUEUE, "memoryQueues", "queues in memory")                          \
+    X(BROKER_GAP_MQTT_SESSION, "mqttSessions", "MQTT sessions")                             \
+    X(BROKER_GAP_HALF_MESSAGE, "halfMessages", "open half messages")                        \
+    X(BROKER_GAP_USER, "users", "users that are not replicated")                            \
+    X(BROKER_GAP_DEFINITION, "definitions", "definitions that have not arrived")            \
+    X(BROKER_GAP_CONFLICT, "conflicts", "names that mean something else in another region") \
+    X(BROKER_GAP_PARTNER, "partners", "clusters that take messages only")
 
 enum broker_gap_kind {
 #define X(constant, name, text) constant,

@@ -22,7 +22,7 @@
 // With the value "local", this property of a namespace keeps its queues in their clusters.
 #define BROKER_QUEUES_PROPERTY "geminga.amqpQueues"
 
-// The system topic on which the MQTT sessions of a standby namespace travel.
+// A system topic that release 0.4 may have left, with copies of MQTT sessions.
 #define BROKER_SESSIONS_TOPIC "__mqtt_standby"
 
 // How operators are told of a queue's topic, and of the group that a mirror shows.

@@ -23,15 +23,6 @@ enum broker_quota_policy { BROKER_QUOTA_HOLD, BROKER_QUOTA_REFUSE, BROKER_QUOTA_
 
 enum broker_idle_rule { BROKER_IDLE_NO_SUBSCRIPTIONS, BROKER_IDLE_CAUGHT_UP };
 
-// What this cluster is for a topic of a standby namespace (broker/catalog/policies/standby.h).
-enum broker_standby_role {
-    BROKER_STANDBY_OFF,     // every cluster accepts producers
-    BROKER_STANDBY_ACTIVE,  // only this cluster does
-    BROKER_STANDBY_ASKS,    // it was active, and asks the other cluster whether it still is
-    BROKER_STANDBY_DRAINS,  // it was active, and sends the rest before the other one takes over
-    BROKER_STANDBY_FOLLOWS  // it is on standby: the other cluster is active
-};
-
 // How a new schema must relate to the existing schemas of a topic (schemaCompatibilityStrategy).
 enum broker_schema_strategy {
     BROKER_SCHEMA_UNDEFINED,  // inherit: topic from namespace, namespace from broker
@@ -84,7 +75,6 @@ struct broker_settings {
     bool has_own_retention : 1;       // a policy of the topic sets it, and overrides its configs
     enum broker_quota_policy quota_bytes_policy : 2, quota_s_policy : 2;
     enum broker_idle_rule idle_rule : 1;
-    enum broker_standby_role standby : 3;
     enum broker_schema_strategy schema_strategy : 4;  // [undefined] the topic's or namespace's
     enum broker_schema_strategy schema_standard : 4;  // [FULL] the broker's default
     enum broker_schema_strategy schema_system : 4;    // [ALWAYS] for system topics
@@ -116,12 +106,6 @@ struct broker_settings {
     // Replication of new ledgers.
     unsigned ensemble, write_quorum, ack_quorum;  // 0: the broker's default
 };
-
-// Whether producers are refused, and nothing acts by itself: no expiry, retry, dead letter, will or
-// check. A part learns of a change, such as a promotion, in `configure`.
-static inline bool broker_settings_are_passive(const struct broker_settings *settings) {
-    return settings->standby > BROKER_STANDBY_ACTIVE;
-}
 
 void broker_settings_init(struct broker_settings *settings);
 // Returns the bit for "Exclusive", "Shared", "Failover" or "Key_Shared", and 0 for any other name.

@@ -326,7 +326,6 @@ static bool letters_open(struct client_consumer *consumer) {
                                options->subscription);
         rt_buf_fini(&full);
     }
-    client_dead_letters_announce(&consumer->options, &consumer->arena, topic);
     consumer->letters_owner.settled = letter_settled;
     consumer->letters = client_dead_letters_new(consumer->client, topic, options->subscription,
                                                 &consumer->letters_owner);

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "client/internal.h"
-#include "proto/pulsar/move_names.h"
 
 enum { OWN_PROPERTIES = 3, ID_TEXT_SIZE = 96 };
 
@@ -183,17 +182,6 @@ bool client_dead_letters_send(struct client_dead_letters *letters, const struct 
 }
 
 // OPENING AND CLOSING
-
-void client_dead_letters_announce(struct client_consumer_options *options, struct rt_arena *arena,
-                                  const char *topic) {
-    const size_t count = options->properties_count;
-    struct proto_pulsar_property *all = rt_arena_zero(arena, count + 1, sizeof(*all));
-    all[count].key = RT_BYTES_LITERAL(PROTO_PULSAR_MOVES_TO ".library");
-    all[count].value = rt_bytes_of(topic);
-    for (size_t i = 0; i < count; i++) all[i] = options->properties[i];
-    options->properties = all;
-    options->properties_count++;
-}
 
 struct client_dead_letters *client_dead_letters_new(struct client *client, const char *topic,
                                                     const char *subscription,

@@ -17,10 +17,6 @@ struct client_dead_letters_owner {
                     bool is_stored);
 };
 
-// Names the topic, which is borrowed, in a new last property of the consumer.
-void client_dead_letters_announce(struct client_consumer_options *options, struct rt_arena *arena,
-                                  const char *topic);
-
 // Opens the producer when the first dead letter is sent. Strings are borrowed.
 struct client_dead_letters *client_dead_letters_new(struct client *client, const char *topic,
                                                     const char *subscription,

@@ -124,8 +124,7 @@ struct client_entry {
     struct rt_bytes replicated_from;            // cluster of the source topic
     struct rt_bytes schema_version;  // in the destination; empty: the one that the entry has
     // Of the entry in the source topic (broker/forms/version.h); 0: it has none.
-    uint64_t time_us, offset_plus_one;
-    bool names_txn;  // a standby learns the transaction that the entry belonged to
+    uint64_t time_us;
     bool is_shadow;  // the destination is a shadow topic, which needs the position
     // The entry is for this cluster and is sent as it is, to `partition` (0 if the topic has none).
     // The members above do not apply, and any client and producer name will do.

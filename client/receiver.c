@@ -320,7 +320,7 @@ static void on_attach(struct client_link *link, struct proto_pulsar_command *com
                       .has_consumer_epoch = client_receiver_keeps_order(receiver),
                       .has_schema = options->schema != NULL,
                       .metadata = options->properties,
-                      .metadata_count = options->properties_count - receiver->omits_target}};
+                      .metadata_count = options->properties_count}};
     if (options->schema) command->subscribe.schema = *options->schema;
 }
 
@@ -343,7 +343,6 @@ static void on_pinned(struct client_more *more, client_result result, bool has_m
 static void on_attached(struct client_link *link, const struct proto_pulsar_command *response) {
     struct client_receiver *receiver = receiver_of(link);
     (void)response;
-    receiver->omits_target = false;  // the next broker may have room
     if (receiver->was_opened || !receiver->is_reader || !receiver->options->pins_start ||
         receiver->start.ledger != INT64_MAX)
         return receiving_begin(receiver);
@@ -362,27 +361,8 @@ static void on_lost(struct client_link *link) {
     client_store_requests_fail(receiver);
 }
 
-// The property that this library adds must not keep a consumer out. Only the text of a refusal says
-// that the properties are too large. Returns true if the next request is smaller.
-static bool target_omit(struct client_receiver *receiver, const struct client_response *response) {
-    if (!receiver->options->redeliver_max || receiver->omits_target) return false;
-    receiver->omits_target = strstr(response->text, "metadata has a max size") ||
-                             strstr(response->text, "(maxConsumerMetadataSize)");
-    return receiver->omits_target;
-}
-
-static void on_retries(struct client_link *link, const struct client_response *response) {
-    (void)target_omit(receiver_of(link), response);
-}
-
 static void on_failed(struct client_link *link, const struct client_response *response) {
     struct client_receiver *receiver = receiver_of(link);
-    // Apache's brokers let clients repeat that request; Geminga's refusal is final.
-    if (!receiver->was_opened && target_omit(receiver, response)) {
-        struct client_link former = *link;
-        client_link_open(link, former.client, former.topic, former.events);
-        return client_link_fini(&former);
-    }
     receiver->is_gone = true;
     if (receiver->was_opened)
         return receiver->events->ended(receiver, response->result, response->text);
@@ -440,7 +420,6 @@ static void on_deliver(struct client_link *link, const struct proto_pulsar_comma
 static const struct client_link_events link_events = {.attach = on_attach,
                                                       .attached = on_attached,
                                                       .lost = on_lost,
-                                                      .retries = on_retries,
                                                       .failed = on_failed,
                                                       .closed = on_closed,
                                                       .deliver = on_deliver};

@@ -43,7 +43,6 @@ struct client_receiver {
     bool is_paused;
     bool is_stale;  // the broker redelivers the rest of `current`
     bool is_reader, was_opened, is_active;
-    bool omits_target;   // it subscribes without the property of client_dead_letters_announce
     bool is_gone;        // refused for good
     bool is_at_end;      // the topic is terminated and everything was delivered
     uint64_t epoch;      // incremented when all messages are requested again

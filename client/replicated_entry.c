@@ -16,9 +16,7 @@ enum {
     TXNID_MOST_BITS = 23,
     TOTAL_CHUNK_MSG_SIZE = 28,
     SOURCE_TIME = 1010,  // our own from here; broker/forms/version.c reads them
-    SOURCE_OFFSET = 1011,
-    SOURCE_TXN_LEAST = 1012,
-    SOURCE_TXN_MOST = 1013
+    SOURCE_LAST = 1013   // copies from release 0.4 may have the fields up to here
 };
 
 enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };
@@ -61,7 +59,6 @@ static void origin_write(struct rt_writer *w, const struct client_entry *source)
     bytes_write(w, PROPERTIES, rt_buf_bytes(&encoded));
     bytes_write(w, REPLICATED_FROM, source->replicated_from);
     if (source->time_us) number_write(w, SOURCE_TIME, source->time_us);
-    if (source->offset_plus_one) number_write(w, SOURCE_OFFSET, source->offset_plus_one);
     rt_buf_fini(&position);
     rt_buf_fini(&encoded);
 }
@@ -141,12 +138,8 @@ static rt_err metadata_write(struct rt_bytes metadata, const struct client_entry
         field_read(&item, made);
         if (source->is_final) continue;
         bool is_txn = item.number == TXNID_LEAST_BITS || item.number == TXNID_MOST_BITS;
-        if (is_txn && source->names_txn)
-            number_write(w, item.number == TXNID_MOST_BITS ? SOURCE_TXN_MOST : SOURCE_TXN_LEAST,
-                         item.value);
         if (is_txn || item.number == REPLICATED_FROM ||
-            (item.number >= SOURCE_TIME && item.number <= SOURCE_TXN_MOST) ||
-            is_former_position(&item))
+            (item.number >= SOURCE_TIME && item.number <= SOURCE_LAST) || is_former_position(&item))
             continue;
         if (item.number == SCHEMA_VERSION && source->schema_version.size)
             bytes_write(w, SCHEMA_VERSION, source->schema_version);

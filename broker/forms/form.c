@@ -30,10 +30,8 @@ bool broker_form_is_kafka(const struct proto_pulsar_entry *entry) {
     return form_batch_of(entry, &metadata, &batch);
 }
 
-static struct broker_form_summary summarize(const struct proto_pulsar_entry *entry,
-                                            bool is_as_sent) {
-    struct form_metadata metadata = form_metadata_read(entry);
-    if (is_as_sent) metadata.is_replicated = false;
+struct broker_form_summary broker_form_summarize(const struct proto_pulsar_entry *entry) {
+    const struct form_metadata metadata = form_metadata_read(entry);
     struct proto_kafka_batch head;
     bool is_kafka = form_batch_of(entry, &metadata, &head);
     bool has_head = is_kafka || form_mark_of(&metadata, &head);
@@ -53,12 +51,4 @@ static struct broker_form_summary summarize(const struct proto_pulsar_entry *ent
         .has_max_timestamp = has_head || !metadata.is_batch,
         .is_append_time = head.attributes & PROTO_KAFKA_BATCH_APPEND_TIME,
         .max_timestamp = head.max_timestamp};
-}
-
-struct broker_form_summary broker_form_summarize(const struct proto_pulsar_entry *entry) {
-    return summarize(entry, false);
-}
-
-struct broker_form_summary broker_form_summarize_original(const struct proto_pulsar_entry *entry) {
-    return summarize(entry, true);
 }

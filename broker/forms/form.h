@@ -56,7 +56,5 @@ struct broker_form_summary {
 };
 // Takes an entry of either form.
 struct broker_form_summary broker_form_summarize(const struct proto_pulsar_entry *entry);
-// The same, but with the producer that has sent the entry to another cluster.
-struct broker_form_summary broker_form_summarize_original(const struct proto_pulsar_entry *entry);
 
 #endif

@@ -5,7 +5,6 @@
 
 #include "broker/forms/kafka_entry.h"
 #include "broker/forms/pulsar_batch.h"
-#include "broker/forms/version.h"
 
 enum { USUAL_HEAD_SIZE = 256 };
 
@@ -131,13 +130,10 @@ struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scrat
 }
 
 // Apache's brokers with KoP replicate Kafka entries as they are, those with control batches too.
-// A batch that keeps its offsets may lack the records that a compaction has removed.
-static const char *replica_refusal(struct proto_kafka_batch *batch, bool keeps_offsets) {
+static const char *replica_refusal(struct proto_kafka_batch *batch) {
     struct broker_form_scratch scratch = {0};
     const struct broker_batch_rules rules = {0};
-    int32_t offsets = batch->last_offset_delta + 1;
-    if (!proto_kafka_batch_is_intact(batch) || batch->count > offsets ||
-        batch->count < (keeps_offsets ? 1 : offsets))
+    if (!proto_kafka_batch_is_intact(batch) || batch->count != batch->last_offset_delta + 1)
         return "The Kafka batch in the entry is damaged";
     const char *message = records_check(&scratch, &rules, batch).message;
     broker_form_scratch_fini(&scratch);
@@ -148,8 +144,7 @@ const char *broker_form_refusal(const struct proto_pulsar_entry *entry) {
     const struct form_metadata metadata = form_metadata_read(entry);
     struct proto_kafka_batch batch;
     bool is_kafka = form_batch_of(entry, &metadata, &batch);
-    if (metadata.is_replicated && is_kafka)
-        return replica_refusal(&batch, broker_original_read(entry->metadata).offset >= 0);
+    if (metadata.is_replicated && is_kafka) return replica_refusal(&batch);
     if (metadata.is_replicated) return NULL;
     if (!is_kafka && !metadata.mark.size) return NULL;
     return "A Kafka batch can only be published with Kafka's protocol";

@@ -111,25 +111,25 @@ static void metadata_recount(struct rt_bytes metadata, int32_t count, struct rt_
 
 rt_err broker_form_pack_records(struct broker_form_scratch *scratch,
                                 const struct proto_pulsar_entry *entry, uint32_t skipped,
-                                bool renumbers, struct rt_buf *out) {
+                                struct rt_buf *out) {
     struct broker_records records;
     struct proto_kafka_batch *batch = &records.batch;
     struct proto_kafka_record record;
     const struct form_metadata metadata = form_metadata_read(entry);
     if (!form_batch_of(entry, &metadata, batch)) return RT_ECORRUPT;
-    if (!skipped && (!renumbers || batch->count == batch->last_offset_delta + 1)) return RT_OK;
+    if (!skipped && batch->count == batch->last_offset_delta + 1) return RT_OK;
     if (broker_records_open(&records, scratch, entry) || !proto_kafka_batch_is_intact(batch))
         return RT_ECORRUPT;
     rt_buf_clear(&scratch->built);
     for (batch->count = 0; proto_kafka_record_next(&records.reader, &record);) {
         if ((uint32_t)record.offset_delta < skipped) continue;
-        if (renumbers) record.offset_delta = batch->count;
+        record.offset_delta = batch->count;
         proto_kafka_record_encode(&record, &scratch->built);
         batch->count++;
     }
     if (rt_reader_failed(&records.reader)) return RT_ECORRUPT;
     if (!batch->count) return RT_ENOTFOUND;
-    if (renumbers) batch->last_offset_delta = batch->count - 1;
+    batch->last_offset_delta = batch->count - 1;
     form_batch_pack(scratch, batch, rt_buf_bytes(&scratch->built));
     size_t start = form_kafka_head_begin(out);
     metadata_recount(entry->metadata, batch->last_offset_delta + 1, out);

@@ -32,10 +32,10 @@ rt_err broker_form_keep_records(struct broker_form_scratch *scratch,
                                 struct rt_buf *out);
 
 // For another cluster: appends a copy of a Kafka entry without the records below the offset delta
-// `skipped`. With `renumbers` the others get consecutive offsets. Appends nothing if that changes
-// nothing. The errors are as above.
+// `skipped`. The others get consecutive offsets. Appends nothing if that changes nothing. The
+// errors are as above.
 rt_err broker_form_pack_records(struct broker_form_scratch *scratch,
                                 const struct proto_pulsar_entry *entry, uint32_t skipped,
-                                bool renumbers, struct rt_buf *out);
+                                struct rt_buf *out);
 
 #endif

@@ -4,32 +4,21 @@
 #include "proto/protobuf/item_inline.h"
 #include "runtime/digest/crc32c.h"
 
-enum {
-    CLOCK_FIELD = 1003,
-    ESTIMATE_FIELD = 1005,
-    SOURCE_TIME_FIELD = 1010,
-    SOURCE_OFFSET_FIELD,
-    TXN_LEAST_FIELD,
-    TXN_MOST_FIELD
-};
+enum { CLOCK_FIELD = 1003, ESTIMATE_FIELD = 1005, SOURCE_TIME_FIELD = 1010 };
 
 struct broker_original broker_original_read(struct rt_bytes metadata) {
-    struct broker_original original = {.offset = -1};
+    struct broker_original original = {0};
     struct rt_reader r = rt_reader_over(metadata);
     struct proto_pb_item item;
     while (proto_pb_next_inline(&r, &item)) {
         if (item.number == PROTO_METADATA_REPLICATED_FROM && item.wire == PROTO_PB_LENGTH)
             original.cluster = item.bytes;
         if (item.wire != PROTO_PB_VARINT) continue;
-        if (item.number == TXN_LEAST_FIELD) original.txn_least = item.value;
-        if (item.number == TXN_MOST_FIELD) original.txn_most = item.value;
-        original.has_txn |= item.number == TXN_MOST_FIELD;
         if (item.value > BROKER_ORIGINAL_NUMBER_MAX) continue;
         if (item.number == SOURCE_TIME_FIELD) original.time_us = item.value;
-        if (item.number == SOURCE_OFFSET_FIELD) original.offset = (int64_t)item.value - 1;
     }
     // A copy that is published again, as a dead letter is, still has the fields.
-    return original.cluster.data ? original : (struct broker_original){.offset = -1};
+    return original.cluster.data ? original : (struct broker_original){0};
 }
 
 static struct broker_version label_read(const struct proto_pulsar_entry *entry) {

@@ -8,8 +8,6 @@
 //   broker entry metadata  1003  varint  the topic's clock, in microseconds
 //                          1005  varint  instead, while that clock is unknown: an estimate
 //   metadata of a copy     1010  varint  the field 1003 or 1005 of its original
-//                          1011  varint  in a standby namespace: its first offset there, plus 1
-//                    1012, 1013  varint  there, too: the least and most bits of its transaction
 #ifndef GEMINGA_BROKER_FORMS_VERSION_H
 #define GEMINGA_BROKER_FORMS_VERSION_H
 
@@ -50,9 +48,6 @@ static inline bool broker_version_replaces(struct broker_version later,
 struct broker_original {
     struct rt_bytes cluster;  // `data` NULL: the entry is no copy
     uint64_t time_us;         // 0: none
-    int64_t offset;           // -1: none
-    uint64_t txn_most, txn_least;
-    bool has_txn;
 };
 struct broker_original broker_original_read(struct rt_bytes metadata);
 

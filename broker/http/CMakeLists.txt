@@ -20,9 +20,7 @@ gem_library(gem_broker_admin
         namespaces/namespace_call.c namespaces/namespace_objects.c
         namespaces/namespace_policies.c namespaces/namespace_removal.c
         namespaces/namespaces.c namespaces/offload_policies.c namespaces/policy_check.c
-        namespaces/permissions.c namespaces/tenant_limits.c namespaces/tenant_spaces.c namespaces/tenants.c
-        standby/check.c standby/job.c standby/loading.c standby/promote.c standby/sessions.c standby/state.c standby/switch.c
-        standby/txn_copies.c standby/watch.c
+        namespaces/permissions.c namespaces/removed_routes.c namespaces/tenant_limits.c namespaces/tenant_spaces.c namespaces/tenants.c
         stats/broker_stats.c stats/internals.c stats/key_stats.c stats/replication_stats.c stats/stats_merge.c
         stats/lag.c stats/rate_history.c stats/why_blocked.c
         stats/topic_internals.c stats/topic_ledgers.c stats/topic_stats.c stats/topic_summaries.c

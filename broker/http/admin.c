@@ -1,9 +1,6 @@
 // Opens and closes the HTTP server. Its routes come from the tables of all files.
 #include "broker/http/call/http_server.h"
 #include "broker/http/search/search_call.h"
-#include "broker/http/standby/job.h"
-#include "broker/http/standby/txn_copies.h"
-#include "broker/http/standby/watch.h"
 #include "broker/service/identity/logins.h"
 #include "broker/service/identity/role_account.h"
 
@@ -16,6 +13,7 @@
 #include "broker/http/cluster/users.h"
 #include "broker/http/metrics/telemetry.h"
 #include "broker/http/namespaces/definitions.h"
+#include "broker/http/namespaces/removed_routes.h"
 #include "broker/http/region/region.h"
 #include "broker/http/stats/rate_history.h"
 #include "runtime/http/http_origin.h"
@@ -85,12 +83,7 @@ static const struct admin_table *const tables[] = {&admin_custody,
                                                    &admin_kafka,
                                                    &admin_rate_history,
                                                    &admin_damage,
-                                                   &admin_standby_state,
-                                                   &admin_standby_txn_copies,
-                                                   &admin_standby_check,
-                                                   &admin_standby_sessions,
-                                                   &admin_standby_switch,
-                                                   &admin_standby_promote,
+                                                   &admin_removed_routes,
                                                    &admin_reachability,
                                                    &admin_users,
                                                    &admin_backups,
@@ -368,12 +361,6 @@ static void damage_watch_ended(struct rt_task *task) {
     admin_call_ended(admin);
 }
 
-static void standby_watch_ended(struct rt_task *task) {
-    struct broker_admin *admin = rt_container_of(task, struct broker_admin, standby_closed);
-    admin->standby = NULL;
-    admin_call_ended(admin);
-}
-
 void broker_admin_set_pair(struct broker_admin *admin, struct broker_admin_guest *guest,
                            const char *hindrance) {
     const bool is_new = hindrance && !admin->hindrance;
@@ -389,7 +376,6 @@ void broker_admin_attach(struct broker_admin *admin, const struct broker_admin_s
     admin_websockets_open(admin);
     telemetry_start(admin);
     if (site->topics) admin->damage = admin_damage_watch_open(site);
-    if (site->topics) admin->standby = standby_watch_open(site);
     early_requests_resume(admin);
 }
 
@@ -421,8 +407,6 @@ void broker_admin_detach(struct broker_admin *admin, struct rt_task *detached) {
     if (admin->telemetry) telemetry_close(admin->telemetry, &admin->telemetry_closed);
     rt_task_init(&admin->damage_closed, damage_watch_ended, "admin.damage");
     if (admin->damage) admin_damage_watch_close(admin->damage, &admin->damage_closed);
-    rt_task_init(&admin->standby_closed, standby_watch_ended, "admin.standby");
-    if (admin->standby) standby_watch_close(admin->standby, &admin->standby_closed);
     admin_call_ended(admin);
 }
 

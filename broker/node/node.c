@@ -16,12 +16,12 @@
 #include "broker/service/definitions/definitions.h"
 #include "broker/service/holds/holds.h"
 #include "broker/service/identity/user_source.h"
-#include "broker/service/moves/targets.h"
 #include "broker/service/reach/reach.h"
 #include "broker/service/resolve.h"
 #include "broker/service/tenants/meter.h"
 #include "broker/service/transactions/calls.h"
 #include "broker/standby/role.h"
+#include "broker/standby_names.h"
 #include "runtime/log.h"
 
 enum { UNREACHABLE_MS = 10000 };
@@ -80,6 +80,7 @@ static void shard_serve(struct rt_task *task) {
     shard->topics.planted_bugs = node->options.planted_bugs;
     shard->topics.owners = node->owners;
     broker_recovery_set(&shard->topics, node->recovery.record);
+    former_standby_set(&shard->topics, &node->former_standby);
     bookies_locate(shard->storage.access.bookies, &shard->storage.access.racks.topology,
                    node->host);
     broker_shard_collect(shard, service.index);
@@ -90,8 +91,6 @@ static void shard_serve(struct rt_task *task) {
     shard->service.management = &part->node->management;
     broker_backlog_removals_serve(&shard->service);
     broker_holds_serve(&shard->service);  // also for the listeners of other brokers
-    broker_definitions_serve(&shard->service);
-    broker_move_targets_serve(&shard->service);
     broker_reach_serve(&shard->service);
     broker_user_source_serve(&shard->service);
     part_done(part);
@@ -283,6 +282,25 @@ static void kafka_transactions_seek(struct broker_node *node) {
                      RT_BYTES_LITERAL(KAFKA_TRANSACTIONS_PATH), on_kafka_transactions);
 }
 
+// ENDING THE STANDBY NAMESPACES of release 0.4
+
+static void on_standby_ended(struct former_standby *former, rt_err err) {
+    struct broker_node *node = rt_container_of(former, struct broker_node, former_standby);
+    if (node->closed) return broker_node_close(node, node->closed);
+    if (err) return node->options.failed(node, err, "converting the records " BROKER_STANDBY_PATH);
+    kafka_transactions_seek(node);
+}
+
+static void standby_end(struct broker_node *node) {
+    const struct broker_shard *shard = &node->parts[0].shard;
+    node->former_standby =
+        (struct former_standby){.records = shard->storage.context.records,
+                                .now_ms = (int64_t)broker_stats_now_ms(&shard->topics),
+                                .is_recovered = node->recovery.record.time_ms != 0,
+                                .done = on_standby_ended};
+    former_standby_begin(&node->former_standby);
+}
+
 // READING THE RECOVERY RECORD. Without it, the broker could take lost state of clients for current.
 
 static void on_recovery(struct meta_record_op *op, rt_err err) {
@@ -294,7 +312,7 @@ static void on_recovery(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND)
         node->options.failed(node, err, "reading the record " BROKER_RECOVERY_PATH);
     else
-        kafka_transactions_seek(node);
+        standby_end(node);
 }
 
 static void recovery_read(struct broker_node *node) {
@@ -490,6 +508,7 @@ static void shards_closed(struct broker_node *node) {
     node_listeners_fini(&node->listeners);
     broker_definitions_free(node->management.definitions);
     broker_management_fini(&node->management);
+    former_standby_fini(&node->former_standby);
     rt_free(node->sites);
     rt_free(node->services);
     rt_free(node->bind_address);
@@ -671,6 +690,7 @@ void broker_node_close(struct broker_node *node, struct rt_task *closed) {
     if (broker_founding_cancel(&node->founding)) return;  // on_founded calls this function again
     if (broker_manager_guard_cancel(&node->manager_guard)) return;  // so does on_managers
     if (broker_first_users_cancel(&node->first_users)) return;      // and on_first_users
+    if (former_standby_cancel(&node->former_standby)) return;       // and on_standby_ended
     if (node->recovery.is_reading) return meta_record_cancel(&node->recovery.op);  // on_recovery
     if (node->busy) return;  // so does the step that is running
     rt_task_init(&node->closing, close_run, "broker.closing");

@@ -17,6 +17,7 @@
 #include "broker/node/rate_shares.h"
 #include "broker/node/scalable_guard.h"
 #include "broker/node/shard.h"
+#include "broker/parts/former_standby/namespaces.h"
 #include "broker/recovery.h"
 #include "broker/service/manage/management.h"
 #include "meta/client/migration.h"
@@ -59,6 +60,7 @@ struct broker_node {
     struct backup_key backup_key;
     struct broker_founding founding;
     struct broker_first_users first_users;
+    struct former_standby former_standby;
     struct {
         struct broker_recovery record;  // is constant once the shards serve
         struct meta_record_op op;

@@ -172,8 +172,6 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     shard->storage.tails.bytes_max /= shard_count;
     offload_configure(shard, index);
     broker_topics_init(&shard->topics, &shard->storage, broker_parts);
-    // Until broker/http/standby/watch.h has read the records.
-    broker_namespaces_doubt(&shard->topics.spaces, json_true());
     topics_configure(shard);
     shard->dynamic = (struct broker_dynamic){.config = &shard->config, .changed = on_dynamic};
     broker_dynamic_open(&shard->dynamic, loop, &shard->storage.access);

@@ -425,11 +425,9 @@ static bool grace_read(struct rt_bytes value, struct grace *grace) {
            proto_decimal_read(RT_BYTES(dot + 1, value.size - size - 1), &grace->zxid);
 }
 
-// In a standby namespace subscriptions need their kinship, which only the growth copies.
 static void added_configure(struct broker_topic *topic) {
     if (!broker_topic_is_added_partition(topic) || !topic->name.is_persistent || !topic->log ||
-        topic->settings.standby || managed_ledger_is_shadow(topic->log) ||
-        broker_part_of(topic, &broker_part_added_partition))
+        managed_ledger_is_shadow(topic->log) || broker_part_of(topic, &broker_part_added_partition))
         return;
     const struct rt_bytes taken = managed_ledger_property(topic->log, TAKEN);
     struct grace grace = {0};

@@ -130,7 +130,7 @@ static enum broker_turn clock_publish(struct broker_part *part, struct broker_pu
     if (self->state == STATE_UNSET) clock_set(self);
     self->original = publish->facts->is_replicated
                          ? broker_original_read(publish->facts->parts.metadata)
-                         : (struct broker_original){.offset = -1};
+                         : (struct broker_original){0};
     bool waits = self->state == STATE_READING && part->topic->state != BROKER_TOPIC_CLOSING &&
                  publish->producer->state == BROKER_PRODUCER_IN;
     return waits ? BROKER_TURN_WAITS : BROKER_TURN_GOES_ON;
@@ -148,11 +148,6 @@ static void clock_labels(struct broker_part *part, struct broker_publish *publis
 
 static void clock_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     if (!err && publish->producer->is_replicator) clock_of(part)->last_copy = publish->add.ordinal;
-}
-
-struct broker_original broker_clock_original(const struct broker_publish *publish) {
-    const struct broker_part *part = broker_part_of(publish->topic, &broker_part_clock);
-    return part ? clock_of(part)->original : broker_original_read(publish->facts->parts.metadata);
 }
 
 uint64_t broker_clock_last_copy(const struct broker_topic *topic) {

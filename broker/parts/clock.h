@@ -9,13 +9,9 @@
 #ifndef GEMINGA_BROKER_PARTS_CLOCK_H
 #define GEMINGA_BROKER_PARTS_CLOCK_H
 
-#include "broker/forms/version.h"
 #include "broker/topic/topic.h"
 
 // Returns an ordinal behind which the log has no message of another cluster.
 uint64_t broker_clock_last_copy(const struct broker_topic *topic);
-// For `publish` and `labels` of later features: what a replicator has added to the entry, which the
-// clock has read already.
-struct broker_original broker_clock_original(const struct broker_publish *publish);
 
 #endif

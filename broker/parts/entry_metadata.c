@@ -138,9 +138,7 @@ static void metadata_labels(struct broker_part *part, struct broker_publish *pub
                             struct rt_writer *fields) {
     struct broker_entry_metadata *self = metadata_of(part);
     const struct broker_topic *topic = part->topic;
-    // A standby must have the times of the active cluster, and only publish times are replicated.
-    const bool adds_time =
-        topic->settings.adds_broker_times || (self->needs_times && !topic->settings.standby);
+    const bool adds_time = topic->settings.adds_broker_times || self->needs_times;
     if (!adds_time && !topic->settings.adds_indexes) return;
     self->index += publish->stored.messages;
     if (topic->settings.adds_indexes) publish->index = self->index;

@@ -9,16 +9,15 @@
 // In the order in which they are asked. Offload is first, since others read the log when they load.
 #define BROKER_PARTS(X) \
     X(offload)          \
+    X(former_standby)   \
     X(split)            \
     X(added_partition)  \
     X(clock)            \
     X(dedup)            \
     X(idempotence)      \
     X(halves)           \
-    X(standby)          \
     X(recovery)         \
     X(entry_metadata)   \
-    X(equal_offsets)    \
     X(offsets)          \
     X(transactions)     \
     X(shadow_outcomes)  \

@@ -32,7 +32,7 @@ static struct broker_cluster_place place_of(const struct broker_service *service
     const struct offload_storage *storage = service->topics->storage->offload;
     const struct rt_bytes text =
         broker_namespace_record(&service->topics->spaces, rt_bytes_of(space->name));
-    struct broker_cluster_place place = {.count = 1, .role = space->settings.standby};
+    struct broker_cluster_place place = {.count = 1};
     json_t *record = NULL, *name;
     size_t i;
     RT_IGNORE(broker_json_parse(text, &record, NULL));  // the namespace was made of this text

@@ -6,13 +6,11 @@
 #define GEMINGA_BROKER_SERVICE_CLUSTER_PLACE_H
 
 #include "broker/service/service.h"
-#include "broker/settings.h"
 
 struct broker_cluster_place {
     // The namespace has never been replicated, and the cluster was never restored or copied.
     bool is_alone;
     unsigned rank, count;  // of this cluster among the namespace's, by name; `count` is at least 1
-    enum broker_standby_role role;
 };
 
 // For the start of such a listener: lets the cluster note where its metadata is, so that a copy in

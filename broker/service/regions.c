@@ -1,9 +1,8 @@
 #include "broker/service/regions.h"
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/topic/topic.h"
 
-enum { RETRY_MS = 500, SEARCH_MS = 500 };
+enum { RETRY_MS = 500 };
 
 // A topic table that closes forgets its watches, so that they may end later.
 struct lookout {
@@ -37,22 +36,10 @@ struct region_reading {
 // `space` is NULL if it does not exist.
 static void region_set(struct broker_region_watch *watch, const struct broker_namespace *space) {
     struct broker_region *region = &watch->region;
-    rt_free(region->active);
     *region = (struct broker_region){.is_known = true};
     if (space) {
         region->replicates = space->settings.replicates;
         region->sharing = space->sharing;
-        region->role = space->settings.standby;
-    }
-    if (region->role) {
-        region->epoch = space->standby->epoch;
-        region->next_epoch = broker_standby_next(space->standby, "").epoch;
-        region->is_forced = space->standby->forced_epoch == region->epoch;
-        region->was_promoted = space->standby->forced_epoch || space->standby->leap_epoch;
-        region->copy_beat = space->standby->copy_beat;
-        region->age = broker_standby_age(space->standby);
-        region->stale_epoch = space->standby->stale_epoch;
-        region->active = rt_strdup(space->standby->active);
     }
     if (watch->changed) watch->changed(watch);
 }
@@ -108,69 +95,5 @@ void broker_region_watch_end(struct broker_region_watch *watch) {
     if (watch->reading) watch->reading->watch = NULL;
     rt_timer_cancel(&watch->retry);
     rt_list_remove(&watch->inner.link);
-    rt_free(watch->region.active);
     *watch = (struct broker_region_watch){.changed = watch->changed};
-}
-
-static const struct broker_namespace *space_find(const struct broker_service *service,
-                                                 struct rt_bytes space) {
-    const struct broker_namespace *known = NULL;
-    HASH_FIND(hh, service->topics->spaces.items, space.data, space.size, known);
-    return known;
-}
-
-bool broker_region_may_have_role(const struct broker_region_watch *watch) {
-    if (watch->region.role) return true;
-    if (!watch->service || broker_service_is_stopping(watch->service)) return false;
-    const struct broker_namespace *known = space_find(watch->service, watch->space);
-    return known && known->is_reading;
-}
-
-bool broker_region_seems_active(const struct broker_service *service, struct rt_bytes space) {
-    const struct broker_namespace *known = space_find(service, space);
-    return known && known->is_known && known->settings.standby <= BROKER_STANDBY_ACTIVE;
-}
-
-// THE TOPICS OF SESSIONS
-
-static void on_search_due(struct rt_timer *timer) {
-    struct broker_sessions_search *search =
-        rt_container_of(timer, struct broker_sessions_search, timer);
-    struct rt_buf full = {0};
-    if (broker_service_is_stopping(search->service)) return;
-    struct broker_topics *topics = search->service->topics;
-    for (const struct broker_namespace *at = topics->spaces.items; at; at = at->hh.next) {
-        if (!at->settings.standby) continue;
-        rt_timer_after(timer, SEARCH_MS * RT_NS_PER_MS);
-        rt_buf_clear(&full);
-        rt_buf_print(&full, "persistent://%s/" BROKER_SESSIONS_TOPIC, at->name);
-        const struct broker_topic *topic = broker_topic_find(topics, rt_buf_bytes(&full));
-        if (topic && topic->state == BROKER_TOPIC_READY)
-            search->found(search, rt_bytes_of(at->name));
-    }
-    rt_buf_fini(&full);
-}
-
-static void on_any_changed(struct broker_namespace_watch *inner,
-                           const struct broker_namespace *space) {
-    struct broker_sessions_search *search =
-        rt_container_of(inner, struct broker_sessions_search, inner);
-    if (space->settings.standby && !rt_timer_is_armed(&search->timer))
-        rt_timer_after(&search->timer, SEARCH_MS * RT_NS_PER_MS);
-}
-
-void broker_sessions_search_start(struct broker_sessions_search *search,
-                                  struct broker_service *service) {
-    search->service = service;
-    search->inner.changed = on_any_changed;
-    rt_timer_init(&search->timer, service->loop, on_search_due, "service.sessions_search");
-    rt_timer_after(&search->timer, SEARCH_MS * RT_NS_PER_MS);
-    watch_add(service, &search->inner);
-}
-
-void broker_sessions_search_end(struct broker_sessions_search *search) {
-    if (!search->service) return;
-    rt_timer_cancel(&search->timer);
-    rt_list_remove(&search->inner.link);
-    search->service = NULL;
 }

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "broker/own_names.h"
-#include "broker/topic/termination.h"
 #include "broker/topic/topic.h"
 
 static const char epoch_key[] = "pulsar.topic.epoch";
@@ -247,8 +246,8 @@ static void put_out(struct broker_topic *topic) {
 
 // CHECKING A NEW PRODUCER
 
-const struct broker_refusal broker_refusal_terminated = {BROKER_REASON_TERMINATED,
-                                                         "Topic was already terminated"};
+static const struct broker_refusal terminated = {BROKER_REASON_TERMINATED,
+                                                 "Topic was already terminated"};
 
 static bool is_full(const struct broker_topic *topic, const struct broker_producer *producer) {
     uint32_t max = topic->settings.producers_max;
@@ -260,9 +259,7 @@ static struct broker_refusal refusal_of(const struct broker_topic *topic,
                                         const struct broker_producer *producer) {
     if (topic->state != BROKER_TOPIC_READY)
         return (struct broker_refusal){BROKER_REASON_NOT_READY, "The topic is being closed"};
-    if (topic->log && managed_ledger_is_terminated(topic->log) &&
-        !broker_termination_exempts(topic, producer))
-        return broker_refusal_terminated;
+    if (topic->log && managed_ledger_is_terminated(topic->log)) return terminated;
     // Each entry of a replicator is checked, since some may be encrypted.
     if (topic->settings.requires_encryption && !producer->is_encrypted && !producer->is_replicator)
         return (struct broker_refusal){BROKER_REASON_NOT_ENCRYPTED,
@@ -390,6 +387,6 @@ void broker_admission_close(struct broker_topic *topic) {
 }
 
 void broker_topic_terminated(struct broker_topic *topic) {
-    put_all_out(topic, &broker_refusal_terminated);
+    put_all_out(topic, &terminated);
     broker_topic_wake(topic);
 }

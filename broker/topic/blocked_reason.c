@@ -386,7 +386,7 @@ void broker_blocked_reason_print(const struct broker_blocked_reason *why, struct
     if (why->consumer) return consumer_why_print(why, out);
     switch (why->block) {
     case BROKER_GOES_ON: return rt_buf_print(out, "It advances");
-    case BROKER_BLOCK_MOVED: return rt_buf_print(out, "It is being moved, removed or handed over");
+    case BROKER_BLOCK_MOVED: return rt_buf_print(out, "It is being moved or removed");
     case BROKER_BLOCK_CAUGHT_UP: return rt_buf_print(out, "There is nothing to deliver");
     case BROKER_BLOCK_NO_CONSUMERS:
         return rt_buf_print(out, "No consumer is connected; %" PRIu64 " %s", count,

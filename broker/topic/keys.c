@@ -1,6 +1,7 @@
 #include "broker/topic/keys.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 // subscriptionKeySharedConsistentHashingReplicaPoints

@@ -2,7 +2,6 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/storage/topic_creation.h"
 #include "broker/half_names.h"
@@ -97,9 +96,21 @@ static void missing_topic_fail(struct broker_topic *topic) {
         broker_topic_fail(topic, RT_ENOTFOUND, "Topic does not exist");
 }
 
+// Features are asked again after each conversion, until none is left.
+void broker_topic_converted(struct broker_topic *topic) {
+    struct rt_buf path = {0};
+    for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
+        if (!topic->err && (*kind)->converts && (*kind)->converts(topic)) return;
+    }
+    rt_arena_clear(&topic->loading->arena);
+    path_of(topic, &path);
+    meta_record_list(topic->topics->storage->context.records, &topic->loading->record,
+                     rt_buf_bytes(&path), &topic->loading->arena, NULL, on_cursors);
+    rt_buf_fini(&path);
+}
+
 static void on_log(struct managed_open *open, rt_err err) {
     struct broker_topic *topic = rt_container_of(open, struct broker_topic_loading, open)->topic;
-    struct rt_buf path = {0};
     if (err) {
         // The bookies refuse this broker because another one has fenced the ledger. That is
         // temporary.
@@ -114,11 +125,7 @@ static void on_log(struct managed_open *open, rt_err err) {
     if (open->unrecovered) broker_topic_fail(topic, RT_EUNREACHABLE, open->why.text);
     if (broker_topic_is_queue(topic)) broker_topic_override(topic, &topic->settings);
     broker_admission_load(topic);
-    rt_arena_clear(&topic->loading->arena);
-    path_of(topic, &path);
-    meta_record_list(topic->topics->storage->context.records, &topic->loading->record,
-                     rt_buf_bytes(&path), &topic->loading->arena, NULL, on_cursors);
-    rt_buf_fini(&path);
+    broker_topic_converted(topic);
 }
 
 static void fleeting_open(struct broker_topic *topic) {
@@ -367,8 +374,7 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
     topic->settings = space->settings;
     topic->loading->topics_max = space->creation.topics_max;
     bool needs_no_policy = topic->is_explicit || broker_topic_is_internal(&topic->name) ||
-                           broker_name_holds_delays(&topic->name) ||
-                           broker_standby_creates(space->settings.standby, &topic->name);
+                           broker_name_holds_delays(&topic->name);
     topic->creates &= space->creation.is_allowed || (needs_no_policy && !space->is_deleted);
     topic->loading->takes_shared_partitions =
         topic->topics->spaces.are_shared && !space->is_deleted && !space->is_elsewhere;

@@ -23,7 +23,7 @@ static inline void broker_marker_entry_encode(uint32_t type, struct rt_bytes pay
 }
 
 // The type of a replicator's marker that counts as the message whose position it names
-// (broker/parts/replication/stand_in.h). It has no payload.
+// (data of release 0.4). It has no payload.
 enum { BROKER_STAND_IN_MARKER = 32 };
 
 #endif

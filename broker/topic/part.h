@@ -99,6 +99,9 @@ struct broker_part_kind {
     void (*stop)(struct broker_common *common);
 
     // ANY TOPIC, whether or not it has the part. These functions add it with broker_part_add.
+    // The managed ledger is open, and no feature or cursor is loaded. Returns true if the feature
+    // changes stored data of an earlier release; it then calls broker_topic_converted, later.
+    bool (*converts)(struct broker_topic *topic);
     // The managed ledger is open. Loading waits until all holds are dropped (broker_topic_hold);
     // broker_topic_fail lets it fail. `has_cursor`: the feature's cursor exists.
     void (*load)(struct broker_topic *topic, bool has_cursor);
@@ -140,10 +143,6 @@ struct broker_part_kind {
     void (*end)(struct broker_part *part);  // frees it: nothing is under way any more
     // Whether the feature serves a client now, so that the topic counts as used.
     bool (*uses)(const struct broker_part *part);
-    // The namespace is about to get another active cluster. Asked in both clusters, again and again
-    // until no feature objects. Sends or applies at once what is due, and returns what is still
-    // under way, as a static text for operators; NULL: nothing.
-    const char *(*drains)(struct broker_part *part);
     // Called every two minutes (retentionCheckIntervalInSeconds).
     void (*look_after)(struct broker_part *part);
     // Entries up to the ordinal `*consumed` are about to be trimmed. Lowers it to the last entry
@@ -245,6 +244,9 @@ struct broker_part_kind {
     void (*counts)(const struct broker_part *part, const struct broker_subscription *subscription,
                    struct broker_figures *figures);
 };
+
+// Loading goes on behind `converts`, also after broker_topic_fail.
+void broker_topic_converted(struct broker_topic *topic);
 
 // Adds the state of a feature to a topic. The feature has allocated it; `end` frees it.
 void broker_part_add(struct broker_topic *topic, struct broker_part *part,

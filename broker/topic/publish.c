@@ -3,10 +3,8 @@
 
 #include "broker/own_names.h"
 #include "broker/topic/events.h"
-#include "broker/topic/marker_entry.h"
 #include "broker/topic/pieces.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic/termination.h"
 #include "broker/topic/topic.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "runtime/digest/crc32c.h"
@@ -111,22 +109,6 @@ static enum broker_turn parts_decide(struct broker_publish *publish, struct rt_b
         return turn;
     }
     return BROKER_TURN_GOES_ON;
-}
-
-// Nothing is stored, but a part may know the message as a duplicate, or as an unsent one.
-static enum broker_turn terminated_decide(struct broker_publish *publish, struct rt_bytes entry) {
-    const struct broker_entry_facts *facts = publish->facts;
-    const bool is_dropped = facts->is_marker && facts->marker != BROKER_STAND_IN_MARKER;
-    if (is_dropped && facts->marker != BROKER_REPORT_MARKER) return BROKER_TURN_DUPLICATE;
-    const enum broker_turn turn = parts_decide(publish, entry);
-    if (turn != BROKER_TURN_GOES_ON) return turn;
-    parts_undo(publish, NULL);
-    if (is_dropped) return BROKER_TURN_DUPLICATE;
-    publish->refusal = (struct broker_refusal){
-        BROKER_REASON_NOT_ALLOWED,
-        "The standby's copy is terminated and lacks messages; save what only it has, then delete "
-        "the topic (all partitions) there with --force"};
-    return BROKER_TURN_REFUSED;
 }
 
 // Counts the entry against a rate limit. Returns the nanoseconds that its producer has to wait, or
@@ -259,11 +241,7 @@ static void hold_back(struct broker_publish *publish, struct rt_slice entry) {
 static void submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
                    struct rt_slice entry) {
     publish->facts = facts;
-    const struct broker_topic *topic = publish->topic;
-    const bool is_terminated = broker_termination_exempts(topic, publish->producer) &&
-                               managed_ledger_is_terminated(topic->log);
-    enum broker_turn turn = is_terminated ? terminated_decide(publish, rt_slice_bytes(entry))
-                                          : parts_decide(publish, rt_slice_bytes(entry));
+    enum broker_turn turn = parts_decide(publish, rt_slice_bytes(entry));
     if (turn == BROKER_TURN_WAITS) return hold_back(publish, entry);
     if (turn == BROKER_TURN_REFUSED)
         return refuse(publish, publish->refusal.reason, publish->refusal.why);

@@ -9,8 +9,6 @@
 #include "broker/parked_names.h"
 #include "broker/partitions.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic/sessions_topic.h"
-#include "broker/topic/standby_record.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -30,21 +28,12 @@ struct reading {
     void (*done)(struct broker_topic *topic, rt_err err);
 };
 
-// While the mode is being turned on, no cluster is the active one yet.
-static bool has_standby(const struct broker_topic *topic, const struct broker_settings *settings) {
-    const struct broker_standby *record = settings->standby ? broker_topic_standby(topic) : NULL;
-    return record && record->active[0];
-}
-
-// Half messages belong to one cluster, unless their namespace has a standby, and only their
-// verdicts may remove them or hold them back. They are deduplicated by their ids, and their
-// delivery times count in the target.
+// Half messages belong to one cluster, and only their verdicts may remove them or hold them back.
+// They are deduplicated by their ids, and their delivery times count in the target.
 static void half_settings_force(const struct broker_topic *topic,
                                 struct broker_settings *settings) {
     enum broker_half_role role = broker_half_role_of(&topic->name, NULL);
-    if ((role == BROKER_HALF_COMPANION || role == BROKER_HALF_LETTERS) &&
-        !has_standby(topic, settings))
-        settings->replicates = false;
+    if (role == BROKER_HALF_COMPANION || role == BROKER_HALF_LETTERS) settings->replicates = false;
     if (role != BROKER_HALF_COMPANION) return;
     settings->deduplicates = settings->delays = settings->transacts = settings->has_shadows = false;
     settings->ignores_quotas = settings->creates_subscriptions = true;
@@ -54,9 +43,8 @@ static void half_settings_force(const struct broker_topic *topic,
 
 // Delayed messages are moved in one cluster, and their copies in the target are replicated. Only
 // their move removes them.
-static void delays_settings_force(const struct broker_topic *topic,
-                                  struct broker_settings *settings) {
-    if (!has_standby(topic, settings)) settings->replicates = false;
+static void delays_settings_force(struct broker_settings *settings) {
+    settings->replicates = false;
     settings->delays = settings->transacts = settings->has_shadows = settings->deletes_idle = false;
     settings->ignores_quotas = settings->has_own_retention = true;
     settings->ttl_s = settings->subscription_expiry_min = 0;
@@ -83,33 +71,6 @@ static void queue_settings_force(const struct broker_topic *topic,
     backlog_keep(settings);
 }
 
-// What expires or is deleted in the active cluster arrives as a result.
-static void standby_settings_force(const struct broker_name *name,
-                                   struct broker_settings *settings) {
-    if (broker_standby_exempts(name) || broker_topic_is_internal(name))
-        settings->standby = BROKER_STANDBY_OFF;
-    if (!broker_settings_are_passive(settings)) return;
-    settings->deletes_idle = false;
-    settings->ttl_s = settings->subscription_expiry_min = 0;
-}
-
-// Unsent messages exist nowhere else, and wait for an operator. Only the topic's own policies limit
-// them.
-static void unsent_settings_default(struct broker_settings *settings) {
-    settings->ttl_s = settings->subscription_expiry_min = 0;
-    settings->quota_bytes = settings->quota_s = -1;
-    settings->deletes_idle = false;
-}
-
-// The shards of the standby cluster read it without a cursor, and ask again for what they miss.
-static void sessions_settings_force(struct broker_settings *settings) {
-    enum { RETENTION_MS = 600000 };
-    settings->retention_ms = RETENTION_MS;
-    settings->retention_bytes = -1;
-    settings->deduplicates = false;
-    settings->ttl_s = 0;
-}
-
 static void overrides_apply(const struct broker_topic *topic, struct broker_settings *settings) {
     json_t *record = NULL;
     // Brokers themselves write to these topics, and do not encrypt.
@@ -125,17 +86,12 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
 
 void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings) {
     const bool space_replicates = settings->replicates;
-    if (settings->standby && broker_standby_exempts(&topic->name) &&
-        !broker_name_is_system(&topic->name))
-        unsent_settings_default(settings);
     // Parked messages are as safe as in their queue, unless their topic has policies of its own.
     if (broker_name_holds_parked(&topic->name)) backlog_keep(settings);
     overrides_apply(topic, settings);
     if (broker_topic_is_queue(topic)) settings->replicates = space_replicates;
-    if (settings->standby) standby_settings_force(&topic->name, settings);
     half_settings_force(topic, settings);
-    if (broker_name_holds_delays(&topic->name)) delays_settings_force(topic, settings);
-    if (broker_topic_has_sessions(topic)) sessions_settings_force(settings);
+    if (broker_name_holds_delays(&topic->name)) delays_settings_force(settings);
     if (broker_topic_is_queue(topic)) queue_settings_force(topic, settings);
 }
 

@@ -8,15 +8,6 @@ static void reconfigure(struct broker_topic *topic, const struct broker_namespac
     broker_topic_configure(topic, &settings);
 }
 
-// The topic reads its policies again when it is loaded, and serves producers meanwhile. So it takes
-// its role in a standby namespace at once, unless it is exempt from that role.
-static void loading_outdate(struct broker_topic *topic, const struct broker_namespace *space) {
-    struct broker_settings settings = space->settings;
-    broker_topic_override(topic, &settings);
-    if (settings.standby == space->settings.standby) topic->settings.standby = settings.standby;
-    topic->loading->is_outdated = true;
-}
-
 // Applies changed policies of a namespace to its loaded topics.
 static void on_space_changed(struct broker_namespaces *spaces,
                              const struct broker_namespace *space) {
@@ -25,7 +16,8 @@ static void on_space_changed(struct broker_namespaces *spaces,
     HASH_ITER (hh, topics->items, topic, next) {
         struct rt_bytes name = broker_name_namespace(&topic->name);
         if (!rt_bytes_equal(name, rt_bytes_of(space->name))) continue;
-        if (topic->state == BROKER_TOPIC_LOADING && topic->loading) loading_outdate(topic, space);
+        if (topic->state == BROKER_TOPIC_LOADING && topic->loading)
+            topic->loading->is_outdated = true;
         if (topic->state != BROKER_TOPIC_READY) continue;
         if (broker_namespace_is_elsewhere(spaces, &topic->name))
             broker_topic_close(topic);

@@ -8,7 +8,7 @@
 #include "broker/topic/log_rules.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic/refill_mark.h"
+#include "broker/topic/taken_range.h"
 #include "broker/topic/topic.h"
 #include "broker/topic/unclaimed.h"
 #include "runtime/log.h"
@@ -46,15 +46,14 @@ static void on_trimmed(struct managed_op *op, rt_err err) {
     managed_ledger_thin(topic->log, &trimming->thinning, on_thinned);
 }
 
-// Offsets, replicated subscriptions (all in a standby namespace) and the readers of the
-// broker's own topics count on a log without gaps.
+// Offsets, replicated subscriptions and the readers of the broker's own topics count on a log
+// without gaps.
 static bool may_thin(const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (topic->cursors && broker_subscription_is_replicated(at)) return false;
     }
-    return topic->state == BROKER_TOPIC_READY && !topic->settings.standby &&
-           !broker_topic_is_system(topic) && !managed_ledger_is_shadow(topic->log) &&
-           !broker_topic_is_read_by_offset(topic);
+    return topic->state == BROKER_TOPIC_READY && !broker_topic_is_system(topic) &&
+           !managed_ledger_is_shadow(topic->log) && !broker_topic_is_read_by_offset(topic);
 }
 
 // Returns the lowest mark-delete position of these durable subscriptions, or `done` if that is
@@ -205,17 +204,13 @@ uint64_t broker_topic_slowest(const struct broker_topic *topic) {
     return done;
 }
 
-// ENTRIES THAT WERE TAKEN FROM A REPLICATOR (refill_mark.h)
+// ENTRIES THAT WERE TAKEN FROM A REPLICATOR (taken_range.h)
 
 struct bound {
     const char *ledger, *entry;
 };
 static const struct bound lower = {"geminga.taken.before.ledger", "geminga.taken.before.entry"};
 static const struct bound upper = {"geminga.taken.last.ledger", "geminga.taken.last.entry"};
-static const struct bound plain = {"geminga.taken.plain.ledger", "geminga.taken.plain.entry"};
-static const struct bound unreviewed[] = {
-    {"geminga.unreviewed.before.ledger", "geminga.unreviewed.before.entry"},
-    {"geminga.unreviewed.last.ledger", "geminga.unreviewed.last.entry"}};
 
 static uint64_t bound_load(const struct broker_subscription *cursor, const struct bound *bound) {
     struct proto_ml_position position = {-1, -1};
@@ -236,53 +231,22 @@ struct broker_taken broker_taken_load(const struct broker_subscription *cursor) 
     return (struct broker_taken){bound_load(cursor, &lower), bound_load(cursor, &upper)};
 }
 
-struct broker_taken broker_taken_load_plain(const struct broker_subscription *cursor) {
-    const struct broker_taken taken = broker_taken_load(cursor);
-    const uint64_t last = bound_load(cursor, &plain);
-    return (struct broker_taken){taken.before, last < taken.last ? last : taken.last};
-}
-
 static bool is_of_replicator(const struct broker_subscription *cursor) {
     return cursor->cursor &&
            broker_topic_subscription(cursor->topic, rt_bytes_of(cursor->name)) != cursor;
 }
 
-static void range_widen(const struct broker_subscription *cursor, const struct bound *before,
-                        const struct bound *last, struct broker_taken added) {
-    const struct broker_taken range = {bound_load(cursor, before), bound_load(cursor, last)};
-    const bool is_empty = range.last <= range.before;
-    if (is_empty || added.before < range.before) bound_store(cursor, before, added.before);
-    if (is_empty || added.last > range.last) bound_store(cursor, last, added.last);
-}
-
-struct broker_taken broker_unreviewed_load(const struct broker_subscription *cursor) {
-    return (struct broker_taken){bound_load(cursor, &unreviewed[0]),
-                                 bound_load(cursor, &unreviewed[1])};
-}
-
-void broker_unreviewed_add(const struct broker_subscription *cursor, struct broker_taken added) {
-    if (added.before < added.last && cursor->topic->settings.standby)
-        range_widen(cursor, &unreviewed[0], &unreviewed[1], added);
-}
-
-void broker_unreviewed_pass(const struct broker_subscription *cursor, uint64_t ordinal) {
-    if (ordinal < bound_load(cursor, &unreviewed[1]))
-        return bound_store(cursor, &unreviewed[0], ordinal);
-    for (size_t i = 0; i < 2; i++) {
-        managed_cursor_set_number(cursor->cursor, unreviewed[i].ledger, NULL);
-        managed_cursor_set_number(cursor->cursor, unreviewed[i].entry, NULL);
-    }
-}
-
-static void taken_widen(const struct broker_subscription *cursor, struct broker_taken added) {
+void broker_taken_widen(const struct broker_subscription *cursor, struct broker_taken added) {
     if (added.last <= added.before || !is_of_replicator(cursor)) return;
-    range_widen(cursor, &lower, &upper, added);
-    broker_unreviewed_add(cursor, added);
-    if (!cursor->topic->settings.standby) bound_store(cursor, &plain, bound_load(cursor, &upper));
+    const struct broker_taken range = broker_taken_load(cursor);
+    const bool is_empty = range.last <= range.before;
+    if (is_empty || added.before < range.before) bound_store(cursor, &lower, added.before);
+    if (is_empty || added.last > range.last) bound_store(cursor, &upper, added.last);
 }
 
 void broker_taken_add(const struct broker_subscription *cursor, uint64_t before) {
-    taken_widen(cursor, (struct broker_taken){before, broker_subscription_acks(cursor)->done});
+    broker_taken_widen(cursor,
+                       (struct broker_taken){before, broker_subscription_acks(cursor)->done});
 }
 
 void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal) {
@@ -290,15 +254,6 @@ void broker_taken_cut(const struct broker_subscription *cursor, uint64_t ordinal
 }
 
 // EXPIRY
-
-void broker_taken_add_expired(const struct broker_subscription *cursor, struct broker_taken added) {
-    struct broker_topic *topic = cursor->topic;
-    taken_widen(cursor, added);
-    if (!topic->settings.standby || !is_of_replicator(cursor)) return;
-    const struct proto_ml_position last =
-        broker_position_of(managed_ledger_spans(topic->log), added.last);
-    managed_cursor_set_number(cursor->cursor, BROKER_CURSOR_EXPIRED, &last.ledger);
-}
 
 void broker_subscription_expire(struct broker_subscription *subscription, uint64_t from,
                                 uint64_t ordinal) {
@@ -311,7 +266,7 @@ void broker_subscription_expire(struct broker_subscription *subscription, uint64
     uint64_t skipped = broker_subscription_pass(subscription, ordinal);
     if (skipped) broker_stats_expired(subscription, skipped);
     const struct broker_taken passed = {done, broker_subscription_acks(subscription)->done};
-    if (skipped) broker_taken_add_expired(subscription, passed);
+    if (skipped) broker_taken_widen(subscription, passed);
     if (skipped && (broker_label_is_own(name) || broker_subscription_feeds_queue(subscription)))
         rt_log_warn("broker", "a backlog has expired topic=%s entries=%llu subscription=%s",
                     subscription->topic->full, (unsigned long long)skipped, subscription->name);
@@ -325,13 +280,8 @@ static void all_expire(struct broker_topic *topic, uint64_t from, uint64_t ordin
         if (subscription->cursor && !subscription->is_system)
             broker_subscription_expire(subscription, from, ordinal);
     }
-    for (subscription = topic->cursors; subscription; subscription = subscription->hh.next) {
-        int64_t state;
-        if (is_by_ttl && subscription->cursor &&
-            managed_cursor_number(subscription->cursor, BROKER_CURSOR_REFILLS, &state))
-            continue;
+    for (subscription = topic->cursors; subscription; subscription = subscription->hh.next)
         broker_subscription_expire(subscription, from, ordinal);
-    }
 }
 
 void broker_topic_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal) {

@@ -38,7 +38,6 @@ struct region_run {
 int region_run(const struct cli_call *call, size_t words_min, size_t words_max,
                int (*action)(struct region_run *run));
 
-extern const struct cli_command region_command_standby, region_command_switch,
-    region_command_promote, region_command_status;
+extern const struct cli_command region_command_status;
 
 #endif

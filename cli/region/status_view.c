@@ -10,7 +10,7 @@
 
 #define NUMBER "%" JSON_INTEGER_FORMAT
 
-enum { COLUMNS = 6 };
+enum { COLUMNS = 5 };
 
 static json_int_t number_of(const json_t *object, const char *key) {
     return json_integer_value(json_object_get(object, key));
@@ -54,23 +54,21 @@ static const char *loss_text(const json_t *loss, const char *key, const char *kn
 }
 
 static void row_fill(const json_t *space, const char *cells[COLUMNS], struct rt_arena *arena) {
-    const json_t *loss = json_object_get(space, "loss"),
-                 *standby = json_object_get(space, "standby");
+    const json_t *loss = json_object_get(space, "loss");
     struct rt_buf clusters = {0};
     list_print(json_object_get(space, "clusters"), &clusters);
     if (!clusters.size) rt_buf_print(&clusters, json_is_object(loss) ? "(single topics)" : "-");
     cells[0] = broker_json_text_of(space, "name");
     cells[1] = rt_arena_print(arena, NUMBER, number_of(space, "topics"));
     cells[2] = rt_arena_text(arena, rt_buf_bytes(&clusters));
-    cells[3] = *broker_json_text_of(standby, "state") ? broker_json_text_of(standby, "state") : "-";
-    cells[4] = loss_text(loss, "messages", "knownMessages", arena);
-    cells[5] = loss_text(loss, "seconds", "knownSeconds", arena);
+    cells[3] = loss_text(loss, "messages", "knownMessages", arena);
+    cells[4] = loss_text(loss, "seconds", "knownSeconds", arena);
     rt_buf_fini(&clusters);
 }
 
 static void table_print(const json_t *spaces, struct rt_buf *out) {
-    static const char *const heads[COLUMNS] = {"NAMESPACE", "TOPICS",        "REPLICATED TO",
-                                               "STANDBY",   "MESSAGES LOST", "SECONDS LOST"};
+    static const char *const heads[COLUMNS] = {"NAMESPACE", "TOPICS", "REPLICATED TO",
+                                               "MESSAGES LOST", "SECONDS LOST"};
     struct rt_arena arena = {0};
     size_t rows = json_array_size(spaces) + 1, widths[COLUMNS] = {0};
     const char **cells = rt_arena_zero(&arena, rows * COLUMNS, sizeof(*cells));

@@ -336,7 +336,7 @@ gem_sim_test(handles
 # Fetches, state machines and WebSockets on two whole brokers.
 gem_sim_test(service
     SOURCES
-        service/cluster.c service/fetching.c service/test_fetch.c service/test_machines.c service/test_websocket.c
+        service/cluster.c service/fetching.c service/test_fetch.c service/test_former_standby.c service/test_machines.c service/test_websocket.c
         service/test_fetch_remote.c service/test_read_ahead.c service/test_storage_policies.c service/test_unclaimed.c service/test_zones.c service/tokens.c ledger/founder.c ledger/nodes.c ledger/stack.c
     DEPENDS gem_broker_rpc gem_broker_fetch gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "broker/node/node_internal.h"
-#include "broker/service/definitions/definitions.h"
+#include "broker/service/definitions/state.h"
 #include "broker/service/manage/manage.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/regions/regions.h"
@@ -46,6 +46,26 @@ static void on_done(struct broker_manage_request *request) {
     self->is_done = true;
 }
 
+struct gap_count {
+    struct broker_gap_report report;
+    unsigned count;
+};
+
+static void gap_count_add(struct broker_gap_report *report, const struct broker_gap *gap) {
+    (void)gap;
+    rt_container_of(report, struct gap_count, report)->count++;
+}
+
+// Whether the keeper has read and applied all changes, and the other clusters have its records.
+static bool is_drained(const struct broker_definitions *all) {
+    const struct definitions_space *space =
+        definitions_space_find(all, RT_BYTES_LITERAL("public/default"));
+    struct gap_count gaps = {.report.add = gap_count_add};
+    if (!space || !space->is_keeper) return false;
+    definitions_peers_tell(space, &gaps.report);
+    return !gaps.count && !space->table.note_count && definitions_lanes_are_idle(space);
+}
+
 static void order_run(struct rt_task *task) {
     struct order *self = rt_container_of(task, struct order, task);
     struct broker_node *node = self->region->broker.node;
@@ -54,11 +74,7 @@ static void order_run(struct rt_task *task) {
         self->is_done = true;
         return;
     }
-    self->is_drained = true;
-    for (unsigned i = 0; i < REGIONS_MAX; i++)
-        self->is_drained &=
-            i == self->region->index ||
-            broker_definitions_are_drained(node->services[0], "public/default", names[i]);
+    self->is_drained = is_drained(node->management.definitions);
     self->request.value = json_loads(self->value, 0, NULL);
     broker_principal_init(&principal, node->services[0], NULL);
     broker_principal_assume_broker(&principal);
@@ -127,11 +143,11 @@ static bool create(unsigned at, const char *topic, int64_t partitions, unsigned 
 static void drain(void) {
     unsigned calm = 0;
     for (unsigned second = 0; second < PATIENCE_S && calm < 2; second++) {
-        bool is_drained = true;
+        bool are_drained = true;
         rt_sim_run_for(regions.sim, RT_NS_PER_S);
         for (unsigned i = 0; i < REGIONS_MAX; i++)
-            is_drained &= ask(i, BROKER_MANAGE_DESCRIBE, "t0", 0, "")->is_drained;
-        calm = is_drained ? calm + 1 : 0;
+            are_drained &= ask(i, BROKER_MANAGE_DESCRIBE, "t0", 0, "")->is_drained;
+        calm = are_drained ? calm + 1 : 0;
     }
     CHECK(calm == 2);
 }
@@ -491,53 +507,6 @@ Test(sim_definitions, new_grant_wins_against_a_missed_removal_and_loses_against_
     for (unsigned i = 0; i < REGIONS_MAX; i++) cr_expect(namespace_read(i)->has_grant);
     namespace_write(EAST, "");
     for (unsigned i = 0; i < REGIONS_MAX; i++) cr_expect(!namespace_read(i)->has_grant);
-    rt_sim_free(regions.sim);
-}
-
-struct poll {
-    struct rt_task task;
-    struct region *region;
-    uint64_t token;
-    bool has_passed;
-};
-
-// What a planned switch asks.
-static void poll_run(struct rt_task *task) {
-    struct poll *self = rt_container_of(task, struct poll, task);
-    const struct broker_service *service = self->region->broker.node->services[0];
-    self->has_passed = broker_definitions_pass_barrier(service, "public/default", self->token) &&
-                       broker_definitions_are_drained(service, "public/default", names[WEST]);
-}
-
-static bool passes(struct region *region, uint64_t token, uint64_t patience_ms) {
-    static struct poll poll;
-    poll = (struct poll){.region = region, .token = token};
-    for (uint64_t i = 0; i < patience_ms && !poll.has_passed; i++) {
-        rt_task_init(&poll.task, poll_run, "test.poll");
-        rt_post(region->broker.loop, &poll.task);
-        rt_sim_run_for(regions.sim, RT_NS_PER_MS);
-    }
-    return poll.has_passed;
-}
-
-Test(sim_definitions, another_broker_waits_for_the_changes_that_only_the_keeper_knows_of) {
-    static struct region second;
-    regions_build(3);
-    CHECK(create(EAST, "t0", 1, 1));
-    second =
-        (struct region){.base = regions.items[EAST].base, .regions = &regions, .name = names[EAST]};
-    second.base.suffix = ".east2";
-    region_broker_init(&second);
-    rt_sim_start(second.broker.sim_node);
-    rt_sim_run_for(regions.sim, 10 * RT_NS_PER_S);
-    for (unsigned number = 2; number < 40; number++) {
-        CHECK(retention_set(EAST, "t0", number));
-        CHECK(passes(&second, number, 5000));
-        cut_off(WEST);
-        rt_sim_run_for(regions.sim, 200 * RT_NS_PER_MS);
-        CHECK(retention_is(WEST, "t0", number));
-        rt_sim_heal_all(regions.sim);
-    }
     rt_sim_free(regions.sim);
 }
 

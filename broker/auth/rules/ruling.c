@@ -92,8 +92,8 @@ static struct broker_ruling acls_ask(const struct query *query) {
 // TOPICS
 
 // Clients and the broker name the topics of dead letters and retries TOPIC-SUBSCRIPTION-DLQ and
-// TOPIC-SUBSCRIPTION-RETRY. Both parts may have hyphens, so each possible origin counts. After a
-// forced promotion any of these topics may get a TOPIC-unsent.
+// TOPIC-SUBSCRIPTION-RETRY. Both parts may have hyphens, so each possible origin counts. Release
+// 0.4 may have left a TOPIC-unsent of any of these topics.
 bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source) {
     if (!broker_spelling_starts_with(name, source)) return false;
     struct rt_bytes rest = rt_bytes_skip(name, source.size);

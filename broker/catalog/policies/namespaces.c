@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/names.h"
 #include "runtime/log.h"
 
@@ -20,7 +19,6 @@ static void namespace_free(struct broker_namespace *namespace) {
     rt_arena_fini(&namespace->arena);
     rt_buf_fini(&namespace->record);
     json_decref(namespace->properties);
-    rt_free(namespace->standby);
     rt_free(namespace);
 }
 
@@ -51,15 +49,6 @@ static bool is_of_other_clusters(const struct broker_namespace *namespace, const
            !broker_json_has_text(json_object_get(record, "allowed_clusters"), namespaces->cluster);
 }
 
-static enum broker_standby_role role_of(const struct broker_namespace *namespace) {
-    const struct broker_namespaces *namespaces = namespace->namespaces;
-    if (!namespace->standby) return BROKER_STANDBY_OFF;
-    json_int_t doubted = json_integer_value(json_object_get(namespaces->doubts, namespace->name));
-    return broker_standby_role_of(namespace->standby, namespaces->cluster,
-                                  json_is_true(namespaces->doubts) ||
-                                      (uint64_t)doubted >= namespace->standby->epoch);
-}
-
 static void settings_update(struct broker_namespace *namespace, const json_t *record) {
     namespace->settings = namespace->namespaces->settings;
     namespace->creation = namespace->namespaces->creation;
@@ -67,7 +56,6 @@ static void settings_update(struct broker_namespace *namespace, const json_t *re
     namespace->is_elsewhere = is_of_other_clusters(namespace, record);
     broker_policies_apply(record, namespace->namespaces->cluster, &namespace->settings,
                           &namespace->creation);
-    namespace->settings.standby = role_of(namespace);
     if (namespace->is_deleted || namespace->is_elsewhere) namespace->creation.is_allowed = false;
     json_decref(namespace->properties);
     namespace->properties = json_incref(json_object_get(record, "properties"));
@@ -143,44 +131,6 @@ bool broker_namespace_is_elsewhere(const struct broker_namespaces *namespaces,
     return namespace && namespace->is_elsewhere;
 }
 
-// STANDBY
-
-const struct broker_standby *broker_namespace_standby(const struct broker_namespaces *namespaces,
-                                                      const struct broker_name *topic) {
-    const struct broker_namespace *namespace = namespace_of(namespaces, topic);
-    return namespace ? namespace->standby : NULL;
-}
-
-void broker_namespaces_doubt(struct broker_namespaces *namespaces, json_t *doubts) {
-    struct broker_namespace *namespace, *next;
-    if (namespaces->closed) return json_decref(doubts);
-    json_decref(namespaces->doubts);
-    namespaces->doubts = doubts;
-    HASH_ITER (hh, namespaces->items, namespace, next) {
-        if (namespace->standby && role_of(namespace) != namespace->settings.standby)
-            settings_renew(namespace);
-    }
-}
-
-// Returns whether the record differs from the known one in what topics see.
-static bool standby_keep(struct broker_namespace *namespace, const struct broker_standby *read) {
-    const struct broker_standby none = {0},
-                                *known = namespace->standby ? namespace->standby : &none;
-    if (namespace->standby) {  // these change no role
-        namespace->standby->beat = read->beat;
-        namespace->standby->resumed_beat = read->resumed_beat;
-        namespace->standby->refilled_beat = read->refilled_beat;
-    }
-    if (!broker_standby_is_later(read, known) && !broker_standby_is_later(known, read) &&
-        read->is_draining == known->is_draining && read->is_restored == known->is_restored &&
-        read->copy_beat == known->copy_beat && read->leap_epoch == known->leap_epoch)
-        return false;
-    rt_free(namespace->standby);
-    namespace->standby = read->epoch ? RT_NEW(struct broker_standby) : NULL;
-    if (namespace->standby) *namespace->standby = *read;
-    return true;
-}
-
 // THE BOOKIE AFFINITY GROUP
 
 static const char *isolation_keep(struct broker_namespaces *namespaces, struct rt_bytes text) {
@@ -249,8 +199,8 @@ static bool needs_no_record(const struct broker_namespace *namespace) {
     return broker_namespace_needs_no_record(rt_bytes_of(name));
 }
 
-static void records_take(struct broker_namespace *namespace, const struct broker_standby *standby,
-                         rt_err err) {
+// `local`: the local policies.
+static void records_take(struct broker_namespace *namespace, struct rt_bytes local, rt_err err) {
     struct broker_namespaces *namespaces = namespace->namespaces;
     json_t *fresh = namespace->fresh;
     bool is_first = namespace->record.size == 0;
@@ -268,19 +218,16 @@ static void records_take(struct broker_namespace *namespace, const struct broker
     if (!err && fresh) broker_json_print(fresh, &kept);
     namespace->is_known = !err && !is_missing;
     struct rt_bytes record = kept.size ? rt_buf_bytes(&kept) : RT_BYTES_LITERAL("{}");
-    const char *isolation =
-        err ? namespace->isolation : isolation_of(namespaces, namespace->fresh_local);
-    bool has_new_role = !err && standby_keep(namespace, standby);
+    const char *isolation = err ? namespace->isolation : isolation_of(namespaces, local);
     // Topics may ask for the namespace again when its policies change. A namespace without a record
     // is read each time, so this would go on for ever if it counted as changed.
-    if (!err && (has_new_role || isolation != namespace->isolation ||
+    if (!err && (isolation != namespace->isolation ||
                  !rt_bytes_equal(record, rt_buf_bytes(&namespace->record)))) {
         namespace->isolation = isolation;
         rt_buf_clear(&namespace->record);
         rt_buf_append(&namespace->record, record);
         settings_update(namespace, fresh);
         if (!is_first) change_report(namespace);
-        if (is_first && namespace->standby) watches_tell(namespace);
     }
     rt_buf_fini(&kept);
     json_decref(fresh);
@@ -296,36 +243,16 @@ static void records_take(struct broker_namespace *namespace, const struct broker
     reading_end(namespaces);
 }
 
-// A damaged record is an error. Counting it as absent would let both clusters accept producers.
-static void on_standby_read(struct meta_record_op *op, rt_err err) {
-    struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
-    struct broker_standby standby = {0};
-    if (!err && (err = broker_standby_decode(op->data, &standby)))
-        rt_log_error("broker", "the standby record of a namespace is damaged namespace=%s",
-                     namespace->name);
-    records_take(namespace, &standby, err == RT_ENOTFOUND ? RT_OK : err);
-}
-
 static void on_local_read(struct meta_record_op *op, rt_err err) {
     struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
-    struct broker_namespaces *namespaces = namespace->namespaces;
-    namespace->fresh_local = err ? RT_BYTES(NULL, 0) : op->data;
-    if (err == RT_ENOTFOUND) err = RT_OK;
-    if (err || namespaces->closed ||
-        json_array_size(json_object_get(namespace->fresh, "replication_clusters")) < 2)
-        return records_take(namespace, &(struct broker_standby){0}, err);
-    const char *path =
-        rt_arena_print(&namespace->arena, BROKER_STANDBY_PATH "/%s", namespace->name);
-    meta_record_follow(namespaces->access->records, op, rt_bytes_of(path), &namespace->arena,
-                       &namespace->watch, on_standby_read);
+    records_take(namespace, err ? RT_BYTES(NULL, 0) : op->data, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
     struct broker_namespaces *namespaces = namespace->namespaces;
     if (!err) err = record_parse(namespace, op->data);
-    namespace->fresh_local = RT_BYTES(NULL, 0);
-    if (err || namespaces->closed) return records_take(namespace, &(struct broker_standby){0}, err);
+    if (err || namespaces->closed) return records_take(namespace, RT_BYTES(NULL, 0), err);
     const char *path =
         rt_arena_print(&namespace->arena, "/admin/local-policies/%s", namespace->name);
     meta_record_follow(namespaces->access->records, op, rt_bytes_of(path), &namespace->arena,
@@ -414,8 +341,7 @@ static void maybe_closed(struct broker_namespaces *namespaces) {
     if (!namespaces->closed || namespaces->reading) return;
     HASH_ITER (hh, namespaces->items, namespace, next) namespace_free(namespace);
     json_decref(namespaces->isolations);
-    json_decref(namespaces->doubts);
-    namespaces->isolations = namespaces->doubts = NULL;
+    namespaces->isolations = NULL;
     rt_defer(namespaces->loop, namespaces->closed);
 }
 

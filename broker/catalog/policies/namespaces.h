@@ -15,7 +15,6 @@
 
 struct broker_name;
 struct broker_namespaces;
-struct broker_standby;
 
 struct broker_namespace {
     const char *name;  // "tenant/namespace"
@@ -24,7 +23,6 @@ struct broker_namespace {
     bool is_deleted;    // being deleted: topics are loaded only for that, and none is created
     bool is_elsewhere;  // see broker_namespace_is_elsewhere
     struct broker_sharing sharing;
-    struct broker_standby *standby;  // standby.h; NULL: it has no such record
 
     struct broker_namespaces *namespaces;  // private from here
     UT_hash_handle hh;
@@ -35,7 +33,6 @@ struct broker_namespace {
     struct rt_buf record;         // the record as it was read last
     json_t *properties;           // of that record; NULL: none
     json_t *fresh;                // the record while the local policies are read; NULL: it is empty
-    struct rt_bytes fresh_local;  // these, while the standby record is read
     const char *isolation;        // see broker_namespace_isolation
     struct rt_task answer;
     struct rt_timer retry;  // after a known record could not be read again
@@ -46,7 +43,7 @@ struct broker_namespace {
 
 // Embedded in its owner, which adds `link` to `watches`.
 struct broker_namespace_watch {
-    // The policies of a namespace have changed, or a standby namespace was read for the first time.
+    // The policies of a namespace have changed.
     // The callback must not add or remove a watch.
     void (*changed)(struct broker_namespace_watch *watch, const struct broker_namespace *namespace);
     struct rt_list link;
@@ -66,7 +63,6 @@ struct broker_namespaces {
     struct rt_list watches;          // struct broker_namespace_watch
     struct broker_namespace *items;  // private from here
     json_t *isolations;              // each text that a namespace has had, since logs borrow them
-    json_t *doubts;                  // see broker_namespaces_doubt
     unsigned reading;
     struct rt_task *closed;
 };
@@ -92,13 +88,6 @@ const char *broker_namespace_isolation(const struct broker_namespaces *namespace
 // the topic gets no clients here, and keeps what it has. False if the namespace was not read.
 bool broker_namespace_is_elsewhere(const struct broker_namespaces *namespaces,
                                    const struct broker_name *topic);
-// Returns the standby record of a topic's namespace, valid during this turn. NULL: it has none, or
-// is not known. `standby` of the settings says what follows from it for this cluster.
-const struct broker_standby *broker_namespace_standby(const struct broker_namespaces *namespaces,
-                                                      const struct broker_name *topic);
-// Says in which standby namespaces this cluster may not be the active one any more. Takes `doubts`:
-// an object with the doubted epoch of each "tenant/namespace", or `true` for all.
-void broker_namespaces_doubt(struct broker_namespaces *namespaces, json_t *doubts);
 // Runs `closed` when all waiting requests have been answered.
 void broker_namespaces_close(struct broker_namespaces *namespaces, struct rt_task *closed);
 

@@ -345,10 +345,6 @@ bool broker_peer_is_older(const struct broker_peer *peer, long minor) {
            strtol(version_of(peer) + 2, NULL, 10) < minor;
 }
 
-bool broker_peer_is_pulsars(const struct broker_peer *peer) {
-    return !broker_peer_takes_bundles(peer) || strtol(version_of(peer), NULL, 10) >= 2;
-}
-
 void broker_peers_promise(struct broker_peers *peers, const char *name,
                           const struct broker_peer *peer) {
     struct broker_load_member *member = broker_load_member_find(&peers->cluster, peer->id);

@@ -34,8 +34,6 @@ struct broker_admin {
     struct rt_task telemetry_closed;
     struct admin_damage_watch *damage;  // NULL: no broker is attached
     struct rt_task damage_closed;
-    struct standby_watch *standby;  // the same
-    struct rt_task standby_closed;
     struct admin_region *region;  // the last status of the region; NULL: none was asked for
     struct rt_list calls;
     struct rt_list early;            // requests that wait for the broker to be attached

@@ -25,7 +25,7 @@ struct metric_block {
 struct row {
     uint64_t filled[COLUMNS_MAX / 64];  // which columns are not 0
     uint32_t size, label_size;          // size: of the whole row, a multiple of 8
-    bool has_writes, has_compactions, has_transactions, has_queues, is_standby;
+    bool has_writes, has_compactions, has_transactions, has_queues;
     bool is_of_application, has_offset, has_age;
     double values[];
 };
@@ -42,7 +42,7 @@ static enum admin_metric_kind kind_of(const struct admin_metric_family *family) 
 static bool row_has(const struct row *row, const struct admin_metric_family *family) {
     return (!family->of_writes || row->has_writes) &&
            (!family->of_compactions || row->has_compactions) &&
-           (!family->of_standbys || row->is_standby) && (!family->of_queues || row->has_queues) &&
+           (!family->of_queues || row->has_queues) &&
            (!family->of_applications || row->is_of_application) &&
            (!family->of_offsets || row->has_offset) && (!family->of_ages || row->has_age) &&
            (!family->of_transactions || row->has_transactions);
@@ -93,7 +93,6 @@ static void row_add(struct admin_metric_rows *rows, enum admin_metric_kind kind,
                     struct admin_metric_subject *of) {
     double values[COLUMNS_MAX];
     struct row head = {.has_writes = of->topic->writes,
-                       .is_standby = of->topic->settings.standby == BROKER_STANDBY_FOLLOWS,
                        .has_transactions = broker_txn_is_used(of->topic),
                        .has_compactions = kind == ADMIN_METRIC_TOPIC &&
                                           broker_compaction_figures(of->topic).status};

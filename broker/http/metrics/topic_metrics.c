@@ -55,7 +55,6 @@ TOPIC_VALUE(topic_quota, topic->settings.quota_bytes)
 TOPIC_VALUE(topic_quota_time, topic->settings.quota_s)
 TOPIC_VALUE(topic_offloaded, topic_stats_offloaded(topic))
 TOPIC_VALUE(topic_throttled, topic->throttled)
-TOPIC_VALUE(topic_standby, topic->settings.standby == BROKER_STANDBY_FOLLOWS)
 TOPIC_VALUE(write_latency, topic->writes->latency[of->index])
 TOPIC_VALUE(write_latency_sum, topic->writes->latency_us)
 TOPIC_VALUE(entry_size, topic->writes->size[of->index])
@@ -280,8 +279,6 @@ const struct admin_metric_family admin_metric_families[] = {
     {"pulsar_subscription_last_mark_delete_advanced_timestamp", sub_last_marked,
      .help = "Last advance of the mark-delete position, in ms since 1970",
      .of_subscriptions = true},
-    {"geminga_topic_standby", topic_standby,
-     .help = "1 for a topic whose namespace is on standby in this cluster", .of_standbys = true},
     {"geminga_subscription_stalled_seconds", sub_stalled,
      .help = "Time for which Pulsar's consumers have had due messages and acknowledged none",
      .of_subscriptions = true, .of_applications = true},

@@ -26,7 +26,6 @@ struct admin_metric_family {
     bool of_transactions;  // only for topics that had transactions since they were loaded
     bool of_compactions;   // only for topics that were compacted since they were loaded
     bool of_queues;        // only for topics that use a feature of queues
-    bool of_standbys;      // only for topics whose namespace is on standby here
     bool of_replicators;
     bool of_applications;  // only for subscriptions of Pulsar's consumers on users' topics
     bool of_kafka_groups, of_rocketmq_groups, of_mqtt_groups;

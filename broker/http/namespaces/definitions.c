@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "broker/config/log_configs.h"
 #include "broker/service/definitions/definitions.h"
 #include "broker/service/survey.h"
 #include "broker/sharing.h"
@@ -18,7 +17,6 @@ struct definitions_call {
     struct broker_name topic;
     struct broker_record_watch watch;
     const char *identity;  // of the topic, as JSON
-    bool has_offsets;
 };
 
 static struct definitions_call *self_of(struct admin_call *call) {
@@ -163,7 +161,6 @@ static void records_take(struct admin_call *call) {
         .space = self->space,
         .cluster = admin_param(call, "sender"),
         .records = strcmp(call->route->method, "POST") == 0 ? call->body : NULL,
-        .is_of_active = admin_query_is_true(call, "active", false),
         .done = on_taken};
     call->audit_detail =
         rt_arena_print(call->arena, "%zu definitions", json_array_size(call->body));
@@ -180,9 +177,8 @@ static void exchange(struct admin_call *call) {
 static void identity_reply(struct admin_call *call, bool deletes, json_t *deletion) {
     json_t *identity = NULL;
     RT_IGNORE(broker_json_parse(rt_bytes_of(self_of(call)->identity), &identity, NULL));  // ours
-    admin_reply_json(call, json_pack("{so? so? sb sb}", "topic", identity, "deletion", deletion,
-                                     "followsDeletions", deletes, "hasOffsets",
-                                     self_of(call)->has_offsets));
+    admin_reply_json(call, json_pack("{so? so? sb}", "topic", identity, "deletion", deletion,
+                                     "followsDeletions", deletes));
 }
 
 static void on_deletion(struct broker_steps *steps, rt_err err) {
@@ -221,7 +217,6 @@ static void on_topic(struct broker_record_watch *watch, rt_err err,
     self->identity = rt_arena_text(call->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     json_decref(identity);
-    self->has_offsets = !err && broker_log_is_marked(broker_log_json_property, record->properties);
     if (!self->lists_cluster || self->is_inherited) return identity_reply(call, false, NULL);
     if (options_path(call)) admin_read(call, deletion_read);
 }

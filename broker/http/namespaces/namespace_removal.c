@@ -5,11 +5,11 @@
 // Any other one removes the mark again if users have topics in the namespace.
 #include <string.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/http/functions/package_removal.h"
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/machine_names.h"
 #include "broker/service/manage/table_edits.h"
+#include "broker/standby_names.h"
 #include "broker/storage/offload/credentials.h"
 #include "broker/storage/topic_creation.h"
 

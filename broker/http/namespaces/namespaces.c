@@ -2,12 +2,10 @@
 #include <string.h>
 
 #include "broker/auth/tables/tables.h"
-#include "broker/catalog/policies/standby.h"
 #include "broker/http/call/bundle_list.h"
 #include "broker/http/call/known_rules.h"
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/http/namespaces/policy_check.h"
-#include "broker/http/standby/job.h"
 #include "broker/http/topics/manage_call.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/sharing.h"
@@ -141,8 +139,6 @@ static void space_created(struct admin_call *call, rt_err err) {
     admin_finish(call, err);
 }
 
-static void policies_checked(struct admin_call *call);
-
 static void spaces_counted(struct admin_call *call, rt_err err) {
     int64_t most = call->site->config->namespaces_max;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
@@ -150,10 +146,6 @@ static void spaces_counted(struct admin_call *call, rt_err err) {
         return admin_refuse(call, 412, "Exceed the maximum number of namespace in tenant :%s",
                             admin_param(call, "tenant"));
     }
-    // The other cluster may take seconds, so the tenant is checked again afterwards.
-    if (json_array_size(json_object_get(call->body, "replication_clusters")) == 2 &&
-        !rt_container_of(call, struct standby_call, call)->learned)
-        return standby_learn(call, call->body, policies_checked);
     if (admin_space_path(call)) admin_create(call, call->body, space_created);
 }
 
@@ -250,34 +242,8 @@ static bool replication_change(struct admin_call *call, json_t *record) {
     return true;
 }
 
-// With other clusters the standby record would not count, and both would accept producers.
-static bool replication_keep(struct admin_call *call, json_t *record) {
-    const json_t *listed = json_object_get(record, "replication_clusters");
-    if (json_array_size(listed) != 2 || !lists_differ(listed, call->body))
-        return replication_change(call, record);
-    admin_refuse(call, 409,
-                 "A standby namespace keeps its two clusters: run 'geminga region standby --off'");
-    return false;
-}
-
-static void replication_written(struct admin_call *call, rt_err err) {
-    if (err || json_array_size(call->body) != 2) return admin_finish_space(call, err);
-    standby_learn(call, NULL, admin_reply_empty);
-}
-
-static void standby_read(struct admin_call *call, rt_err err) {
-    struct broker_standby standby = {0};
-    if (!err) err = broker_standby_decode(call->steps.record.data, &standby);
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    bool is_on = standby.active[0] || standby.is_draining;
-    if (admin_space_path(call))
-        admin_update(call, is_on ? replication_keep : replication_change, replication_written);
-}
-
 static void replication_write(struct admin_call *call) {
-    if (admin_path(call, BROKER_STANDBY_PATH "/%s/%s", admin_param(call, "tenant"),
-                   admin_param(call, "namespace")))
-        admin_read(call, standby_read);
+    if (admin_space_path(call)) admin_update(call, replication_change, admin_finish_space);
 }
 
 static void post_replication(struct admin_call *call) {
@@ -389,20 +355,19 @@ static const struct admin_route routes[] = {
     {"GET", "/admin/v2/namespaces/:tenant", ADMIN_LIST_NAMESPACES, list_spaces,
      .help = "List the namespaces of a tenant"},
     {"GET", N, ADMIN_NAMESPACE_POLICY, get_space, .help = "Get all policies of a namespace"},
-    {"PUT", N, ADMIN_CREATE_NAMESPACE, put_space, sizeof(struct standby_call),
-     "Create a namespace"},
+    {"PUT", N, ADMIN_CREATE_NAMESPACE, put_space, .help = "Create a namespace"},
     {"GET", OLD, ADMIN_LIST_NAMESPACES, list_spaces_of_cluster,
      .help = "List the namespaces of a tenant in a cluster (names of Pulsar 1)"},
-    {"PUT", OLD "/:namespace", ADMIN_CREATE_NAMESPACE, put_old_space, sizeof(struct standby_call),
-     "Create a namespace in a cluster (names of Pulsar 1)"},
+    {"PUT", OLD "/:namespace", ADMIN_CREATE_NAMESPACE, put_old_space,
+     .help = "Create a namespace in a cluster (names of Pulsar 1)"},
     {"PUT", OLD "/:namespace/policy", ADMIN_CREATE_NAMESPACE, put_space,
-     sizeof(struct standby_call), "Create a namespace with policies (names of Pulsar 1)"},
+     .help = "Create a namespace with policies (names of Pulsar 1)"},
     {"DELETE", N, ADMIN_DELETE_NAMESPACE, delete_space, SPACE_CALL, "Delete a namespace"},
     {"GET", N "/topics", ADMIN_GET_TOPICS, get_topics, .help = "List the topics of a namespace"},
     {"GET", N "/replication", ADMIN_NAMESPACE_POLICY, get_replication,
      .help = "Get the replication clusters of a namespace"},
     {"POST", N "/replication", ADMIN_NAMESPACE_POLICY, post_replication,
-     sizeof(struct standby_call), "Set the replication clusters of a namespace"},
+     .help = "Set the replication clusters of a namespace"},
     {"POST", N "/allowedClusters", ADMIN_NAMESPACE_POLICY, post_allowed,
      .help = "Set the clusters to which a namespace may be replicated"},
 };

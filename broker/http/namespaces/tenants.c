@@ -1,10 +1,10 @@
 // Tenants: the record /admin/policies/<tenant> is {"adminRoles":[...],"allowedClusters":[...]}.
 #include <string.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/catalog/policies/values.h"
 #include "broker/http/call/call.h"
 #include "broker/http/namespaces/namespace_call.h"
+#include "broker/standby_names.h"
 #include "broker/typed_names.h"
 
 static const struct broker_value_member members[] = {
@@ -160,7 +160,7 @@ static void tenant_swept(struct admin_call *call, rt_err err) {
     admin_finish(call, err);
 }
 
-// A creation that has failed may have left a standby record without a namespace.
+// Release 0.4 may have left a standby record without a namespace.
 static void standbys_listed(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return tenant_swept(call, err);
     const size_t count = err ? 0 : call->steps.record.name_count;

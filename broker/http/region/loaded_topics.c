@@ -6,9 +6,7 @@
 #include "broker/parts/queues/scheduled/scheduled.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/group_state.h"
-#include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replication.h"
-#include "broker/parts/standby/standby.h"
 #include "broker/service/definitions/definitions.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/managed_tiers.h"
@@ -32,9 +30,7 @@ struct probe {
     struct range range, later;          // `later` is read behind `range`
     uint64_t entries, bytes, messages;  // of `range`: those read, and the lost ones among them
     uint64_t tiered;                    // of `range`: entries in tiered storage, which are not read
-    uint64_t uncopied;                  // the first unsent entry that TOPIC-unsent lacks; 0: none
     struct region_loss loss;
-    struct replication_refill refill;
 };
 
 json_t *region_other_clusters(struct rt_bytes record, const char *local) {
@@ -70,19 +66,16 @@ static void probe_count(struct probe *probe) {
     visit->probe_count--;
 }
 
-// Whether a replicator is to send the message, and none has. A replicator passes the messages of an
-// unsent tail, too.
+// Whether a replicator is to send the message, and none has.
 static bool is_at_risk(const struct probe *probe, const struct managed_entry *entry,
                        const struct broker_entry_facts *facts) {
     bool is_due = false;
     for (const struct broker_subscription *at = probe->topic->cursors; at; at = at->hh.next) {
         const char *cluster = at->cursor ? broker_replication_cluster(at) : NULL;
         struct rt_bytes schema;
-        if (!cluster || !(replication_entry_is_for(facts->parts.metadata, cluster, &schema) ||
-                          replication_refill_adopts(&probe->refill, cluster, entry, facts)))
+        if (!cluster || !replication_entry_is_for(facts->parts.metadata, cluster, &schema))
             continue;
-        if (broker_acks_has(broker_subscription_acks(at), entry->ordinal))
-            return probe->uncopied && entry->ordinal >= probe->uncopied;
+        if (broker_acks_has(broker_subscription_acks(at), entry->ordinal)) return false;
         is_due = true;
     }
     return is_due;
@@ -210,30 +203,20 @@ static struct range left_out_of(const struct broker_subscription *cursor, uint64
 static void backlog_count(struct region_visit *self, const struct broker_subscription *cursor) {
     struct broker_topic *topic = cursor->topic;
     const struct rt_bytes space = broker_name_namespace(&topic->name);
-    const char *trouble, *lack = broker_standby_lack(topic);
-    const char *surplus = broker_standby_surplus(topic);
-    uint64_t uncopied = broker_standby_first_uncopied(topic, &trouble);
     struct range backlog = {first_open(cursor),
                             broker_ledger_list_last(managed_ledger_spans(topic->log))};
-    if (uncopied && uncopied < backlog.next) backlog.next = uncopied;
-    if (lack || *trouble)
-        region_tally_trouble(self->tally, space, topic->full, lack ? lack : trouble);
-    if (surplus) region_tally_trouble(self->tally, space, topic->full, surplus);
     int64_t compacted;
     struct probe plan = {.visit = self,
                          .topic = topic,
                          .range = left_out_of(cursor, backlog.next),
-                         .later = backlog,
-                         .uncopied = uncopied};
+                         .later = backlog};
     bool has_entries = plan.range.next <= plan.range.last || range_advance(&plan);
     plan.loss.is_unknown =
-        (lack && topic->settings.standby != BROKER_STANDBY_FOLLOWS) || surplus ||
         managed_cursor_number(cursor->cursor, REPLICATION_COMPACTED_LEDGER, &compacted) ||
         (has_entries && self->is_late);
     if (!has_entries || self->is_late) return region_tally_loss(self->tally, space, plan.loss);
     struct probe *probe = RT_NEW(struct probe);
     *probe = plan;
-    probe->refill = replication_refill_load(cursor);
     rt_list_push_back(&self->probes, &probe->link);
     self->probe_count++;
     broker_topic_hold(topic);
@@ -287,18 +270,7 @@ static void subscriptions_look(struct region_visit *self, const struct broker_to
     }
 }
 
-static void losses_look(struct region_visit *self, const struct broker_subscription *cursor) {
-    const struct broker_topic *topic = cursor->topic;
-    if (topic->settings.standby != BROKER_STANDBY_FOLLOWS || !replication_lacks_own(cursor)) return;
-    region_tally_gap(self->tally, &(struct broker_gap){.kind = BROKER_GAP_LOST,
-                                                       .space = broker_name_namespace(&topic->name),
-                                                       .subject = topic->name.full,
-                                                       .count = 1});
-}
-
-// A third cluster is no substitute for the standby.
-static bool is_unprotected(const struct broker_topic *topic, bool has_replicator) {
-    if (has_replicator) return topic->settings.standby && broker_replication_leaves_out(topic);
+static bool needs_replication(const struct broker_topic *topic) {
     return broker_name_holds_delays(&topic->name) ? broker_scheduled_count(topic) > 0
                                                   : !managed_ledger_is_shadow(topic->log);
 }
@@ -309,14 +281,13 @@ static void topic_look(struct region_visit *self, const struct broker_topic *top
     const struct broker_subscription *cursor = replicators_look(self, topic);
     if (!cursor && !namespace_replicates(self, space)) return;
     region_tally_loaded(self->tally, space, topic->name.full);
-    if (is_unprotected(topic, cursor != NULL))
+    if (!cursor && needs_replication(topic))
         region_tally_gap(self->tally, &(struct broker_gap){.kind = BROKER_GAP_TOPIC,
                                                            .space = space,
                                                            .subject = topic->name.full,
                                                            .count = 1});
     if (!cursor) return;
     subscriptions_look(self, topic);
-    losses_look(self, cursor);
     backlog_count(self, cursor);
 }
 
@@ -399,7 +370,6 @@ void region_visit_start(struct region_visit *visit) {
     visit->replicates = json_object();
     visit->report.add = gap_add;
     rt_list_init(&visit->probes);
-    broker_definitions_compare(visit->site->service);
     rt_timer_init(&visit->patience, visit->site->topics->loop, comparison_poll,
                   "region.comparison");
     comparison_poll(&visit->patience);

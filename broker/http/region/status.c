@@ -108,7 +108,7 @@ static void status_print(const json_t *status, uint64_t age_s, struct rt_buf *ou
                 {"loss_seconds", "seconds", "Age of the oldest of these messages; NaN: not known"},
                 {"unknown_topics", "unknownTopics", "Replicated topics whose loss is not known"}};
     json_t *spaces = json_object_get(status, "namespaces"), *space;
-    json_t *one = json_integer(1), *age = json_integer((json_int_t)age_s);
+    json_t *age = json_integer((json_int_t)age_s);
     size_t at = 0;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         header_print(out, rows[i].name, rows[i].help);
@@ -120,14 +120,8 @@ static void status_print(const json_t *status, uint64_t age_s, struct rt_buf *ou
     header_print(out, "unprotected", "What the loss of this region would take along, by kind");
     gaps_print(out, status, NULL);
     json_array_foreach(spaces, at, space) gaps_print(out, status, space);
-    header_print(out, "standby", "1 for the state of this cluster in a standby namespace");
-    json_array_foreach(spaces, at, space) {
-        const char *state = broker_json_text_of(json_object_get(space, "standby"), "state");
-        if (*state) sample_print(out, "standby", status, space, "state", state, one);
-    }
     header_print(out, "status_age_seconds", "Age of the other metrics of the region");
     sample_print(out, "status_age_seconds", status, NULL, NULL, NULL, age);
-    json_decref(one);
     json_decref(age);
 }
 

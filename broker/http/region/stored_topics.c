@@ -4,7 +4,6 @@
 #include "broker/http/region/topics.h"
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/replication.h"
-#include "broker/parts/standby/standby.h"
 #include "broker/storage/log/ledger_dates.h"
 
 static struct region_stored *stored_of(struct meta_record_op *op) {
@@ -121,8 +120,7 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
 static void cursors_end(struct region_stored *self) {
     const struct rt_bytes space = broker_name_namespace(&self->name);
     self->loss.is_unknown |=
-        self->has_replicator && (broker_position_compare(self->left_out, self->slowest) > 0 ||
-                                 broker_standby_has_uncopied(&self->info));
+        self->has_replicator && broker_position_compare(self->left_out, self->slowest) > 0;
     if (self->has_replicator) region_tally_loss(self->tally, space, self->loss);
     if (self->loss.messages || self->loss.is_unknown)
         region_tally_trouble(self->tally, space, rt_arena_text(&self->arena, self->name.full),

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/http/call/fields.h"
 #include "broker/http/region/topics.h"
 #include "broker/service/manage/peer_request.h"
@@ -175,52 +174,6 @@ static void topics_list(struct region_survey *self) {
 
 // NAMESPACES
 
-static const char *state_of(const struct broker_standby *standby, bool is_active) {
-    if (!is_active) return "standby";
-    return standby->is_draining ? "switching" : standby->is_restored ? "restored" : "active";
-}
-
-static void copy_note(struct region_survey *self, const struct broker_standby *standby,
-                      bool is_active) {
-    const char *peer =
-        json_string_value(json_array_get(json_object_get(self->description, "clusters"), 0));
-    const bool is_copy =
-        is_active ? standby->copy_beat != 0 : json_is_string(json_object_get(self->status, "copy"));
-    region_tally_gap(self->tally,
-                     &(struct broker_gap){
-                         .kind = BROKER_GAP_COPY,
-                         .space = rt_bytes_of(self->space),
-                         .subject = rt_bytes_of(is_active ? peer : self->request->site->cluster),
-                         .count = is_copy});
-}
-
-static void refill_note(struct region_survey *self, const struct broker_standby *standby) {
-    region_tally_gap(self->tally,
-                     &(struct broker_gap){.kind = BROKER_GAP_POSITIONS,
-                                          .space = rt_bytes_of(self->space),
-                                          .subject = rt_bytes_of(self->request->site->cluster),
-                                          .count = broker_standby_awaits_refill(standby)});
-}
-
-static void on_standby(struct meta_record_op *op, rt_err err) {
-    struct region_survey *self = survey_of(op);
-    struct broker_standby standby;
-    if (step_has_failed(self, err)) return;
-    bool is_damaged = broker_standby_decode(op->data, &standby) != RT_OK;
-    if (!is_damaged && !*standby.active) return topics_list(self);
-    json_t *out = json_pack("{s:s}", "state", "unknown");
-    if (!is_damaged) {
-        bool is_active = strcmp(standby.active, self->request->site->cluster) == 0;
-        copy_note(self, &standby, is_active);
-        if (!is_active) refill_note(self, &standby);
-        field_text(out, "state", rt_bytes_of(state_of(&standby, is_active)));
-        field_text(out, "active", rt_bytes_of(standby.active));
-        field_int(out, "epoch", standby.epoch);
-    }
-    json_object_set_new(self->description, "standby", out);
-    topics_list(self);
-}
-
 static void on_children(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     if (step_has_failed(self, err)) return;
@@ -244,12 +197,9 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     if (step_has_failed(self, err)) return;
     if (!op->data.size) return children_list(self);
     json_t *others = region_other_clusters(op->data, self->request->site->cluster);
-    self->description =
-        json_pack("{s:s, s:o, s:n}", "name", self->space, "clusters", others, "standby");
+    self->description = json_pack("{s:s, s:o}", "name", self->space, "clusters", others);
     json_array_append_new(json_object_get(self->status, "namespaces"), self->description);
-    if (!json_array_size(others)) return topics_list(self);
-    step(self, false, rt_arena_print(&self->scratch, BROKER_STANDBY_PATH "/%s", self->space),
-         on_standby);
+    topics_list(self);
 }
 
 static void space_next(struct region_survey *self) {

@@ -11,7 +11,6 @@
 #include "broker/parts/offload/offload.h"
 #include "broker/parts/queues/priorities/priorities.h"
 #include "broker/parts/queues/shared/figures.h"
-#include "broker/parts/replication/positions/kinship.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/transactions/figures.h"
 #include "broker/parts/trends/audience.h"
@@ -219,9 +218,6 @@ static void kind(const struct view *view, json_t *out,
                                 ? "rocketmqOffset"
                                 : "kafkaOffset",
                             json_integer(broker_mirror_state(subscription).offset));
-    const struct replication_kinship kinship = replication_kinship_of(subscription);
-    if (kinship.flags >= 0) json_object_set_new(out, "kinship", json_integer(kinship.flags));
-    if (kinship.since >= 0) json_object_set_new(out, "kinshipSince", json_integer(kinship.since));
     field_bool(out, "durable", cursor != NULL);
     field_bool(out, "isDurable", cursor != NULL);
     field_bool(out, "replicated", is_replicated(cursor));

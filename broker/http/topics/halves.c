@@ -125,8 +125,6 @@ static void each_state(struct topic_call *self) {
 static void on_decided(struct broker_half_verdict *verdict, rt_err err) {
     struct topic_call *self = &rt_container_of(verdict, struct halves_call, verdict)->topic;
     if (err == RT_ENOTFOUND) return refuse_unknown(self);
-    if (err == RT_EREADONLY)
-        return topic_refuse(self, 412, "Only the active cluster of the namespace takes verdicts");
     if (err == RT_EEXIST)
         return topic_refuse(self, 409, "The first verdict counts: the message is %s",
                             verdict->commits ? "rolled back" : "committed");

@@ -8,7 +8,6 @@
 #include "broker/http/topics/topic_call.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/split/piece_search.h"
-#include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/figures.h"
 #include "broker/parts/transactions/shadow_outcomes.h"
 #include "broker/parts/transactions/transactions.h"
@@ -427,14 +426,12 @@ static void get_id_of_time(struct admin_call *call) {
 
 static void last_read(struct topic_call *self, uint64_t last);
 
-// Readers get no markers, no messages of aborted transactions, and no unsent ones.
-static bool is_hidden(const struct broker_topic *topic, const struct managed_entry *entry,
-                      const struct broker_entry_facts *facts) {
+// Readers get no markers, and no messages of aborted transactions.
+static bool is_hidden(const struct broker_topic *topic, const struct broker_entry_facts *facts) {
     struct proto_ml_position first;
     bool is_aborted = false;
     if (facts->has_txn) (void)broker_txn_on_topic(topic, &facts->txn, &first, &is_aborted);
-    return facts->is_marker || is_aborted ||
-           broker_standby_sight(topic, entry, facts) == BROKER_SIGHT_SKIPPED;
+    return facts->is_marker || is_aborted;
 }
 
 static void on_last(struct managed_backward_read *read, const struct managed_entry *entry,
@@ -451,7 +448,7 @@ static void on_last(struct managed_backward_read *read, const struct managed_ent
         return topic_refuse(self, 503,
                             "The outcome of a transaction is not known yet; repeat the request");
     }
-    if (sight == BROKER_SIGHT_SKIPPED || (!err && is_hidden(self->topic, entry, &facts)))
+    if (sight == BROKER_SIGHT_SKIPPED || (!err && is_hidden(self->topic, &facts)))
         return last_read(self, read->ordinal - 1);
     // All earlier records are deleted, too.
     if (!err && is_deleted(self, entry, facts)) return last_read(self, 0);

@@ -7,7 +7,7 @@
 #include "broker/parts/queues/split/piece_search.h"
 #include "broker/parts/transactions/pending_acks.h"
 #include "broker/topic/entry.h"
-#include "broker/topic/refill_mark.h"
+#include "broker/topic/taken_range.h"
 #include "broker/topic/search.h"
 #include "broker/topic/trimming.h"
 

@@ -5,14 +5,12 @@
 #include "broker/http/topics/topic_call.h"
 #include "broker/own_names.h"
 #include "broker/parts/queues/shared/queue_settings.h"
-#include "broker/parts/replication/positions/kinship.h"
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/restore_hold.h"
 #include "broker/service/manage/notes.h"
 #include "broker/topic/limits.h"
 #include "broker/topic/properties.h"
-#include "proto/decimal.h"
 
 struct subscription_call {
     struct topic_call topic;
@@ -136,28 +134,12 @@ static void properties_set(struct topic_call *self, struct broker_subscription *
     if (admin_query_is_true(call, "replicated", false)) broker_subscription_replicate(subscription);
 }
 
-// Returns -1 without the parameter.
-static int64_t superuser_number(struct admin_call *call, const char *name) {
-    const char *text = admin_query(call, name);
-    int64_t number;
-    return text && admin_is_superuser(call) && proto_decimal_read(rt_bytes_of(text), &number)
-               ? number
-               : -1;
-}
-
-// A broker that adds partitions passes on the kinship of the first one.
-static struct replication_kinship kinship_of(struct admin_call *call) {
-    return (struct replication_kinship){superuser_number(call, "kinship"),
-                                        superuser_number(call, "kinshipSince")};
-}
-
 static void on_made(struct broker_wait *wait, rt_err err) {
     struct topic_call *self = rt_container_of(wait, struct topic_call, wait);
     if (err) return topic_refuse(self, 500, "Failed to create the subscription: %s", wait->why);
     own_of(self)->has_made = true;
     if (!wait->subscription || !wait->subscription->cursor) return topic_next(self);
     properties_set(self, wait->subscription);
-    replication_kinship_copy(wait->subscription, kinship_of(&self->call));
     topic_cursor_store(self, wait->subscription, topic_next);
 }
 
@@ -173,7 +155,6 @@ static void each_make(struct topic_call *self) {
             properties_set(self, found);
             own_of(self)->has_made = true;
         }
-        replication_kinship_copy(found, kinship_of(&self->call));
         return topic_cursor_store(self, found, topic_next);
     }
     if (found) return topic_next(self);
@@ -324,10 +305,8 @@ static void each_get_replicated(struct topic_call *self) {
     const struct broker_subscription *subscription = topic_subscription(self);
     if (!subscription) return;
     if (!self->call.result) self->call.result = json_object();
-    const bool is_doubted = admin_query_is_true(&self->call, "confirmed", false) &&
-                            replication_kinship_is_unknown(subscription);
     json_object_set_new(self->call.result, self->topic->full,
-                        json_boolean(is_replicated(subscription) && !is_doubted));
+                        json_boolean(is_replicated(subscription)));
     topic_next(self);
 }
 

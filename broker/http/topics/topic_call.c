@@ -7,7 +7,6 @@
 #include "broker/http/topics/manage_call.h"
 #include "broker/own_names.h"
 #include "broker/parts/compaction/compaction.h"
-#include "broker/parts/replication/positions/moves.h"
 #include "broker/shards.h"
 #include "broker/storage/log/managed_proof.h"
 #include "broker/storage/log/managed_stats.h"
@@ -332,44 +331,6 @@ static void on_unsubscribed(struct broker_ending *ending, rt_err err) {
     topic_next(self);
 }
 
-enum { MOVES_POLL_MS = 10, MOVES_POLLS_MAX = 500 };
-
-// A deletion waits until the standby has the messages that the subscription has moved.
-struct moves_wait {
-    struct topic_call *call;
-    struct rt_bytes subscription;
-    struct rt_timer poll;
-    unsigned polls;
-};
-
-static void moves_poll(struct rt_timer *timer) {
-    struct moves_wait *wait = rt_container_of(timer, struct moves_wait, poll);
-    struct topic_call *self = wait->call;
-    if (self->topic->state != BROKER_TOPIC_READY) {
-        rt_free(wait);
-        topic_release(self);
-        return load(self);
-    }
-    struct broker_subscription *source = broker_topic_subscription(self->topic, wait->subscription);
-    const bool have_arrived = !source || replication_moves_have_arrived(source, true);
-    if (!have_arrived && ++wait->polls < MOVES_POLLS_MAX)
-        return rt_timer_after(timer, MOVES_POLL_MS * RT_NS_PER_MS);
-    rt_free(wait);
-    if (have_arrived) return self->each(self);
-    topic_refuse(self, 412,
-                 "The standby may lack dead letters or retries of this subscription of %s: wait "
-                 "for their replication, or delete it with force",
-                 self->topic->full);
-}
-
-static void moves_await(struct topic_call *self, const struct broker_subscription *source) {
-    struct moves_wait *wait = RT_NEW(struct moves_wait);
-    wait->call = self;
-    wait->subscription = rt_arena_copy(self->call.arena, rt_bytes_of(source->name));
-    rt_timer_init(&wait->poll, self->topic->loop, moves_poll, "admin.moves");
-    rt_timer_after(&wait->poll, MOVES_POLL_MS * RT_NS_PER_MS);
-}
-
 void topic_unsubscribe(struct topic_call *self, struct broker_subscription *subscription) {
     if (broker_subscription_is_queue(subscription))
         return topic_refuse(self, 412, BROKER_QUEUE_REFUSAL);
@@ -380,8 +341,6 @@ void topic_unsubscribe(struct topic_call *self, struct broker_subscription *subs
     if (broker_label_is_own(rt_bytes_of(subscription->name)))
         gives_up = admin_is_superuser(&self->call);
     if (!gives_up && !topic_may_move(self, subscription)) return;
-    if (!is_forced && !replication_moves_have_arrived(subscription, true))
-        return moves_await(self, subscription);
     self->ending.done = on_unsubscribed;
     broker_topic_unsubscribe(subscription, &self->ending);
 }

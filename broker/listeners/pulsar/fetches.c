@@ -83,7 +83,6 @@ static void on_fetched(struct broker_fetch *fetch, const struct broker_refusal *
                                                   .last = fetched->last,
                                                   .throttled_ns = fetched->throttled_ns,
                                                   .is_at_end = fetched->is_at_end,
-                                                  .has_adopted = fetched->has_adopted,
                                                   .is_out_of_range = fetch->is_out_of_range,
                                                   .is_refused = refusal != NULL};
     if (refusal) {

@@ -138,17 +138,9 @@ static bool changes_fit(struct registry_call *call, json_t *changes) {
 }
 
 void registry_commit(struct registry_call *call, json_t *changes, json_t *answer) {
-    const enum broker_standby_role role = call->store->place.role;
     state_clear(call);
     call->answer = answer;
-    if (role == BROKER_STANDBY_FOLLOWS)
-        registry_refuse(call, REGISTRY_NOT_PERMITTED,
-                        "This cluster is on standby for %s: make changes in the active one",
-                        call->store->space);
-    else if (role > BROKER_STANDBY_ACTIVE)
-        registry_refuse(call, REGISTRY_UNAVAILABLE, "It is not settled which cluster is active");
-    else if (changes_fit(call, changes))
-        return registry_store_write(&call->wait, changes);
+    if (changes_fit(call, changes)) return registry_store_write(&call->wait, changes);
     json_decref(changes);
 }
 

@@ -125,7 +125,8 @@ static int status_of(const struct websocket_session *session, enum broker_handle
     case BROKER_HANDLE_TOO_BIG: return 413;
     case BROKER_HANDLE_FULL:
     case BROKER_HANDLE_OVERLOADED: return 429;
-    // The topic takes no messages here, as on a standby; or a consumer's options do not suit it.
+    // The topic takes no messages here, as when it is terminated; or a consumer's options do not
+    // suit it.
     case BROKER_HANDLE_NOT_ALLOWED: return session->kind->publishes ? 503 : 409;
     case BROKER_HANDLE_QUOTA:
     case BROKER_HANDLE_TERMINATED:

@@ -14,13 +14,6 @@ bool broker_cleanup_is_on(const struct broker_topic *topic) {
            !managed_ledger_is_shadow(topic->log);
 }
 
-// A promotion of the other cluster may make void what it has not got.
-uint64_t broker_compaction_limit(const struct broker_topic *topic) {
-    uint64_t last = broker_topic_last_readable(topic);
-    uint64_t sent = topic->settings.standby ? replication_last_sent(topic) : last;
-    return sent < last ? sent : last;
-}
-
 static int64_t now_ms_of(const struct broker_topic *topic) {
     return (int64_t)broker_stats_now_ms(topic->topics);
 }
@@ -61,7 +54,8 @@ static struct dirty_log dirty_log_of(const struct broker_compaction *compaction,
         const struct broker_page *page = &directory->pages[i];
         if (page->last_ledger < next.ledger) continue;
         uint64_t end = managed_page_end(topic->log, page);
-        if (end > broker_compaction_limit(topic) || !is_older(topic, page->closed_ms, lag_min_ms))
+        if (end > broker_topic_last_readable(topic) ||
+            !is_older(topic, page->closed_ms, lag_min_ms))
             return dirty;
         if (!dirty.first_closed_ms) dirty.first_closed_ms = page->first_closed_ms;
         dirty.end = end;
@@ -72,7 +66,8 @@ static struct dirty_log dirty_log_of(const struct broker_compaction *compaction,
             broker_ledger_list_find(managed_ledger_spans(topic->log), ledger->ledger);
         uint64_t end = span ? span->before + span->entries : 0;
         if (end <= dirty.end) continue;
-        if (end > broker_compaction_limit(topic) || !is_older(topic, ledger->closed_ms, lag_min_ms))
+        if (end > broker_topic_last_readable(topic) ||
+            !is_older(topic, ledger->closed_ms, lag_min_ms))
             break;
         if (!dirty.first_closed_ms) dirty.first_closed_ms = ledger->closed_ms;
         dirty.end = end;
@@ -151,8 +146,8 @@ rt_err broker_cleanup_plan(const struct broker_compaction *compaction,
     if (start_offset_of(topic) < 0 || !broker_offsets_bounds(topic, &bounds)) return RT_EAGAIN;
     // A run that an operator has asked for takes the open ledger, too.
     if (!compaction->is_scheduled && !configs.compaction_lag_min_ms &&
-        broker_compaction_limit(topic) > dirty.end)
-        dirty.end = broker_compaction_limit(topic);
+        broker_topic_last_readable(topic) > dirty.end)
+        dirty.end = broker_topic_last_readable(topic);
     // The cursor never moves back, so the run must reach it.
     if (dirty.end < broker_subscription_acks(compaction->cursor)->done) return RT_ENOTFOUND;
     if (dirty.end == dirty.done && !compaction->compacted) return RT_ENOTFOUND;

@@ -5,11 +5,9 @@
 #include <string.h>
 
 #include "broker/parts/compaction/cleanup_policy.h"
-#include "broker/parts/standby/standby.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/thinning.h"
-#include "broker/topic/sessions_topic.h"
 #include "broker/topic/trimming.h"
 #include "runtime/log.h"
 
@@ -34,7 +32,7 @@ static struct broker_compaction *part_get(struct broker_topic *topic) {
 }
 
 static bool is_on(const struct broker_topic *topic) {
-    return topic->name.is_persistent && !broker_topic_has_sessions(topic) &&
+    return topic->name.is_persistent &&
            (topic->settings.compaction_bytes || broker_name_is_system(&topic->name));
 }
 
@@ -308,7 +306,7 @@ static void on_run(struct broker_compaction_run *run, rt_err err) {
 // Like broker_cleanup_plan, by Pulsar's rules.
 static rt_err run_plan(const struct broker_compaction *self, struct broker_compaction_run *run) {
     struct broker_topic *topic = self->part.topic;
-    uint64_t last = broker_compaction_limit(topic);
+    uint64_t last = broker_topic_last_readable(topic);
     uint64_t done = broker_subscription_acks(self->cursor)->done;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     // The former compacted ledger may have been deleted. The log may still have some of its keys.
@@ -318,12 +316,6 @@ static rt_err run_plan(const struct broker_compaction *self, struct broker_compa
         if (compacted > done) done = compacted;
     }
     uint64_t before_gap = managed_ledger_last_before_gap(topic->log);
-    // If the last run may be older than a tail, it may have taken values that are hidden now. The
-    // log is read again, for the values that they have replaced.
-    if (done <= last && before_gap <= done && broker_standby_tail_covers(topic, done)) {
-        done = broker_ledger_list_first(spans);
-        if (before_gap > done) done = before_gap;
-    }
     if (before_gap > done && before_gap <= broker_topic_slowest_durable(topic)) done = before_gap;
     run->stream.first = done + 1;
     run->stream.end = last;

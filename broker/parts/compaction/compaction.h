@@ -93,8 +93,8 @@ bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
 bool broker_compaction_replaces_log(const struct broker_topic *topic);
 
 // For a cursor that reads the compacted ledger by itself before the log: acknowledges the part of
-// the log that this ledger replaces, if any, but no entry behind the ordinal `last`.
-void broker_compaction_pass_replaced(struct broker_subscription *subscription, uint64_t last);
+// the log that this ledger replaces, if any.
+void broker_compaction_pass_replaced(struct broker_subscription *subscription);
 
 // Returns why clients and operators may neither move nor delete the subscription, or NULL.
 const char *broker_compaction_protects(const struct broker_subscription *subscription);
@@ -120,8 +120,6 @@ void broker_compaction_monitor_stop(struct broker_common *common);
 void broker_compaction_queue(struct broker_compaction *compaction);
 void broker_compaction_unqueue(struct broker_compaction *compaction);  // it ended, or was cancelled
 size_t broker_compaction_key_bytes(const struct broker_topics *topics);
-// Returns the last ordinal that a run may read.
-uint64_t broker_compaction_limit(const struct broker_topic *topic);
 // Checks the topic's cleanup.policy from now on, for as long as that matters.
 void broker_compaction_follow_policy(struct broker_compaction *compaction);
 void broker_compaction_check_policy(struct rt_timer *cleanup_check);

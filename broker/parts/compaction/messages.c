@@ -67,8 +67,7 @@ rt_err broker_entry_messages_write(struct broker_entry_messages *self, const boo
     return batch_write(self, kept, true, out);
 }
 
-static bool entry_cut(struct rt_bytes entry, uint32_t skipped, bool keeps_indexes,
-                      struct rt_buf *out) {
+bool broker_entry_pack(struct rt_bytes entry, uint32_t skipped, struct rt_buf *out) {
     struct broker_entry_messages messages = {.plain_max = BROKER_FORM_PLAIN_MAX,
                                              .count_max = BROKER_FORM_RECORDS_MAX};
     uint32_t left = 1;
@@ -80,18 +79,10 @@ static bool entry_cut(struct rt_bytes entry, uint32_t skipped, bool keeps_indexe
             left += kept[i];
         }
         if (left && left < messages.count)
-            RT_IGNORE(batch_write(&messages, kept, keeps_indexes, out));  // then it stays whole
+            RT_IGNORE(batch_write(&messages, kept, false, out));  // then it stays whole
     }
     broker_entry_messages_fini(&messages);
     return left > 0;
-}
-
-bool broker_entry_pack(struct rt_bytes entry, uint32_t skipped, struct rt_buf *out) {
-    return entry_cut(entry, skipped, false, out);
-}
-
-bool broker_entry_blank(struct rt_bytes entry, uint32_t skipped, struct rt_buf *out) {
-    return !skipped || entry_cut(entry, skipped, true, out);
 }
 
 // COMPACTED LEDGERS

@@ -18,8 +18,6 @@ rt_err broker_entry_messages_write(struct broker_entry_messages *self, const boo
 // clients deliver as empty messages, and without its first `skipped` messages. Appends nothing if
 // it has neither, or cannot be rewritten. Returns false if no message is left.
 bool broker_entry_pack(struct rt_bytes entry, uint32_t skipped, struct rt_buf *out);
-// The same for a topic where they keep their offsets: the skipped messages leave placeholders.
-bool broker_entry_blank(struct rt_bytes entry, uint32_t skipped, struct rt_buf *out);
 
 enum { BROKER_REMAINING_WORDS = 64 };
 // Sets the bits of the messages that a compacted batch still has, and returns the number of words.

@@ -51,12 +51,11 @@ bool broker_compaction_replaces_log(const struct broker_topic *topic) {
     return self && self->cursor && self->replaces_log;
 }
 
-void broker_compaction_pass_replaced(struct broker_subscription *subscription, uint64_t last) {
+void broker_compaction_pass_replaced(struct broker_subscription *subscription) {
     const struct broker_compaction *self = broker_compaction_of(subscription->topic);
     if (!broker_compaction_replaces_log(subscription->topic) || !self->summary.made_ms) return;
-    if (self->kept < last) last = self->kept;
-    if (last > broker_subscription_acks(subscription)->done)
-        (void)broker_subscription_pass(subscription, last);
+    if (self->kept > broker_subscription_acks(subscription)->done)
+        (void)broker_subscription_pass(subscription, self->kept);
 }
 
 bool broker_compaction_lacks_ledger(const struct broker_topic *topic) {

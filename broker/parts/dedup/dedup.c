@@ -2,8 +2,6 @@
 
 #include <assert.h>
 
-#include "broker/parts/clock.h"
-#include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/topic/topic.h"
 #include "runtime/accounts/quota.h"
@@ -123,7 +121,6 @@ static void on_closed(struct rt_task *task) {
     self->state = BROKER_DEDUP_OFF;
     self->cursor = NULL;
     broker_dedup_table_clear(&self->sequences);
-    torn_txns_clear(&self->torn);
     if (!self->err) configure(self);  // it may have been switched on again
     operation_end(self);
 }
@@ -163,7 +160,7 @@ static void keep(struct broker_dedup *self) {
     managed_cursor_flush(self->cursor, &self->keep->op, on_kept);
 }
 
-void broker_dedup_snapshot_store(struct broker_dedup *self) {
+static void snapshot_store(struct broker_dedup *self) {
     const struct broker_settings *settings = &self->part.topic->settings;
     uint64_t now = now_ms(self), idle_ms = settings->dedup_inactive_s * UINT64_C(1000);
     struct rt_arena arena = {0};
@@ -172,7 +169,6 @@ void broker_dedup_snapshot_store(struct broker_dedup *self) {
                              now > idle_ms ? now - idle_ms : 0);
     const struct proto_ml_number *numbers =
         broker_dedup_table_save(&self->sequences, &arena, &count);
-    numbers = torn_txns_save(&self->torn, numbers, &count, &arena);
     // False if that was acknowledged before.
     (void)managed_cursor_ack_upto(self->cursor, self->known);
     managed_cursor_set_position_properties(self->cursor, numbers, count);
@@ -183,7 +179,7 @@ void broker_dedup_snapshot_store(struct broker_dedup *self) {
 
 static void snapshot(struct broker_dedup *self) {
     self->saved_ms = now_ms(self);
-    if (self->saved != self->known) broker_dedup_snapshot_store(self);
+    if (self->saved != self->known) snapshot_store(self);
 }
 
 static bool dedup_saves(struct broker_part *part, struct managed_op *op, managed_op_done_fn *done) {
@@ -211,22 +207,6 @@ static bool dedup_trims(struct broker_part *part, uint64_t *consumed) {
         snapshot(self);
     if (self->cursor && self->kept < *consumed) *consumed = self->kept;
     return true;
-}
-
-// TRANSACTIONS OF THE ACTIVE CLUSTER
-
-// `write` NULL: the entry is stored.
-static void transaction_follow(struct broker_dedup *self, const struct broker_entry_facts *facts,
-                               struct broker_original original, const void *write) {
-    struct broker_txn_id id = {.most = original.txn_most, .least = original.txn_least};
-    if (original.has_txn) torn_txns_begin(&self->torn, id);
-    if (broker_end_marker_txn(facts, &id)) torn_txns_end(&self->torn, id, write);
-}
-
-static void transaction_replay(struct broker_dedup *self, struct rt_bytes entry) {
-    struct broker_entry_facts facts;
-    if (self->part.topic->settings.standby && !broker_entry_facts(entry, &facts))
-        transaction_follow(self, &facts, broker_original_read(facts.parts.metadata), NULL);
 }
 
 // REPLAYING the entries after the snapshot
@@ -262,7 +242,6 @@ static void on_read(struct managed_read *read, rt_err err) {
         self->known = read->entries[i].ordinal;
         if (!broker_sequence_ids_of(rt_slice_bytes(read->entries[i].payload), &sequence_ids))
             replayed(self, &sequence_ids);
-        transaction_replay(self, rt_slice_bytes(read->entries[i].payload));
     }
     uint64_t gone = err == RT_ENOTFOUND ? read->gone : 0;
     if (err == RT_ECORRUPT) {  // in all copies: a later read would not help
@@ -347,7 +326,6 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     const struct proto_ml_number *numbers =
         managed_cursor_position_properties(self->cursor, &count);
     broker_dedup_table_load(&self->sequences, numbers, count, now_ms(self));
-    torn_txns_load(&self->torn, self->cursor);
     broker_dedup_table_date(&self->sequences, broker_stats_now_ms(self->part.topic->topics));
     if (!self->part.topic->settings.deduplicates) broker_dedup_table_keep_lasting(&self->sequences);
     for (size_t i = 0; i < count; i++)
@@ -532,8 +510,6 @@ static enum broker_turn dedup_publish(struct broker_part *part, struct broker_pu
         return old_replicator_publish(self, publish, &ids, note);
     if (!sends(sender, publish, &ids)) return BROKER_TURN_DUPLICATE;
     note->sender = sender;
-    if (part->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
-        transaction_follow(self, publish->facts, broker_clock_original(publish), publish);
     return BROKER_TURN_GOES_ON;
 }
 
@@ -591,8 +567,6 @@ static void dedup_stored(struct broker_part *part, struct broker_publish *publis
     struct broker_dedup *self = dedup_of(part);
     struct publish_note *note = broker_publish_note(part, publish);
     struct broker_dedup_producer *sender = note->sender;
-    // A standby whose offsets are ahead drops end markers.
-    if (!note->is_counted) torn_txns_written(&self->torn, publish, !err || err == RT_EREFUSED);
     if (err && !publish->is_appended) return recall(part->topic, note);
     bool is_old = publish->producer->is_replicator && !note->is_replicated;
     struct broker_sequence_ids ids = ids_of(note);
@@ -607,10 +581,6 @@ static void dedup_stored(struct broker_part *part, struct broker_publish *publis
     }
     if (err || self->state != BROKER_DEDUP_ON) return;
     self->known = publish->add.ordinal;
-    if (sender && ids.is_replicated && ids.is_counted &&
-        broker_source_is_before((struct proto_ml_position){ids.ledger, ids.last},
-                                (struct proto_ml_position){sender->stored_ledger, sender->stored}))
-        broker_replication_note_late_copy(publish);
     bool is_mended = loss_check(self, sender, !ids.is_counted && !publish->pieces);
     if (source_changed(self, sender) || is_mended ||
         self->known - self->saved >= part->topic->settings.dedup_snapshot_entries)

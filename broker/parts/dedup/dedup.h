@@ -17,7 +17,6 @@
 #define GEMINGA_BROKER_PARTS_DEDUP_DEDUP_H
 
 #include "broker/parts/dedup/dedup_table.h"
-#include "broker/parts/dedup/torn.h"
 #include "broker/parts/parts.h"
 #include "broker/storage/log/cursor.h"
 
@@ -51,8 +50,7 @@ struct broker_dedup {
     enum broker_dedup_state state;
     rt_err err;  // of the operation under way
     struct broker_dedup_table sequences;
-    struct torn_txns torn;
-    uint64_t known;  // these two include the entries up to this ordinal
+    uint64_t known;  // `sequences` includes the entries up to this ordinal
     struct managed_cursor *cursor;
     struct broker_dedup_work *work;  // in all states but OFF and ON
     uint64_t saved, saved_ms;        // ordinal and time of the last snapshot
@@ -62,8 +60,5 @@ struct broker_dedup {
     // It has had replicators or the broker's own producers, which are deduplicated in any case.
     bool has_lasting;
 };
-
-// Stores a snapshot, also if no entry has come since the last one. The state must be ON.
-void broker_dedup_snapshot_store(struct broker_dedup *self);
 
 #endif

@@ -1,5 +1,5 @@
 #include "broker/parts/dedup/dedup_table.h"
-#include "broker/parts/dedup/losses.h"
+#include "broker/topic/marker_entry.h"
 #include "broker/parts/dedup/move_mark.h"
 #include "broker/topic/entry.h"
 #include "broker/topic/entry_properties.h"

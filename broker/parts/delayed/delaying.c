@@ -153,12 +153,6 @@ static void delayed_end(struct broker_part *part) {
     rt_free(self);
 }
 
-void broker_delaying_forget(struct broker_topic *topic, uint64_t ordinal) {
-    struct broker_delaying *self = delaying_of(topic);
-    if (self && !self->taker && broker_ordinal_set_remove(&self->index.later, ordinal))
-        give(topic, &ordinal, 1);
-}
-
 // A TAKER
 
 struct broker_delaying *broker_delaying_take_over(struct broker_topic *topic,

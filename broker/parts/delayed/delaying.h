@@ -65,10 +65,6 @@ struct broker_delaying {
     bool deletes;  // the topic is being deleted
 };
 
-// Takes an entry out of the index, as if it were due. For entries that no subscription will
-// deliver.
-void broker_delaying_forget(struct broker_topic *topic, uint64_t ordinal);
-
 // FOR A TAKER, which waits for the end of `is_loading`; the topic is woken then.
 
 // To be called in `configure` of a later row. The result lasts as long as the topic.

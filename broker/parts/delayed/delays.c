@@ -1,6 +1,7 @@
 #include "broker/parts/delayed/delays.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "runtime/heap.h"

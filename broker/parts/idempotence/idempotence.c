@@ -4,7 +4,6 @@
 
 #include "broker/forms/form.h"
 #include "broker/forms/offset_stamp.h"
-#include "broker/forms/version.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/storage/log/cursor.h"
 #include "broker/storage/log/managed_rollover.h"
@@ -62,22 +61,17 @@ static uint64_t now_ms(const struct idempotence *self) {
     return broker_stats_now_ms(self->part.topic->topics);
 }
 
-// Returns false if the entry is of no producer that this table follows. A producer may go on here
-// with the batches of the other cluster of a standby namespace behind it, unless it has
-// transactions, which that cluster coordinates.
+// Returns false if the entry is of no producer that this table follows.
 static bool batch_read(const struct broker_entry_facts *facts, struct broker_sequenced *batch) {
-    bool is_copy = facts->is_replicated && (facts->needs_conversion || facts->has_form_mark) &&
-                   broker_original_read(facts->parts.metadata).offset >= 0;
-    if (facts->is_replicated && !is_copy) return false;
-    const struct broker_form_summary summary = broker_form_summarize_original(&facts->parts);
+    if (facts->is_replicated) return false;
+    const struct broker_form_summary summary = broker_form_summarize(&facts->parts);
     *batch = (struct broker_sequenced){
         .producer_id = summary.producer_id,
         .epoch = summary.producer_epoch,
         .has_txn = facts->has_txn,
-        .is_copy = is_copy,
         .txn = facts->txn,
         .range = {summary.base_sequence, summary.count, -1, summary.max_timestamp}};
-    return summary.producer_id >= 0 && !(is_copy && summary.is_transactional);
+    return summary.producer_id >= 0;
 }
 
 // SNAPSHOTS
@@ -385,7 +379,6 @@ static void idempotence_load(struct broker_topic *topic, bool has_cursor) {
 static void idempotence_configure(struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_idempotence);
     struct idempotence *self = part ? idempotence_of(part) : NULL;
-    if (!self && topic->settings.standby && topic->log) (void)idempotence_add(topic);
     if (self && self->cursor && self->state == STATE_OPENING) replay_continue(self);
 }
 
@@ -409,35 +402,11 @@ static enum broker_turn refuse(struct broker_publish *publish, enum broker_reaso
     return BROKER_TURN_REFUSED;
 }
 
-// A copy is noted, not judged. `sequenced` of its publish is freed when it is stored.
-static enum broker_turn copy_follow(struct idempotence *self, struct broker_publish *publish) {
-    struct broker_sequenced batch;
-    if (!publish->facts->is_replicated || !self->part.topic->settings.standby || self->has_failed ||
-        !batch_read(publish->facts, &batch))
-        return BROKER_TURN_GOES_ON;
-    if (self->state == STATE_OFF) cursor_open(self);
-    if (self->state != STATE_ON) return BROKER_TURN_WAITS;
-    if (!table_admits(self, batch.producer_id)) return BROKER_TURN_GOES_ON;
-    publish->sequenced = RT_NEW(struct broker_sequenced);
-    *publish->sequenced = batch;
-    self->pending++;
-    return BROKER_TURN_GOES_ON;
-}
-
-static void copy_settle(struct idempotence *self, struct broker_publish *publish, rt_err err) {
-    self->pending--;
-    publish->sequenced->range.offset = publish->offset;
-    if (!err) broker_idempotents_replay(&self->table, publish->sequenced, now_ms(self));
-    table_recharge(self);
-    rt_free(publish->sequenced);
-    publish->sequenced = NULL;
-}
-
 static enum broker_turn idempotence_publish(struct broker_part *part,
                                             struct broker_publish *publish, struct rt_bytes entry) {
     struct idempotence *self = idempotence_of(part);
     (void)entry;
-    if (!publish->sequenced) return copy_follow(self, publish);
+    if (!publish->sequenced) return BROKER_TURN_GOES_ON;
     if (self->has_failed)
         return refuse(publish, BROKER_REASON_STORAGE, "The producers of the topic cannot be read");
     if (self->state == STATE_OFF) cursor_open(self);
@@ -486,7 +455,6 @@ static void batch_settle(struct idempotence *self, const struct broker_publish *
 static void idempotence_stored(struct broker_part *part, struct broker_publish *publish,
                                rt_err err) {
     struct idempotence *self = idempotence_of(part);
-    if (publish->sequenced && publish->sequenced->is_copy) copy_settle(self, publish, err);
     if (publish->sequenced) batch_settle(self, publish, err);
     if (err || self->state != STATE_ON) return;
     uint64_t producers = HASH_COUNT(self->table.by_id);

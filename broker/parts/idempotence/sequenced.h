@@ -26,7 +26,6 @@ struct broker_sequenced {
     // Its connection's previous batch for this partition ended right in front of it.
     bool is_sequel;
     bool has_txn;
-    bool is_copy;  // the producer has sent it to the other cluster of a standby namespace
     unsigned acks_min;  // the ack quorum that its ledger needs; up to 1: any
     struct broker_txn_id txn;
     struct broker_sequence_range range;  // a duplicate gets that of its original

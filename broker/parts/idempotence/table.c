@@ -136,7 +136,7 @@ static void batch_note(struct broker_idempotents *table, struct broker_idempoten
     if (!batch->has_txn || !continues_txn)
         producer->txn_offset = batch->has_txn ? batch->range.offset : -1;
     producer->txn = batch->txn;
-    producer->is_elsewhere = batch->is_copy;
+    producer->is_elsewhere = false;
     if (producer->epoch != batch->epoch) producer->batch_count = 0;
     if (producer->batch_count < BROKER_IDEMPOTENT_BATCHES) producer->batch_count++;
     memmove(producer->batches + 1, producer->batches,

@@ -1,5 +1,4 @@
 // The log start, the last stable offset and the high watermark of a topic.
-#include "broker/parts/offsets/leap.h"
 #include "broker/parts/offsets/paged.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/offsets/walk.h"
@@ -93,9 +92,6 @@ static int64_t start_of(const struct broker_offsets *self) {
     int64_t start = first_offset_of(self);
     if (self->deleted_below >= start) return self->deleted_below;
     if (broker_offsets_lack_start(self)) return -1;
-    // Counted entries have no room for a gap in front. A consumer that comes from the lost cluster
-    // must go on with the first of them, and not be reset.
-    if (broker_leap_begins_log(self->part.topic, start)) return self->deleted_below;
     return broker_offsets_are_compacted(self->part.topic) ? self->deleted_below : start;
 }
 
@@ -112,10 +108,9 @@ bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_boun
     return true;
 }
 
-// In a standby namespace, copies and promotions ignore the floor.
 int64_t broker_offsets_floor(const struct broker_topic *topic) {
     const struct broker_offsets *self = broker_offsets_of(topic);
-    return self && !topic->settings.standby ? self->floor : 0;
+    return self ? self->floor : 0;
 }
 
 bool broker_offset_is_uncounted(const struct broker_topic *topic, int64_t offset) {

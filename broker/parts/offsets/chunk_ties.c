@@ -244,7 +244,7 @@ static enum broker_turn tie_recover(struct broker_offsets *self, struct broker_p
                                     uint32_t key, struct tie **tie) {
     struct broker_chunk_ties *ties = ties_get(self);
     struct chunk_check_first first;
-    if (!ties->check) ties->check = chunk_check_new(publish->topic, NULL, NULL);
+    if (!ties->check) ties->check = chunk_check_new(publish->topic);
     if (!chunk_check_find_first(ties->check, publish, &first)) return BROKER_TURN_WAITS;
     if (first.ordinal <= broker_ledger_list_first(broker_offsets_spans(self)))
         return BROKER_TURN_GOES_ON;

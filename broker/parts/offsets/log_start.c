@@ -4,7 +4,6 @@
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/offsets/cut_chunks.h"
 #include "broker/parts/offsets/state.h"
-#include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/queue_topic.h"
@@ -75,25 +74,11 @@ static int64_t start_of(const struct broker_subscription *subscription) {
     return start;
 }
 
-int64_t broker_offsets_kept_from(const struct broker_subscription *subscription) {
-    if (!subscription->cursor || subscription->is_system || subscription->is_mirror) return -1;
-    return start_of(subscription);
-}
-
-void broker_offsets_keep_from(struct broker_subscription *subscription, int64_t start) {
-    if (start >= 0 && start < start_of(subscription))
-        managed_cursor_set_number(subscription->cursor, START_NUMBER, &start);
-}
-
-// A standby needs the deleted records that subscriptions keep.
 void broker_offsets_bind_to_start(struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     const struct broker_offsets *self = broker_offsets_of(topic);
     if (!self || !self->deleted_below || subscription->is_system || subscription->is_mirror) return;
     managed_cursor_set_number(subscription->cursor, START_NUMBER, &self->deleted_below);
-    if (!topic->settings.standby || !broker_replication_cluster(subscription)) return;
-    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next)
-        broker_offsets_keep_from(subscription, broker_offsets_kept_from(at));
 }
 
 // Existing cursors are opened before the topic is ready.

@@ -6,7 +6,6 @@
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/offsets/chunk_ties.h"
-#include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/offsets/jumps.h"
 #include "broker/parts/offsets/leap.h"
 #include "broker/parts/offsets/log_start.h"
@@ -21,7 +20,6 @@
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic/standby_record.h"
 #include "runtime/log.h"
 
 enum {
@@ -41,7 +39,7 @@ enum {
 struct publish_note {
     int64_t timestamp;
     uint8_t window;
-    bool has_stamp, takes_none;
+    bool has_stamp;
     struct broker_tied_chunk chunk;
 };
 
@@ -96,10 +94,7 @@ static void origin_put_at_end(struct broker_offsets *self) {
     struct broker_offset_point end = {broker_ledger_list_last(broker_offsets_spans(self)),
                                       BROKER_OFFSETS_WIDE_GAP};
     // A lost history may have counted back from the same offset, and gone on behind it.
-    if (!topic->settings.standby) end.offset += broker_leap_floor(topic);
-    // The standby may be behind an earlier leap, and could not give these entries lower offsets.
-    if (broker_leap_is_open_to(topic, end.ordinal))
-        end.offset = broker_leap_end(topic, 0, end.offset);
+    end.offset += broker_leap_floor(topic);
     broker_segments_fini(&self->segments);
     self->segments.end = end;
 }
@@ -107,10 +102,6 @@ static void origin_put_at_end(struct broker_offsets *self) {
 // Messages that only a compacted ledger still has need offsets below those of the log.
 static bool counts_from_0(const struct broker_topic *topic) {
     return is_small(topic) && !may_have_compacted_ledger(topic);
-}
-
-static bool follows_promotion(const struct broker_topic *topic) {
-    return topic->settings.standby && broker_leap_epoch(topic);
 }
 
 static void origin_choose(struct broker_offsets *self) {
@@ -121,7 +112,6 @@ static void origin_choose(struct broker_offsets *self) {
     else
         origin_put_at_end(self);
     self->has_origin = self->is_unrecorded = true;
-    self->may_leap = follows_promotion(topic);
 }
 
 // No save has begun, so neither a client nor a shadow topic knows an offset of the count from 0.
@@ -169,7 +159,6 @@ static void on_surveyed(struct broker_offsets *self, rt_err err) {
     if (err) return step_failed(self, "counted", err);
     step_soon(self);
     if (topic->state != BROKER_TOPIC_READY || rt_timer_is_armed(&self->patience)) return;
-    if (self->may_leap) return;  // the next owner would count on from the record without the leap
     if (rt_loop_now(topic->loop) - self->saved_ns >= PROGRESS_SAVE_MS * RT_NS_PER_MS)
         self->wants_save = true;
     if (!self->is_known) return;
@@ -202,7 +191,7 @@ static void save_start(struct broker_offsets *self) {
 static void stamping_begin(struct broker_offsets *self) {
     struct broker_topic *topic = self->part.topic;
     self->is_known = true;
-    self->holds_publishes = self->may_leap = false;
+    self->holds_publishes = false;
     self->floor = broker_leap_floor(topic);
     self->next = self->segments.end.offset;
     step_soon(self);
@@ -341,11 +330,8 @@ static void offsets_load(struct broker_topic *topic, bool has_cursor) {
     (void)has_cursor;  // it has none
     if (managed_ledger_is_shadow(topic->log)) return;
     struct broker_offsets *self = broker_offsets_of(topic);
-    if (!self && !broker_offsets_are_recorded(topic)) {
-        if (!broker_topic_is_read_by_offset(topic)) return;
-        // Where the count ends depends on the replicator's cursor. offsets_configure() begins it.
-        if (follows_promotion(topic) && !counts_from_0(topic)) return;
-    }
+    if (!self && !broker_offsets_are_recorded(topic) && !broker_topic_is_read_by_offset(topic))
+        return;
     if (!self) self = offsets_add(topic);
     self->holds_load = true;
     broker_topic_hold(topic);
@@ -363,17 +349,6 @@ bool broker_offsets_require(struct broker_topic *topic) {
     struct broker_offsets *self = broker_offsets_of(topic);
     assert(topic->name.is_persistent);
     return (self ? self : offsets_add(topic))->is_known;
-}
-
-uint64_t broker_offsets_last_counted(const struct broker_topic *topic) {
-    const struct broker_offsets *self = broker_offsets_of(topic);
-    if (!self || !self->is_known) return 0;
-    const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
-    for (size_t i = self->segments.count; i-- && self->segments.items[i].end.ordinal > first;) {
-        const struct broker_segment *at = &self->segments.items[i];
-        if (at->is_counted && at->end.offset > at->begin.offset) return at->end.ordinal;
-    }
-    return broker_offsets_lack_start(self) ? broker_segments_begin(&self->segments).ordinal : 0;
 }
 
 void broker_offsets_note_offload(struct broker_topic *topic) {
@@ -435,25 +410,8 @@ static enum broker_turn offsets_publish(struct broker_part *part, struct broker_
     return broker_chunk_ties_publish(offsets_of(part), publish, earlier_pending(part, publish));
 }
 
-// Whether the next offset may belong to a message that the other cluster is still to send. A
-// cluster that was restored, or may be a snapshot, can become the standby with its log as it is.
-static bool may_follow(const struct broker_topic *topic) {
-    const enum broker_standby_role role = topic->settings.standby;
-    if (role != BROKER_STANDBY_DRAINS)
-        return role == BROKER_STANDBY_FOLLOWS || role == BROKER_STANDBY_ASKS;
-    const struct broker_standby *record = broker_topic_standby(topic);
-    return record && record->is_restored;
-}
-
-// `is_copy`: of the active cluster, whose offset it keeps after a restore, too.
-static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32_t count,
-                                             bool is_copy) {
-    if (count && !is_copy && self->next < self->floor) {
-        if (broker_leap_drops_floor(self->part.topic))
-            self->floor = 0;
-        else
-            self->next = self->floor;
-    }
+static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32_t count) {
+    if (count && self->next < self->floor) self->next = self->floor;
     struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count,
                                         self->has_stamped_chunk, broker_chunk_ties_lack_copy(self)};
     for (unsigned i = 0; i < 2; i++) {
@@ -465,15 +423,6 @@ static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32
     return stamp;
 }
 
-// The two clusters of a standby namespace have different markers. Elsewhere each takes an offset,
-// because release 0.3 could not read the topic otherwise.
-static bool takes_none(const struct broker_publish *publish) {
-    const struct broker_entry_facts *facts = publish->facts;
-    return publish->topic->settings.standby && facts->is_marker &&
-           !(facts->is_replicated && broker_entry_is_end_marker(facts) &&
-             broker_end_marker_read(facts));
-}
-
 static void offsets_stamp(struct broker_part *part, struct broker_publish *publish,
                           struct rt_writer *fields) {
     struct broker_offsets *self = offsets_of(part);
@@ -481,16 +430,13 @@ static void offsets_stamp(struct broker_part *part, struct broker_publish *publi
     if (!self->is_known) return;
     if (!self->windows[!self->window].count) self->window = !self->window;
     *note = (struct publish_note){broker_timestamp_bound(publish), (uint8_t)self->window, true,
-                                  takes_none(publish) && !broker_leap_owes_floor(part->topic, self),
                                   broker_tied_chunk_of_publish(publish)};
     if (note->chunk.key) self->has_stamped_chunk = true;
     if (note->chunk.is_copy) self->copy_end = self->next + 1;
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;
-    struct broker_offset_stamp stamp =
-        stamp_take(self, note->takes_none ? 0 : publish->facts->messages,
-                   publish->facts->is_replicated && may_follow(part->topic));
+    struct broker_offset_stamp stamp = stamp_take(self, publish->facts->messages);
     publish->offset = stamp.offset;
     broker_offset_stamp_write(&stamp, fields);
 }
@@ -506,15 +452,6 @@ static void entry_stored(struct broker_offsets *self, int64_t offset, struct bro
     if (!self->save && !self->survey) step_soon(self);
 }
 
-// The active cluster sends the failed copies again, with the same offsets. If the next owner finds
-// one in the log, no later entry was stored.
-static void copies_take_back(struct broker_offsets *self) {
-    struct managed_stats log;
-    if (self->part.topic->settings.standby != BROKER_STANDBY_FOLLOWS) return;
-    managed_ledger_stats(self->part.topic->log, &log);
-    if (!log.pending_adds) self->next = self->segments.end.offset;
-}
-
 // An append that has failed may still be found by the next owner, so its offsets stay unused.
 static void offsets_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct broker_offsets *self = offsets_of(part);
@@ -523,11 +460,9 @@ static void offsets_stored(struct broker_part *part, struct broker_publish *publ
     note->has_stamp = false;
     self->windows[note->window].count--;
     if (!publish->is_appended) self->next = publish->offset;
-    // Only an entry that is too large fails alone.
-    if (err && err != RT_ETOOBIG && publish->is_appended) copies_take_back(self);
     if (err) return;
     if (note->chunk.key) broker_chunk_ties_note(self, note->chunk, publish->add.ordinal);
-    int64_t end = publish->offset + (note->takes_none ? 0 : publish->stored.messages);
+    int64_t end = publish->offset + publish->stored.messages;
     entry_stored(self, publish->offset,
                  (struct broker_segment){.ledger = publish->add.position.ledger,
                                          .end = {publish->add.ordinal, end},
@@ -538,12 +473,11 @@ int64_t broker_offsets_stamp_marker(struct broker_topic *topic, struct rt_buf *e
     struct broker_offsets *self = broker_offsets_of(topic);
     struct rt_buf stamped = {0};
     if (!self || !self->is_known) return -1;
-    const uint32_t count = !may_follow(topic);
-    struct broker_offset_stamp stamp = stamp_take(self, count, false);
+    struct broker_offset_stamp stamp = stamp_take(self, 1);
     broker_offset_stamp_insert(&stamp, rt_buf_bytes(entry), &stamped);
     rt_buf_fini(entry);
     *entry = stamped;
-    return stamp.offset + count;
+    return stamp.offset + 1;
 }
 
 void broker_offsets_marker_stored(struct broker_topic *topic, int64_t end, uint64_t ordinal) {
@@ -559,12 +493,10 @@ void broker_offsets_marker_stored(struct broker_topic *topic, int64_t end, uint6
 
 // Returns the ordinal up to which the timestamps of all records are older than the retention; 0:
 // none. A compacted ledger ages by publish times, and its values must not outlive newer ones.
-// A standby may get a longer retention, or a subscription, later than the records.
 static uint64_t last_expired(const struct broker_offsets *self) {
     const struct broker_topic *topic = self->part.topic;
     const struct broker_log_configs configs = broker_topic_log_configs(topic);
     if (!configs.retains_by_timestamps || configs.compacts ||
-        topic->settings.standby == BROKER_STANDBY_FOLLOWS ||
         broker_compaction_replaces_log(topic) || broker_topic_is_queue(topic) ||
         !broker_topic_is_read_by_offset(topic) || is_shadow(self) || !self->is_known ||
         broker_offsets_lack_start(self))

@@ -27,12 +27,6 @@ int64_t broker_offsets_between(const struct broker_topic *topic, int64_t from, i
 // Returns the latest jumps, the oldest first. They are valid during this turn.
 const struct broker_offset_jump *broker_offsets_jumps(const struct broker_topic *topic,
                                                       size_t *count);
-// Whether the offset is among the first 2^32 behind the leap of the last promotion. Rarely, a wide
-// gap has put older records there.
-bool broker_offset_has_leaped(const struct broker_topic *topic, int64_t offset);
-// Returns the end of the messages in the log that are older than the topic's offsets, as an
-// ordinal; 0: there are none, or it has no offsets.
-uint64_t broker_offsets_last_counted(const struct broker_topic *topic);
 
 // Returns how many messages at the front of the entry lie below the log start that DeleteRecords or
 // a truncation has set. For a durable subscription that is the log start as of its creation or
@@ -49,11 +43,6 @@ uint64_t broker_offsets_last_deleted(const struct broker_topic *topic);
 // Binds a durable subscription to the present log start. That happens by itself unless it is
 // created while its topic is being loaded.
 void broker_offsets_bind_to_start(struct broker_subscription *subscription);
-
-// Returns the log start that a durable subscription is bound to; -1: its kind has none.
-int64_t broker_offsets_kept_from(const struct broker_subscription *subscription);
-// Binds it to this log start, if that is lower than its own, and not -1.
-void broker_offsets_keep_from(struct broker_subscription *subscription, int64_t start);
 
 // Call it when ledgers were offloaded. Their offsets are recorded, so that the next owner need not
 // read the object store before it gives new ones.

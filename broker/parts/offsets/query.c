@@ -6,7 +6,6 @@
 #include "broker/parts/offsets/record.h"
 #include "broker/parts/offsets/tiers.h"
 #include "broker/parts/offsets/walk.h"
-#include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/storage/log/managed_proof.h"
 #include "broker/topic/properties.h"
@@ -220,17 +219,10 @@ static rt_err records_search(struct inquiry *self, const struct broker_walked_en
     return err;
 }
 
-static bool is_unsent(const struct broker_topic *topic, const struct broker_walked_entry *entry) {
-    return entry->stored->ordinal &&
-           broker_standby_sight(topic, entry->stored, &entry->facts) == BROKER_SIGHT_SKIPPED;
-}
-
 static void publish_time_check(struct inquiry *self, const struct broker_walked_entry *entry) {
     struct broker_offset_answer *answer = &self->query->answer;
     const int64_t publish_ms = (int64_t)(entry->facts.publish_ms & INT64_MAX);
-    if (entry->facts.is_marker || publish_ms < self->query->question.value ||
-        is_unsent(self->walk.topic, entry))
-        return;
+    if (entry->facts.is_marker || publish_ms < self->query->question.value) return;
     answer->offset = entry->offset > answer->bounds.start ? entry->offset : answer->bounds.start;
     answer->timestamp = publish_ms;
     self->is_found = true;
@@ -258,8 +250,7 @@ static bool time_visit(struct broker_offset_walk *walk, const struct broker_walk
         publish_time_recheck(self, entry);
     else if (self->query->question.by_publish_time)
         publish_time_check(self, entry);
-    else if ((!summary.has_max_timestamp || summary.max_timestamp >= walk->timestamp_min) &&
-             !is_unsent(walk->topic, entry))
+    else if (!summary.has_max_timestamp || summary.max_timestamp >= walk->timestamp_min)
         self->err = records_search(self, entry);
     return !self->err && !self->is_found;
 }
@@ -318,8 +309,7 @@ static struct rt_bytes property_of(const void *topic, const char *key) {
 }
 
 static bool has_broker_times(const struct broker_topic *topic) {
-    return topic->settings.adds_broker_times ||
-           (!topic->settings.standby && broker_log_is_of_rocketmq(property_of, topic));
+    return topic->settings.adds_broker_times || broker_log_is_of_rocketmq(property_of, topic);
 }
 
 // The bounds in stamps and segments do not cover the publish time of a message with an event time.

@@ -32,7 +32,6 @@ struct broker_offsets {
     struct rt_timer timer;                // of the next step
     rt_err last_err;                      // is not logged again
     unsigned survey_rounds;
-    bool may_leap;             // the first count follows a promotion, and has not leaped (leap.h)
     struct rt_timer patience;  // is armed while a count from 0 depends on the object store
 
     // The record (record.h).

@@ -97,20 +97,6 @@ static void stamp_align(struct broker_offset_survey *self, int64_t offset) {
 
 // COUNTING
 
-// Leaves a gap in front of the first message of this cluster that can leap. Returns true then.
-static bool leap_take(struct broker_offset_survey *self, uint64_t ordinal,
-                      const struct broker_entry_facts *facts) {
-    struct broker_offsets *offsets = self->offsets;
-    const struct broker_topic *topic = offsets->part.topic;
-    if (!offsets->may_leap || facts->is_replicated || facts->is_marker ||
-        !broker_leap_is_open_to(topic, ordinal))
-        return false;
-    broker_segments_end_at(self->into, broker_leap_end(topic, 0, self->into->end.offset));
-    offsets->may_leap = false;
-    offsets->is_unrecorded = true;
-    return true;
-}
-
 // An entry from after a restore begins at the floor, also if it has no stamp. Returns true if that
 // leaves a gap.
 static bool floor_take(struct broker_offset_survey *self) {
@@ -131,8 +117,7 @@ static void entry_count(struct broker_offset_survey *self, const struct managed_
     if (has_stamp) stamp_align(self, stamp.offset);
     if (is_decoded)
         broker_chunk_ties_note(self->offsets, broker_tied_chunk_of(&facts), entry->ordinal);
-    const bool has_leaped =
-        is_decoded && !has_stamp && (floor_take(self) || leap_take(self, entry->ordinal, &facts));
+    const bool has_leaped = is_decoded && !has_stamp && floor_take(self);
     int64_t end = has_stamp ? stamp.offset : self->into->end.offset;
     if (is_decoded) end += broker_offsets_taken(&facts, has_stamp ? &stamp : NULL);
     bool is_full = !has_stamp && self->segment_bytes >= SEGMENT_BYTES_MIN &&

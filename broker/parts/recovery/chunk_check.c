@@ -17,12 +17,10 @@ struct message {
 
 struct chunk_check {
     struct broker_topic *topic;
-    chunk_check_hides_fn *hides;
-    void *context;
     struct rt_buf known;  // messages that have begun here or were searched, oldest first
 
     bool is_searching;  // also while `again` is armed
-    bool is_outdated;   // the search began before chunk_check_forget()
+    bool is_outdated;   // the search began before chunk_check_begin_anew()
     struct broker_chunk wanted;
     struct chunk_check_first found;
     uint64_t end;          // the ordinal of the latest last chunk of its message; 0: none
@@ -66,9 +64,7 @@ static void entry_examine(struct chunk_check *self, const struct managed_entry *
         return;
     if (chunk.index + 1 == chunk.key.count && entry->ordinal > self->end)
         self->end = entry->ordinal;
-    if (chunk.index != self->wanted.index ||
-        (self->hides && self->hides(self->context, entry, &facts)))
-        return;
+    if (chunk.index != self->wanted.index) return;
     self->found.ordinal = entry->ordinal;
     self->found.offset = broker_offset_stamp_read(&facts.parts, &stamp) ? stamp.offset : -1;
 }
@@ -193,19 +189,11 @@ void chunk_check_begin_anew(struct chunk_check *self, const struct broker_publis
 
 // LIFE
 
-struct chunk_check *chunk_check_new(struct broker_topic *topic, chunk_check_hides_fn *hides,
-                                    void *context) {
+struct chunk_check *chunk_check_new(struct broker_topic *topic) {
     struct chunk_check *self = RT_NEW(struct chunk_check);
     self->topic = topic;
-    self->hides = hides;
-    self->context = context;
     rt_timer_init(&self->again, topic->loop, again_fire, "broker.chunk_check");
     return self;
-}
-
-void chunk_check_forget(struct chunk_check *self) {
-    rt_buf_fini(&self->known);
-    self->is_outdated = true;
 }
 
 void chunk_check_free(struct chunk_check *self) {

@@ -10,13 +10,7 @@
 
 struct chunk_check;
 
-// Whether a stored chunk counts as lost.
-typedef bool chunk_check_hides_fn(void *context, const struct managed_entry *entry,
-                                  const struct broker_entry_facts *facts);
-
-// `hides` may be NULL.
-struct chunk_check *chunk_check_new(struct broker_topic *topic, chunk_check_hides_fn *hides,
-                                    void *context);
+struct chunk_check *chunk_check_new(struct broker_topic *topic);
 // Decides about a client's chunk. It waits while the log is searched for the chunk before it.
 enum broker_turn chunk_check_publish(struct chunk_check *self, struct broker_publish *publish);
 
@@ -34,8 +28,6 @@ void chunk_check_begin_anew(struct chunk_check *self, const struct broker_publis
 // Makes the topic offer its waiting publishes again soon. Returns BROKER_TURN_WAITS.
 enum broker_turn chunk_check_postpone(struct chunk_check *self);
 
-// Chunks that the topic has taken may be hidden from now on.
-void chunk_check_forget(struct chunk_check *self);
 void chunk_check_free(struct chunk_check *self);
 
 #endif

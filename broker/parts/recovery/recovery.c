@@ -62,7 +62,7 @@ static enum broker_turn recovery_publish(struct broker_part *part, struct broker
     if (!publish->facts->is_chunk || !is_from_client(publish)) return BROKER_TURN_GOES_ON;
     const uint64_t recovered_ms = (uint64_t)broker_recovery_of(part->topic->topics).time_ms;
     if (publish->facts->publish_ms > recovered_ms + CLOCK_DOUBT_MS) return BROKER_TURN_GOES_ON;
-    if (!self->chunks) self->chunks = chunk_check_new(part->topic, NULL, NULL);
+    if (!self->chunks) self->chunks = chunk_check_new(part->topic);
     return chunk_check_publish(self->chunks, publish);
 }
 

@@ -3,7 +3,6 @@
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/storage/log/cursor_numbers.h"
-#include "broker/topic/mirror.h"
 #include "broker/topic/place.h"
 
 #define ENTRY_NUMBER "geminga.sentCompactedEntry"
@@ -11,18 +10,6 @@
 static const struct broker_compacted *compacted_of(const struct broker_topic *topic) {
     const struct broker_compaction *compaction = broker_compaction_of(topic);
     return compaction && compaction->cursor ? compaction->compacted : NULL;
-}
-
-// A standby needs the backlogs of the subscriptions, which read the log also where it is compacted.
-static uint64_t last_unneeded(const struct broker_topic *topic) {
-    uint64_t last = UINT64_MAX;
-    if (!topic->settings.standby) return last;
-    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (!at->cursor || at->is_system || broker_subscription_only_shows(at)) continue;
-        const uint64_t done = broker_subscription_acks(at)->done;
-        if (done < last) last = done;
-    }
-    return last;
 }
 
 void replication_compacted_confirm(struct replication_compacted_backlog *self,
@@ -57,7 +44,7 @@ void replication_compacted_open(struct replication_compacted_backlog *self,
     if (!self->is_open || !(compacted_of(topic) || broker_compaction_lacks_ledger(topic)))
         return replication_compacted_close(self, cursor);
     replication_compacted_confirm(self, cursor, confirmed);
-    broker_compaction_pass_replaced(cursor, last_unneeded(topic));
+    broker_compaction_pass_replaced(cursor);
     self->done = broker_subscription_acks(cursor)->done;
     self->read = confirmed;
 }

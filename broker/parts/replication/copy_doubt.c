@@ -1,13 +1,11 @@
 #include "broker/parts/replication/copy_doubt.h"
 
 #include "broker/parts/replication/positions/group_state.h"
-#include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 
 #define DOUBT "geminga.doubts.copies"
 #define LEDGER "geminga.confirmed.ledger"
 #define ENTRY "geminga.confirmed.entry"
-#define DATE "geminga.confirmed.date"
 
 static void on_stored(struct managed_op *op, rt_err err) {
     (void)err;  // the topic has another owner, or the cursor is gone
@@ -35,32 +33,6 @@ struct proto_ml_position replication_last_offered(const struct managed_cursor *c
     struct proto_ml_position confirmed = {-1, -1};
     replication_confirmed_load(cursor, &confirmed);
     return broker_position_compare(confirmed, unanswered) < 0 ? unanswered : confirmed;
-}
-
-uint64_t broker_replication_last_exposed(const struct broker_topic *topic) {
-    uint64_t last = UINT64_MAX;
-    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
-        if (!at->cursor || !broker_replication_cluster(at)) continue;
-        int64_t ledger = -1;
-        (void)managed_cursor_number(at->cursor, REPLICATION_SENDING_LEDGER, &ledger);
-        const uint64_t done = broker_subscription_acks(at)->done;
-        const uint64_t sent = broker_ordinal_upto(managed_ledger_spans(topic->log),
-                                                  (struct proto_ml_position){ledger + 1, -1});
-        if (last == UINT64_MAX || last < done) last = done;
-        if (last < sent) last = sent;
-    }
-    return last;
-}
-
-uint64_t replication_confirmed_date(const struct managed_cursor *cursor) {
-    int64_t date_ms = 0;
-    (void)managed_cursor_number(cursor, DATE, &date_ms);
-    return (uint64_t)date_ms;
-}
-
-void replication_confirmed_date_store(struct managed_cursor *cursor, uint64_t date_ms) {
-    const int64_t number = (int64_t)date_ms;
-    managed_cursor_set_number(cursor, DATE, &number);
 }
 
 bool replication_doubt_is_stored(const struct managed_cursor *cursor) {

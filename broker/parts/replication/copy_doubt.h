@@ -21,10 +21,6 @@ void replication_confirmed_load(const struct managed_cursor *cursor,
 // Returns the last confirmed or unanswered message; ledger -1: there is none. This log has had the
 // messages up to there, also if they are trimmed.
 struct proto_ml_position replication_last_offered(const struct managed_cursor *cursor);
-// The latest date of the ledgers of all confirmed or unanswered messages; 0: not known. It tells
-// this log from another continuation of the same snapshot, also after those ledgers are trimmed.
-uint64_t replication_confirmed_date(const struct managed_cursor *cursor);
-void replication_confirmed_date_store(struct managed_cursor *cursor, uint64_t date_ms);
 bool replication_doubt_is_stored(const struct managed_cursor *cursor);
 
 #endif

@@ -4,7 +4,6 @@
 
 #include "broker/forms/records.h"
 #include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/policy.h"
@@ -13,15 +12,12 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/pulsar_form.h"
-#include "broker/topic/refill_mark.h"
+#include "broker/topic/taken_range.h"
 
-// A refill restores the log, whose expired messages readers and reset subscriptions still get.
-// A standby needs what subscriptions still have, so there the topic's check moves all together.
 static bool is_expired(const struct broker_replicator *self,
                        const struct broker_entry_facts *facts) {
     uint64_t ttl_ms = self->topic->settings.ttl_s * UINT64_C(1000);
-    return ttl_ms && !self->leads && self->refill.state == REFILL_OVER &&
-           rt_loop_now(self->loop) >= self->taken.grace_ns &&
+    return ttl_ms && rt_loop_now(self->loop) >= self->taken.grace_ns &&
            facts->publish_ms + ttl_ms < broker_stats_now_ms(self->topic->topics);
 }
 
@@ -29,8 +25,7 @@ static bool is_expired(const struct broker_replicator *self,
 static void expiry_note(struct broker_replicator *self, const struct managed_entry *entry) {
     if (!entry->ordinal || broker_position_compare(entry->position, self->confirmed) <= 0) return;
     self->last_expired = entry->ordinal;
-    broker_taken_add_expired(self->cursor,
-                             (struct broker_taken){entry->ordinal - 1, entry->ordinal});
+    broker_taken_widen(self->cursor, (struct broker_taken){entry->ordinal - 1, entry->ordinal});
 }
 
 enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };
@@ -57,10 +52,8 @@ static void restriction_note(const struct broker_replicator *self,
 
 static bool is_addressed(const struct broker_replicator *self, const struct managed_entry *entry,
                          const struct broker_entry_facts *facts, struct rt_bytes *schema) {
-    bool is_adopted = replication_refill_adopts(&self->refill, self->cluster, entry, facts);
-    if (facts->is_replicated && !is_adopted) return false;
-    if (replication_entry_is_for(facts->parts.metadata, self->cluster, schema) || is_adopted)
-        return true;
+    if (facts->is_replicated) return false;
+    if (replication_entry_is_for(facts->parts.metadata, self->cluster, schema)) return true;
     restriction_note(self, entry, facts);
     return false;
 }
@@ -72,9 +65,6 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
     const struct broker_part_kind *const *kind = self->topic->topics->parts;
     enum broker_sight sight = BROKER_SIGHT_SENT;
     if (facts->is_marker && entry->ordinal <= self->passed) return BROKER_SIGHT_SKIPPED;
-    if (broker_entry_is_end_marker(facts) && !facts->is_replicated &&
-        broker_replicator_has_additions(self))
-        return BROKER_SIGHT_SENT;
     if (facts->is_marker && !is_foreign_marker(facts) && self->on_marker &&
         replication_entry_is_from(facts->parts.metadata, self->cluster))
         self->on_marker(self, entry, facts);
@@ -107,23 +97,20 @@ static struct rt_slice copy_replace(const struct broker_replicator *self, struct
 }
 
 struct rt_slice replication_entry_copy(const struct broker_replicator *self,
-                                       const struct managed_entry *entry,
-                                       struct replication_keeping keeps,
+                                       const struct managed_entry *entry, bool keeps_form,
                                        struct broker_entry_facts *facts) {
     uint32_t deleted = broker_offsets_count_deleted(self->topic, self->cursor, entry, facts);
     struct rt_buf packed = {0};
-    if (facts->needs_conversion && keeps.form) {
+    if (facts->needs_conversion && keeps_form) {
         struct broker_form_scratch scratch = {0};
-        rt_err err =
-            broker_form_pack_records(&scratch, &facts->parts, deleted, !keeps.offsets, &packed);
+        rt_err err = broker_form_pack_records(&scratch, &facts->parts, deleted, &packed);
         broker_form_scratch_fini(&scratch);
         if (err == RT_ENOTFOUND) return (struct rt_slice){0};
         if (!err) return copy_replace(self, rt_slice_hold(entry->payload), &packed, facts);
     }
     struct rt_slice copy = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, facts);
     if (!facts->is_batch || (entry->ordinal && !deleted)) return copy;
-    if ((keeps.offsets ? broker_entry_blank : broker_entry_pack)(rt_slice_bytes(copy), deleted,
-                                                                 &packed))
+    if (broker_entry_pack(rt_slice_bytes(copy), deleted, &packed))
         return copy_replace(self, copy, &packed, facts);
     rt_slice_drop(&copy);
     return (struct rt_slice){0};

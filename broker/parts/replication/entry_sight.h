@@ -13,15 +13,11 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
                                           const struct broker_entry_facts *facts,
                                           struct rt_bytes *schema);
 
-struct replication_keeping {
-    bool form;     // a Kafka batch is not converted to Pulsar's form
-    bool offsets;  // removed messages leave gaps in their batch
-};
 // Returns a reference to the entry, without deleted and compacted messages, and
-// makes `facts` those of the result. It is empty if no message is left.
+// makes `facts` those of the result. It is empty if no message is left. `keeps_form`: a Kafka
+// batch is not converted to Pulsar's form.
 struct rt_slice replication_entry_copy(const struct broker_replicator *self,
-                                       const struct managed_entry *entry,
-                                       struct replication_keeping keeps,
+                                       const struct managed_entry *entry, bool keeps_form,
                                        struct broker_entry_facts *facts);
 // In doubt the entry is dated now, which makes it newer than all that the other cluster has.
 uint64_t replication_entry_date(const struct broker_replicator *self,

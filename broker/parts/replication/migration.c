@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/json.h"
+#include "broker/parts/parts.h"
 #include "broker/parts/replication/replication.h"
 #include "runtime/log.h"
 

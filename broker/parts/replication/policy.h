@@ -6,15 +6,6 @@
 #include "broker/json.h"
 #include "broker/settings.h"
 
-// Pulsar's errors have only a few codes and a text. So a refusal that a replicator has to recognise
-// begins with a tag, which is part of the protocol. The rest is for operators, and may change.
-#define REPLICATION_TAG_CLAIM "geminga.claim: "        // of a producer, until claims are settled
-#define REPLICATION_TAG_HOLDINGS "geminga.holdings: "  // within such a one; numbers follow
-#define REPLICATION_TAG_EPOCH "geminga.epoch: "        // of a message, by the active cluster
-#define REPLICATION_TAG_NEXT "geminga.next: "  // within such a one; the next position that it has
-#define REPLICATION_OLD_EPOCH \
-    REPLICATION_TAG_EPOCH "This cluster is the active one, and takes no messages of the other"
-
 struct replication_policy {
     json_t *clusters;  // names, usually with the local cluster; NULL: none. The caller frees it.
     struct broker_rate_limit rate;

@@ -11,7 +11,6 @@
 #include "broker/topic/events.h"
 #include "broker/topic/marker_entry.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic/standby_record.h"
 #include "runtime/log.h"
 
 enum { SENDER_PATIENCE_MS = 15000, ANSWER_PATIENCE_MS = 10000, QUESTION_PAUSE_MAX_MS = 300000 };
@@ -82,34 +81,14 @@ static rt_err start_check(struct copies *self, const struct broker_subscription 
                : RT_ENOTFOUND;
 }
 
-// Merged queues have different ids, and so different subscriptions.
-static bool shares_feed(const struct broker_topic *topic, struct rt_bytes source) {
-    const struct copies *self = topic->settings.standby ? copies_of(topic) : NULL;
-    const struct broker_subscription *partner = self ? replication_partner_cursor(topic) : NULL;
-    struct broker_name name;
-    if (!partner || broker_name_parse(source, &name) || broker_standby_exempts(&name)) return false;
-    const json_t *id = json_object_get(self->senders, broker_replication_cluster(partner));
-    return !id || (uint64_t)json_integer_value(id) == broker_topic_queue_id(topic);
-}
-
-bool queue_copies_feed_rests(const struct broker_topic *topic, struct rt_bytes source) {
-    return topic->settings.standby == BROKER_STANDBY_FOLLOWS && shares_feed(topic, source);
-}
-
 rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes cluster,
                                  const char *partition, struct rt_bytes entry) {
     struct copies *self = copies_of(topic);
     struct broker_replication_view view;
     const struct broker_subscription *cursor = self ? view_of(topic, cluster, &view) : NULL;
     if (!cursor || view.queue >= REPLICATED_QUEUE_REFUSED) return RT_ENOTFOUND;
-    // A standby moves nothing. While the mode is being turned on, no cluster is active yet.
-    const struct broker_standby *record = broker_topic_standby(topic);
-    if (record && record->active[0] && shares_feed(topic, rt_bytes_of(partition)))
-        return RT_ENOTFOUND;
     const json_t *id = json_object_getn(self->senders, (const char *)cluster.data, cluster.size);
-    if (id && broker_settings_are_passive(&topic->settings)) return RT_OK;
     if (id) return start_check(self, cursor, (uint64_t)json_integer_value(id), partition, entry);
-    if (topic->settings.standby && view.queue == REPLICATED_QUEUE_UNREFUSED) return RT_OK;
     const uint64_t now_ns = rt_loop_now(topic->loop);
     if (!self->doubted_ns) self->doubted_ns = now_ns;
     return now_ns - self->doubted_ns < SENDER_PATIENCE_MS * RT_NS_PER_MS ? RT_EAGAIN : RT_ENOTFOUND;
@@ -259,7 +238,7 @@ bool queue_copies_admit_report(struct broker_subscription *subscription, struct 
     struct copies *self = copies_of(topic);
     const char *name = (const char *)cluster.data;
     if (!self || subscription != queue_of(topic)) return true;
-    if (!removed_ms || topic->settings.standby) json_object_deln(self->late, name, cluster.size);
+    if (!removed_ms) json_object_deln(self->late, name, cluster.size);
     const json_t *told = json_object_getn(self->late, name, cluster.size);
     if (!told && replication_removal_admit(subscription, removed_ms)) return true;
     const json_int_t now_ms = (json_int_t)(rt_loop_now(topic->loop) / RT_NS_PER_MS);
@@ -296,7 +275,6 @@ static bool may_have_copy(const struct copies *self, const struct broker_subscri
 // A copy that is still in use gives no answer. It asks by itself when it is not used any more.
 bool queue_copies_are_unused(struct broker_topic *topic) {
     struct copies *self = copies_of(topic);
-    if (topic->settings.standby) return !broker_settings_are_passive(&topic->settings);
     if (!self) return true;
     const uint64_t now_ns = rt_loop_now(topic->loop);
     const uint64_t age_ms = self->question ? (now_ns - self->asked_ns) / RT_NS_PER_MS : UINT64_MAX;

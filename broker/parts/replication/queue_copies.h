@@ -35,10 +35,6 @@ bool queue_copies_reach_origin(const struct broker_topic *topic, struct rt_bytes
 rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes cluster,
                                  const char *partition, struct rt_bytes entry);
 
-// Whether the queue's feed leaves its subscription of `source`, a full name, to the reports of the
-// active cluster (positions/feeds.h).
-bool queue_copies_feed_rests(const struct broker_topic *topic, struct rt_bytes source);
-
 // An operator removes messages of the queue up to this ordinal.
 void queue_copies_note_removal(struct broker_topic *topic, uint64_t ordinal);
 // Whether a report of the cluster about this subscription counts. `removed_ms`: the time in it.

@@ -6,7 +6,6 @@
 
 #include "broker/definition.h"
 #include "broker/partitions.h"
-#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/parts.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
@@ -157,20 +156,6 @@ static void configs_compare(struct replication_remote_topic *self) {
     ask(self, TOPIC_CONFIGURING);
 }
 
-// Both clusters give the same advice, since the active one may have the only copy of messages.
-static void standby_mismatch_end(struct replication_remote_topic *self, uint32_t count) {
-    enum { NAME_ROOM = 112 };  // a name that is cut off could be that of another topic
-    const struct broker_name *name = &self->topic->name;
-    struct rt_bytes shown = name->full;
-    if (self->partitions) shown.size -= name->local.size - broker_partitions_local(name).size;
-    if (shown.size > NAME_ROOM) shown = RT_BYTES_LITERAL("it");
-    snprintf(self->why, sizeof(self->why),
-             "the topic has %u partitions there and %u here; save what only the standby has, then "
-             "delete %.*s in the standby with --force",
-             count, self->partitions, (int)shown.size, (const char *)shown.data);
-    end(self, self->why);
-}
-
 // With more partitions there, each of those here still has its counterpart.
 static void partitions_compare(struct replication_remote_topic *self) {
     uint32_t count = broker_partitions_read(rt_buf_bytes(&self->request.answer)).count;
@@ -183,7 +168,6 @@ static void partitions_compare(struct replication_remote_topic *self) {
                    "update-partitioned-topic'");
     if (are_alike && count >= self->partitions) return configs_check(self);
     if (are_alike && self->creates) return ask(self, TOPIC_GROWING);
-    if (!are_alike && self->topic->settings.standby) return standby_mismatch_end(self, count);
     snprintf(self->why, sizeof(self->why), "the topic has %u partitions there and %u here; %s",
              count, self->partitions,
              are_alike ? "make them equal with 'topics update-partitioned-topic' there"
@@ -206,8 +190,6 @@ static void identities_compare(struct replication_remote_topic *self) {
                         broker_deletion_covers(self->deletion, theirs);
     self->knows_identities = theirs != NULL;
     self->existed = json_is_object(theirs);
-    self->has_offsets_there =
-        json_is_true(json_object_get(answer, "hasOffsets")) && !is_deleted && !is_successor;
     json_decref(answer);
     if (is_deleted) return end(self, "the topic was deleted there for all clusters");
     if (is_successor) return end(self, "the deleted topic of this name still exists there");
@@ -307,15 +289,8 @@ static bool has_offsets(const struct broker_topic *topic) {
     return broker_part_of(topic, &broker_part_offsets) && !broker_topic_is_internal(&topic->name);
 }
 
-// A standby waits for the configs, with which it also learns the retention.
-static bool owes_offsets(const struct replication_remote_topic *self) {
-    const enum broker_standby_role role = self->topic->settings.standby;
-    return self->has_offsets_there && role && role != BROKER_STANDBY_FOLLOWS &&
-           self->topic->state == BROKER_TOPIC_READY;
-}
-
 bool replication_remote_topic_is_outdated(const struct replication_remote_topic *self) {
-    return self->topic && !self->has_offsets && (has_offsets(self->topic) || owes_offsets(self));
+    return self->topic && !self->has_offsets && has_offsets(self->topic);
 }
 
 void replication_remote_topic_check(struct replication_remote_topic *self,
@@ -326,8 +301,7 @@ void replication_remote_topic_check(struct replication_remote_topic *self,
     self->cluster = cluster;
     self->creates = creates;
     self->is_cancelled = self->has_collided = self->has_created = false;
-    if (owes_offsets(self)) (void)broker_offsets_require(topic);  // the replicator waits for them
-    self->knows_identities = self->existed = self->has_offsets_there = false;
+    self->knows_identities = self->existed = false;
     self->has_offsets = has_offsets(topic);
     self->is_asking = true;
     self->partitions = 0;

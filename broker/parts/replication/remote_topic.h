@@ -5,9 +5,6 @@
 // messages. A topic that is created there also gets the configs. A topic that was deleted for all
 // clusters (broker/topic_identity.h) is not created again, and gets no messages of its successor.
 //
-// A promoted cluster may not know that a topic has offsets. It takes them if its standby has them,
-// before it sends a message, which the standby would otherwise count by itself.
-//
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REMOTE_TOPIC_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_REMOTE_TOPIC_H
@@ -35,7 +32,6 @@ struct replication_remote_topic {
     bool has_collided;  // another client created the topic first
     bool has_created;
     bool has_offsets;  // when the check began
-    bool has_offsets_there;
     uint32_t partitions;  // here
     // This topic's identity, and the last deletion of its name that this cluster knows of.
     json_t *identity, *deletion;
@@ -51,8 +47,7 @@ struct replication_remote_topic {
 void replication_remote_topic_check(struct replication_remote_topic *self,
                                     struct broker_topic *topic,
                                     const struct replication_cluster_data *cluster, bool creates);
-// Whether the topic has got offsets since the last check began, or has to get them. False if there
-// was no check.
+// Whether the topic has got offsets since the last check began. False if there was no check.
 bool replication_remote_topic_is_outdated(const struct replication_remote_topic *self);
 // Whether the last check has found or made a topic without partitions that has an identity. A
 // replicator creates no partition without its partitioned topic.

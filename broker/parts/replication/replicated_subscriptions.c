@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/parts/parts.h"
 #include "broker/parts/replication/positions/lacks.h"
-#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/restore_hold.h"
 #include "broker/parts/replication/snapshot_search.h"
@@ -73,7 +73,6 @@ bool replicated_subscription_mark(struct broker_subscription *subscription) {
     if (!subscription->cursor || broker_subscription_is_replicated(subscription) ||
         replication_is_group(subscription))
         return false;
-    replication_late_note(subscription);
     const struct proto_ml_number *old =
         managed_cursor_position_properties(subscription->cursor, &count);
     struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));
@@ -324,7 +323,6 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     struct broker_topic *topic = wait->topic;
     if (!err && replicated_subscription_mark(wait->subscription)) {
         sent_of(creation->owner, wait->subscription->name)->is_announced = true;
-        replication_group_note_copy(wait->subscription);
         replication_lacks_note_birth(wait->subscription);
     }
     if (!err) position_take(wait->subscription, creation->ordinal);
@@ -338,10 +336,6 @@ uint64_t replicated_subscriptions_own_ordinal(struct replicated_subscriptions *s
     const struct managed_ledger *log = self->topic->log;
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
     const struct broker_ledger_span *span = broker_ledger_list_find(spans, position.ledger);
-    const char *refilled;
-    // The messages of a later refill lie behind that snapshot there, and in front of it here.
-    const struct proto_ml_position end = replication_refill_find(self->topic, &refilled).end;
-    if (refilled && broker_position_compare(position, end) <= 0) return 0;
     if (span && position.entry < (int64_t)span->entries &&
         (!ledger_ms || ledger_ms == managed_ledger_date_of(log, position.ledger)))
         return broker_ordinal_upto(spans, position);
@@ -366,8 +360,6 @@ static void on_update(struct replicated_subscriptions *self,
                                : replicated_subscriptions_own_ordinal(
                                      self, marker->positions[i].position, marker->ledger_ms[i]);
         struct broker_subscription *subscription = broker_topic_subscription(topic, marker->id);
-        if (subscription && topic->settings.standby == BROKER_STANDBY_FOLLOWS)
-            (void)replicated_subscription_mark(subscription);
         if (subscription) return position_take(subscription, ordinal);
         if (topic->state != BROKER_TOPIC_READY || !broker_subscription_is_valid(marker->id) ||
             broker_subscription_is_reserved(topic->topics, marker->id))
@@ -410,26 +402,10 @@ static const struct snapshot *snapshot_of(const struct replicated_subscriptions 
     return i ? self->snapshots[i - 1] : NULL;
 }
 
-// Such a snapshot does not cover the messages that either cluster has got again.
-static bool is_before_refill(const struct replicated_subscriptions *self,
-                             const struct snapshot *snapshot) {
-    for (size_t i = 0; i < snapshot->count; i++) {
-        const struct replication_position *at = &snapshot->positions[i];
-        if (replication_refuses_position(self->topic, at->cluster, at->position)) return true;
-    }
-    const char *cluster;
-    const struct proto_ml_position end = replication_refill_find(self->topic, &cluster).end;
-    return cluster &&
-           broker_position_compare(
-               broker_position_of(managed_ledger_spans(self->topic->log), snapshot->asked), end) <
-               0;
-}
-
 uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions *self,
                                            uint64_t done, struct replication_marker *marker,
                                            uint64_t *covered) {
     const struct snapshot *snapshot = snapshot_of(self, done);
-    if (snapshot && is_before_refill(self, snapshot)) snapshot = NULL;
     marker->count = 0;
     if (snapshot) positions_copy(marker, snapshot);
     *covered = snapshot ? snapshot->asked : 0;

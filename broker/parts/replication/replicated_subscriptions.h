@@ -70,8 +70,7 @@ uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions
 void replicated_subscriptions_search(struct replicated_subscriptions *self, uint64_t after,
                                      uint64_t last);
 bool replicated_subscriptions_is_searching(const struct replicated_subscriptions *self);
-// Returns the ordinal of a position that this cluster has once named; 0 if its log has none such,
-// or if it has refilled a cluster since.
+// Returns the ordinal of a position that this cluster has once named; 0 if its log has none such.
 uint64_t replicated_subscriptions_own_ordinal(struct replicated_subscriptions *self,
                                               struct proto_ml_position position,
                                               uint64_t ledger_ms);

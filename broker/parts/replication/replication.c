@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/half_names.h"
+#include "broker/parts/parts.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/positions.h"
@@ -13,7 +14,6 @@
 #include "broker/parts/replication/restore_hold.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic/sessions_topic.h"
 #include "runtime/log.h"
 
 enum { SNAPSHOT_MS = 1000, CURSOR_RETRY_MS = 1000 };
@@ -42,8 +42,6 @@ struct common {
     struct broker_common common;
     struct replication_remotes *remotes;
     struct rt_list reloads;
-    int64_t run;            // see REPLICATION_RUN_PROPERTY
-    struct rt_buf refusal;  // of the last producer that was refused for its claim
 };
 
 static struct common *common_of(const struct broker_topics *topics) {
@@ -54,7 +52,6 @@ static struct common *common_of(const struct broker_topics *topics) {
 static void replication_start(struct broker_topics *topics) {
     struct common *self = RT_NEW(struct common);
     self->remotes = replication_remotes_new(topics);
-    self->run = (int64_t)(rt_machine_wall_ns(rt_loop_machine(topics->loop)) / RT_NS_PER_MS);
     rt_list_init(&self->reloads);
     broker_common_add(topics, &self->common, &broker_part_replication);
 }
@@ -63,17 +60,12 @@ static void replication_stop(struct broker_common *common) {
     struct common *self = rt_container_of(common, struct common, common);
     replication_reloads_cancel(&self->reloads);
     replication_remotes_close(self->remotes);
-    rt_buf_fini(&self->refusal);
     rt_free(self);
 }
 
 void broker_replication_configure(struct broker_topics *topics,
                                   const struct broker_config *config) {
     replication_remotes_configure(common_of(topics)->remotes, config);
-}
-
-struct replication_remotes *broker_replication_remotes(const struct broker_topics *topics) {
-    return common_of(topics)->remotes;
 }
 
 // REPLICATORS of a topic
@@ -128,30 +120,10 @@ static void policy_of(const struct broker_topic *topic, struct replication_polic
     policy->clusters = of_space.clusters;
 }
 
-bool broker_replication_leaves_out(const struct broker_topic *topic) {
-    const struct broker_namespaces *spaces = &topic->topics->spaces;
-    struct replication_policy own, of_space = {0};
-    bool leaves_out = false;
-    size_t i;
-    const json_t *item;
-    if (!topic->overrides) return false;
-    policy_of(topic, &own);
-    replication_policy_read(broker_namespace_record(spaces, broker_name_namespace(&topic->name)),
-                            RT_BYTES(NULL, 0), spaces->cluster, &of_space);
-    json_array_foreach(of_space.clusters, i, item) {
-        const char *cluster = json_string_value(item);
-        leaves_out |= cluster && strcmp(cluster, spaces->cluster) != 0 &&
-                      !replication_policy_has(&own, cluster) && !cursor_find(topic, cluster);
-    }
-    json_decref(own.clusters);
-    json_decref(of_space.clusters);
-    return leaves_out;
-}
-
 // Of the system topics only that of policies is replicated, as in Pulsar. The others are about
 // transactions of one cluster, and would damage those of another.
 static bool is_local(const struct broker_topic *topic) {
-    return broker_name_is_system(&topic->name) && !broker_topic_has_sessions(topic) &&
+    return broker_name_is_system(&topic->name) &&
            !rt_bytes_starts_with(topic->name.local, RT_BYTES_LITERAL("__change_events"));
 }
 
@@ -172,33 +144,6 @@ struct broker_replicator *broker_replicator_of(const struct broker_subscription 
     return self ? replicator_find(self, cluster) : NULL;
 }
 
-uint64_t broker_replication_take_refused(struct broker_topic *topic, const char *cluster,
-                                         struct proto_ml_position *last,
-                                         struct replication_adoptions *adoptions) {
-    const struct replication *self = replication_of(topic);
-    struct broker_replicator *replicator = self ? replicator_find(self, cluster) : NULL;
-    uint64_t refused = replicator ? replicator->refused : 0;
-    if (!refused) return 0;
-    replicator->refused = 0;
-    // An operator may have reset the cursor to a message in front of some that have arrived. That
-    // one holds replication up until it is skipped.
-    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    if (broker_acks_has(broker_subscription_acks(replicator->cursor), refused) ||
-        refused <= broker_ordinal_upto(spans, replicator->confirmed))
-        return 0;
-    *last = replicator->refused_last < refused
-                ? broker_ledger_list_end(spans)
-                : broker_position_of(spans, replicator->refused_last);
-    *adoptions = replicator->refill.adoptions;
-    return refused;
-}
-
-void broker_replication_tell_tails(struct broker_topic *topic, const char *cluster) {
-    const struct replication *self = replication_of(topic);
-    struct broker_replicator *replicator = self ? replicator_find(self, cluster) : NULL;
-    if (replicator) broker_replicator_renew(replicator);
-}
-
 // WHAT OPERATORS SEE
 
 bool broker_replication_view(const struct broker_subscription *cursor,
@@ -213,9 +158,6 @@ bool broker_replication_view(const struct broker_subscription *cursor,
         view->held_up_ns = rt_loop_now(replicator->loop) - replicator->standstill.reported_ns;
     view->queue = replicator->queue;
     view->has_confirmed = replicator->confirmed.ledger >= 0;
-    view->awaits_answer = broker_replicator_claims(replicator) && !view->is_connected &&
-                          replication_has_claim(cursor, replicator->confirmed);
-    view->is_refilling = replicator->refill.state != REFILL_OVER;
     view->delay_s = broker_replicator_delay_s(replicator);
     view->trouble = broker_replicator_trouble(replicator);
     return true;
@@ -339,7 +281,6 @@ static void replication_moved(struct broker_subscription *cursor) {
     struct broker_replicator *replicator = broker_replicator_of(cursor);
     if (!replicator) return;
     broker_replicator_rewind(replicator);
-    if (cursor->topic->settings.standby) return;  // a standby is told floors (positions/starts.c)
     // No earlier snapshot covers what is sent again, since the other cluster stores it at its end.
     struct replication *self = replication_of(cursor->topic);
     replicated_subscriptions_snapshot_again(self->subscriptions);
@@ -440,7 +381,6 @@ static void replicator_add(struct replication *self, const char *cluster,
     struct broker_replicator *replicator =
         broker_replicator_new(topic, common_of(topic->topics)->remotes, cluster);
     replicator->limit = *limit;
-    replicator->run = common_of(topic->topics)->run;
     if (config_of(topic))
         replicator->queue_size = (unsigned)config_of(topic)->replication.queue_size;
     if (!config_of(topic) || config_of(topic)->replication.copies_subscriptions)
@@ -521,49 +461,10 @@ static void replication_configure(struct broker_topic *topic) {
     replicators_update(topic);
 }
 
-// Returns the replicator to the cluster that the producer is of, or NULL.
-static struct broker_replicator *counterpart_of(const struct broker_producer *producer) {
-    const struct broker_subscription *cursor = replication_cursor_of(producer);
-    return cursor ? broker_replicator_of(cursor) : NULL;
-}
-
-// Returns the replicator that has to claim before the producer of its cluster may publish, or NULL.
-static struct broker_replicator *claimant_of(const struct broker_producer *producer) {
-    struct broker_replicator *replicator = counterpart_of(producer);
-    bool claims = replicator && broker_replicator_claims(replicator);
-    return claims && replication_loss_is_new(replicator->cursor, producer) ? replicator : NULL;
-}
-
 // Positions in this topic may be named to the replicator's cluster, once this one sends to it.
 static void replication_arrives(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
-    if (!producer->is_replicator || !topic->log) return;
-    managed_ledger_date_new_ledgers(topic->log);
-    struct broker_replicator *claimant = claimant_of(producer);
-    if (claimant) broker_replicator_claim_again(claimant);
-    struct broker_replicator *counterpart = counterpart_of(producer);
-    if (!counterpart) return;
-    if (replication_claim_note_loss(counterpart->cursor, producer))
-        replication_positions_store_loss(counterpart->cursor);
-    // A producer whose claim fails describes its log by a position that this cluster has lost.
-    if (!replication_claim_refuses(topic, producer, &common_of(topic->topics)->refusal))
-        broker_replicator_meet(counterpart, producer);
-}
-
-static bool replication_refuses(const struct broker_topic *topic,
-                                const struct broker_producer *producer,
-                                struct broker_refusal *refusal) {
-    struct common *common = producer->is_replicator ? common_of(topic->topics) : NULL;
-    if (!common || !topic->name.is_persistent) return false;
-    const struct broker_replicator *claimant = claimant_of(producer);
-    if (replication_claim_refuses(topic, producer, &common->refusal))
-        *refusal =
-            (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, (const char *)common->refusal.data};
-    else if (claimant && claimant->state != REPLICATOR_STARTED)
-        *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, REPLICATION_UNANSWERED};
-    else
-        return false;
-    return true;
+    if (producer->is_replicator && topic->log) managed_ledger_date_new_ledgers(topic->log);
 }
 
 // LOADING waits for the cursors of new clusters, or messages could be published before they exist.
@@ -622,8 +523,8 @@ static void replication_close(struct broker_part *part, bool deletes) {
     rt_list_each_safe (node, &self->replicators) {
         struct broker_replicator *replicator =
             rt_container_of(node, struct broker_replicator, link);
-        is_needed |= broker_subscription_backlog(replicator->cursor) ||
-                     replicator->compacted.is_open || replicator->leads;
+        is_needed |=
+            broker_subscription_backlog(replicator->cursor) || replicator->compacted.is_open;
         broker_replicator_close(replicator);
     }
     rt_timer_cancel(&self->timer);
@@ -674,7 +575,6 @@ const struct broker_part_kind broker_part_replication = {
     .load = replication_load,
     .configure = replication_configure,
     .arrives = replication_arrives,
-    .refuses = replication_refuses,
     .opened = replication_opened,
     .moved = replication_moved,
     .sees = replication_sees,

@@ -33,8 +33,6 @@ struct broker_replication_view {
     uint64_t delay_s;       // age of the oldest entry that is on its way
     uint64_t held_up_ns;    // since the trouble was logged; 0: there is none
     bool has_confirmed;     // any message, ever
-    bool awaits_answer;     // whether the other cluster has lost messages (refill.h)
-    bool is_refilling;
     enum replicated_queue queue;
     const char *trouble;  // why nothing is sent; "": nothing is wrong. Valid in this turn
 };
@@ -46,25 +44,6 @@ static inline const char *broker_replication_cluster(const struct broker_subscri
     const size_t size = strlen(REPLICATION_CURSOR_PREFIX);
     return strncmp(cursor->name, REPLICATION_CURSOR_PREFIX, size) == 0 ? cursor->name + size : NULL;
 }
-
-// Whether the topic's own list lacks a cluster of its namespace, and nothing is sent there. In a
-// standby namespace a change of roles does not move such a topic.
-bool broker_replication_leaves_out(const struct broker_topic *topic);
-
-// Returns an ordinal behind which no other cluster can have got a message. It is UINT64_MAX while
-// the topic has no replicator.
-uint64_t broker_replication_last_exposed(const struct broker_topic *topic);
-
-// Returns the ordinal of a message that the cluster has refused because it is the active one, and
-// forgets it. 0: there is none. The topic is woken when there is one. `adoptions` gets the
-// copies that the cluster lacks, too, and `last` the entry up to which it lacks all messages.
-uint64_t broker_replication_take_refused(struct broker_topic *topic, const char *cluster,
-                                         struct proto_ml_position *last,
-                                         struct replication_adoptions *adoptions);
-// The replicator to the cluster gets a new producer, which brings the records of unsent tails.
-void broker_replication_tell_tails(struct broker_topic *topic, const char *cluster);
-// For requests to other clusters that concern no topic.
-struct replication_remotes *broker_replication_remotes(const struct broker_topics *topics);
 
 // Makes a durable subscription a replicated one, as clients can ask for (SUBSCRIBE). The other
 // clusters create it.
@@ -78,8 +57,6 @@ void broker_subscription_note_consumed(struct broker_subscription *subscription)
 // The broker has dropped an entry that no consumer would get, which is no operator's skip. `done`:
 // the subscription's position before that.
 void replication_note_swept(struct broker_subscription *subscription, uint64_t done);
-// Stored entries are hidden from now on (broker/parts/standby), and stop no position.
-void broker_replication_note_hidden(struct broker_topic *topic);
 // An entry has failed, and its new count is stored (broker/parts/queues/retries).
 void replication_note_retry(struct broker_subscription *subscription, uint64_t ordinal);
 
@@ -92,7 +69,5 @@ bool broker_replication_admits(const struct broker_producer *producer,
 // A marker was stored, which may be an answer for a snapshot of replicated subscriptions, although
 // this topic lacks earlier messages of that cluster. No consumer here can have read them.
 void broker_replication_void_snapshot(struct broker_topic *topic);
-// A replicator's message has filled a gap, so it is stored behind later ones of its cluster.
-void broker_replication_note_late_copy(const struct broker_publish *publish);
 
 #endif

@@ -5,21 +5,14 @@
 #include <string.h>
 
 #include "broker/parts/replication/copy_doubt.h"
-#include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
-#include "broker/parts/replication/positions/positions.h"
-#include "broker/parts/replication/positions/terminated.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
-#include "broker/parts/replication/stand_in.h"
-#include "broker/storage/log/cursor_numbers.h"
-#include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic/refill_mark.h"
-#include "runtime/log.h"
+#include "broker/topic/taken_range.h"
 
 enum {
     QUEUE_BYTES = 64 << 20,
@@ -34,7 +27,7 @@ enum {
 
 void replicator_maybe_free(struct broker_replicator *self) {
     if (!self->is_closing || self->state != REPLICATOR_WAITING || self->is_reading ||
-        self->counted.is_asking || self->taken.is_storing)
+        self->taken.is_storing)
         return;
     rt_timer_cancel(&self->timer);
     rt_flush_forget(self->loop, &self->flush);
@@ -89,8 +82,6 @@ static void on_stopped(struct rt_task *task) {
 static void stop(struct broker_replicator *self) {
     if (self->state == REPLICATOR_WAITING || self->state == REPLICATOR_STOPPING) return;
     replicator_unanswered_note(self);
-    if (self->state == REPLICATOR_STARTED && !self->is_closing)
-        replication_positions_interrupt(self->topic);
     bool was_preparing = self->state == REPLICATOR_PREPARING;
     self->state = REPLICATOR_STOPPING;
     self->connected_ms = 0;
@@ -175,119 +166,13 @@ void broker_replicator_rewind(struct broker_replicator *self) {
 }
 
 void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns) {
-    // The copies of a queue learn from their connections whether they can reach each other. So
-    // does the active cluster that its standby has lost the topic, or has terminated it.
-    bool is_busy = self->in_flight || self->has_entries || self->is_reading || self->queue_id ||
-                   self->leads || self->says_terminated;
+    // The copies of a queue learn from their connections whether they can reach each other.
+    bool is_busy = self->in_flight || self->has_entries || self->is_reading || self->queue_id;
     if (self->state != REPLICATOR_STARTED || is_busy || replicator_has_backlog(self) ||
         rt_loop_now(self->loop) - self->busy_ns < idle_ns)
         return;
     self->is_idle = true;
     stop(self);
-}
-
-// STANDBYS
-
-// Whether the other cluster will store what it has lost. A promoted one does so in TOPIC-unsent.
-static bool refill_is_taken(const struct broker_replicator *self) {
-    return self->leads || !self->topic->settings.standby;
-}
-
-// Everything is stored with the cursor at once. The compacted messages follow only a cursor that is
-// reset to the start.
-static void refill_begin(struct broker_replicator *self,
-                         const struct replication_holdings *holdings) {
-    struct broker_subscription *cursor = self->cursor;
-    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
-    uint64_t done = broker_subscription_acks(cursor)->done;
-    replication_stand_in_note(cursor,
-                              (struct broker_dedup_last){self->confirmed, self->confirmed_ms});
-    self->refill = replication_refill_begin(cursor, &self->claimed, holdings);
-    const struct proto_ml_position claimed =
-        self->confirmed.ledger < 0 ? replication_lacks_older(cursor) : self->confirmed;
-    const struct proto_ml_position last = replication_last_held(cursor, holdings);
-    if (broker_position_compare(last, claimed) < 0) self->confirmed = last;
-    uint64_t held = broker_ordinal_upto(spans, self->confirmed);
-    // A restore has made this cluster forget that it has passed these entries. A refill has then
-    // sent the adopted ones among them, unless they were gone.
-    if (holdings->ours_ms && broker_position_compare(last, self->confirmed) > 0) {
-        held = broker_ordinal_upto(spans, last);
-        broker_unreviewed_add(cursor, (struct broker_taken){done, held});
-        done = held;
-        const struct proto_ml_position passed = broker_position_of(spans, held);
-        if (held > broker_ledger_list_first(spans) &&
-            broker_position_compare(passed, self->confirmed) > 0) {
-            self->confirmed = passed;
-            replicator_date_raise(self, managed_ledger_date_of(self->topic->log, passed.ledger));
-        }
-    }
-    broker_subscription_reset(cursor, broker_ledger_list_first(spans));
-    (void)managed_cursor_ack_upto(cursor->cursor, held < done ? held : done);
-    replicator_taken_cut(self, held);
-    replication_compacted_confirm(&self->compacted, cursor, self->confirmed);
-    replication_doubt_store(cursor->cursor, self->doubts_copies, self->confirmed);
-    replicator_stand_in_offer(self);
-    replication_positions_store_loss(cursor);
-    self->passed = broker_ledger_list_last(spans);
-    if (refill_is_taken(self))
-        replication_positions_start_over(self->topic);
-    else
-        broker_replication_note_hidden(self->topic);
-}
-
-static void claim_refused(struct broker_replicator *self, const char *why) {
-    struct replication_holdings holdings;
-    if (!broker_replicator_claims(self) || !replication_holdings_read(why, &holdings))
-        return replicator_fail(self, why);
-    why = self->leads             ? "the standby lacks messages, which are sent again"
-          : refill_is_taken(self) ? "the active cluster lacks messages, which are sent again"
-                                  : "the active cluster lacks messages, which count as unsent";
-    replicator_fail(self, why);
-    // The other cluster is back, so a new refill does not wait for the pause of its outage.
-    if (self->refill.state == REFILL_OVER) self->standstill.failures = 1;
-    refill_begin(self, &holdings);
-    rt_log_warn("broker", "%s topic=%s cluster=%s", why, self->topic->full, self->cluster);
-}
-
-// A deposed cluster offers the messages again that a time to live or a quota has taken from the
-// backlog. The promoted one refuses the first that it lacks, so the unsent tail begins there.
-static void expired_recall(struct broker_replicator *self) {
-    struct broker_subscription *cursor = self->cursor;
-    int64_t ledger;
-    if (!self->unchecked_epoch ||
-        !managed_cursor_number(cursor->cursor, BROKER_CURSOR_EXPIRED, &ledger))
-        return;
-    managed_cursor_set_number(cursor->cursor, BROKER_CURSOR_EXPIRED, NULL);
-    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
-    const uint64_t done = broker_subscription_acks(cursor)->done;
-    uint64_t sent = broker_ordinal_upto(
-        spans, self->confirmed.ledger < 0 ? replication_lacks_older(cursor) : self->confirmed);
-    if (sent < broker_ledger_list_first(spans)) sent = broker_ledger_list_first(spans);
-    // The replicator also passes expired messages behind an entry that has no receipt.
-    const bool has_passed = sent < done || sent < broker_taken_load(cursor).last;
-    if (ledger < self->confirmed.ledger || !has_passed || self->compacted.is_open) return;
-    managed_cursor_reset(cursor->cursor, sent < done ? sent : done);
-    replicator_taken_cut(self, sent);
-    if (self->passed < done) self->passed = done;
-    self->refused = 0;
-}
-
-// A refill goes on in any role, since the other cluster lacks the rest all the same.
-void replicator_refill_check(struct broker_replicator *self) {
-    if (self->refill.state == REFILL_OVER || !self->cursor || self->compacted.is_open ||
-        broker_subscription_acks(self->cursor)->done <
-            broker_ordinal_upto(managed_ledger_spans(self->topic->log), self->refill.end) ||
-        replicator_stand_in_send(self))
-        return;
-    replication_refill_end(self->cursor, &self->refill);
-    if (self->leads)
-        rt_log_info("broker", "the standby has all messages again topic=%s cluster=%s",
-                    self->topic->full, self->cluster);
-}
-
-static void roll_call_consider(const struct broker_replicator *self) {
-    if (self->leads && broker_replicator_has_additions(self))
-        replication_positions_call_roll(self->topic);
 }
 
 void broker_replicator_renew(struct broker_replicator *self) {
@@ -297,50 +182,12 @@ void broker_replicator_renew(struct broker_replicator *self) {
     replicator_start(self);
 }
 
-void broker_replicator_claim_again(struct broker_replicator *self) {
-    const struct proto_ml_position last = replication_last_kept_of(self->cursor).position;
-    if (!broker_position_compare(last, self->doubted)) return;
-    self->doubted = last;
-    broker_replicator_renew(self);
-}
-
-// Within one run of its broker, the active cluster loses messages only by a deletion of the topic.
-void broker_replicator_meet(struct broker_replicator *self,
-                            const struct broker_producer *producer) {
-    struct rt_bytes text = replication_property_of(producer, REPLICATION_RUN_PROPERTY);
-    int64_t run;
-    if (!replication_number_take(&text, &run) || run == self->partner_run) return;
-    self->partner_run = run;
-    if (broker_replicator_claims(self) ||
-        !replication_active_has_lost(self->cursor, producer, self->confirmed))
-        return;
-    // The status names the topic while a restored cluster waits for a promotion.
-    const struct broker_dedup_last copy = replication_last_copy_of(self->cursor);
-    if (replication_lacks_note_loss(producer, copy.position, copy.ledger_ms))
-        replication_positions_store_loss(self->cursor);
-    self->suspects_loss = true;
-    broker_replicator_renew(self);
-}
-
 // QUEUES
 
 void broker_replicator_follow_topic(struct broker_replicator *self) {
     const uint64_t queue_id = broker_topic_queue_id(self->topic);
-    const uint64_t epoch = replication_unchecked_epoch(self->cursor);
-    const bool has_led = self->leads, is_deposed = epoch && epoch != self->unchecked_epoch;
-    self->leads = replication_leads(self->cursor);
-    self->unchecked_epoch = epoch;
-    replicator_refill_check(self);
-    // A new producer also names the subscriptions.
-    bool claims =
-        self->leads && !has_led &&
-        (self->topic->subscriptions || replication_has_claim(self->cursor, self->confirmed));
-    const bool was_terminated = self->says_terminated;
-    self->says_terminated = replication_is_terminated_here(self->topic);
-    if (self->queue_id == queue_id && !claims && !is_deposed &&
-        was_terminated == self->says_terminated)
-        return roll_call_consider(self);
-    if (self->queue_id != queue_id) self->queue = REPLICATED_QUEUE_UNREFUSED;
+    if (self->queue_id == queue_id) return;
+    self->queue = REPLICATED_QUEUE_UNREFUSED;
     self->queue_id = queue_id;
     broker_replicator_renew(self);
 }
@@ -348,11 +195,10 @@ void broker_replicator_follow_topic(struct broker_replicator *self) {
 // The other cluster gets the messages that wait in the queue, and none that were consumed before it
 // had the queue. So a cluster that never takes the queue keeps nothing from being trimmed. In
 // a stream, what lies beyond its limits counts as consumed.
-// The refill of a standby leaves nothing out: its stand-in covers only trimmed messages.
 static void consumed_skip(const struct broker_replicator *self) {
     const struct broker_subscription *queue =
         broker_topic_subscription(self->topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
-    if (self->confirmed.ledger >= 0 || (self->leads && self->refill.state != REFILL_OVER)) return;
+    if (self->confirmed.ledger >= 0) return;
     if (broker_topic_is_stream(self->topic)) {
         const struct broker_retention limits = broker_topic_retention(self->topic);
         (void)managed_cursor_ack_upto(
@@ -379,7 +225,6 @@ static enum replicated_queue queue_after(const struct broker_replicator *self,
 
 static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
-    if (result && why && replication_claim_is_refused(why)) return claim_refused(self, why);
     self->queue = queue_after(self, result);
     if (self->queue == REPLICATED_QUEUE_UNSUPPORTED)
         return replicator_fail(self, "only Geminga 0.4 and later takes the messages of a queue");
@@ -390,9 +235,6 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     if (client_producer_partitions(self->producer))
         return replicator_fail(self,
                                "the topic has partitions there and none here; make them equal");
-    if (self->unchecked_epoch) replication_epoch_note_checked(self->cursor, self->unchecked_epoch);
-    self->unchecked_epoch = 0;
-    self->suspects_loss = false;
     self->state = REPLICATOR_STARTED;
     self->busy_ns = rt_loop_now(self->loop);
     self->connected_ms = broker_stats_now_ms(self->topic->topics);
@@ -402,44 +244,12 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     self->is_from_start = self->cursor && self->cursor->cursor &&
                           broker_subscription_acks(self->cursor)->done <=
                               broker_ledger_list_first(managed_ledger_spans(self->topic->log));
-    const bool refills = self->refill.state != REFILL_OVER && refill_is_taken(self);
-    if ((self->leads || refills) && broker_replicator_has_additions(self))
-        result = replicator_subscriptions_send(self);
-    if (result) return replicator_fail(self, client_result_text(result));
-    roll_call_consider(self);
     replicator_go_on(self);
-}
-
-// Returns the ordinal in front of the later message that the refusal names, or 0.
-static uint64_t gap_last_of(const struct broker_replicator *self, const char *why) {
-    const char *found = strstr(why, REPLICATION_TAG_NEXT);
-    struct rt_bytes text = rt_bytes_of(found ? found + strlen(REPLICATION_TAG_NEXT) : "");
-    struct proto_ml_position next;
-    if (!replication_position_take(&text, &next) || next.entry < 0) return 0;
-    next.entry--;
-    return broker_ordinal_upto(managed_ledger_spans(self->topic->log), next);
-}
-
-static void refusal_note(struct broker_replicator *self, const char *why) {
-    const struct replicated_send *sent =
-        rt_container_of(self->sends.next, struct replicated_send, link);
-    self->refused = sent->ordinal;
-    self->refused_last = gap_last_of(self, why);
-    if (!self->compacted.is_open) return;
-    replication_compacted_close(&self->compacted, self->cursor);
-    replication_compacted_owe(self->cursor, sent->position);
-    rt_log_warn("broker",
-                "the promoted cluster lacks compacted messages, which it gets after a switch back "
-                "topic=%s cluster=%s",
-                self->topic->full, self->cluster);
 }
 
 static void on_interrupted(struct client_producer_owner *owner, const char *why) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
-    bool is_of_old_epoch = self->cursor && self->in_flight && strstr(why, REPLICATION_TAG_EPOCH);
-    if (is_of_old_epoch) refusal_note(self, why);
     replicator_fail(self, why);
-    if (is_of_old_epoch) broker_topic_wake(self->topic);
 }
 
 static void on_ended(struct client_producer_owner *owner, client_result result, const char *why) {
@@ -474,41 +284,20 @@ static struct proto_pulsar_property flag_of(const char *key) {
 // `expects_topic`: a topic that is missing there has been deleted since it was compared. The next
 // attempt creates it as a copy, which the deletion of this topic would remove, too.
 static void producer_open(struct broker_replicator *self, bool expects_topic) {
-    struct rt_buf name = {0}, log = {0}, claim = {0}, key = {0}, refill = {0};
+    struct rt_buf name = {0}, log = {0};
     self->state = REPLICATOR_STARTING;
     rt_buf_print(&name, REPLICATION_CURSOR_PREFIX "%s-->%s", self->topic->topics->spaces.cluster,
                  self->cluster);
     rt_buf_append(&name, RT_BYTES("", 1));
     if (self->cursor->cursor)
-        replication_log_describe(self->topic, replication_last_offered(self->cursor->cursor),
-                                 self->confirmed_ms, &log);
-    if (broker_replicator_claims(self))
-        self->claimed = replication_claim_print(self->cursor, self->confirmed, &claim);
-    struct proto_pulsar_property properties[9];
+        replication_log_describe(self->topic, replication_last_offered(self->cursor->cursor), &log);
+    struct proto_pulsar_property properties[3];
     size_t count = 0;
-    char run[24];
-    snprintf(run, sizeof(run), "%" PRId64 " ", self->run);
-    properties[count++] = (struct proto_pulsar_property){RT_BYTES_LITERAL(REPLICATION_RUN_PROPERTY),
-                                                         rt_bytes_of(run)};
     if (expects_topic) properties[count++] = flag_of(REPLICATION_EXPECTS_TOPIC);
-    if (self->says_terminated) properties[count++] = flag_of(REPLICATION_TERMINATED_PROPERTY);
-    if (claim.size)
-        properties[count++] = (struct proto_pulsar_property){
-            RT_BYTES_LITERAL(REPLICATION_CLAIM_PROPERTY), rt_buf_bytes(&claim)};
     if (log.size)
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY), rt_buf_bytes(&log)};
-    if (self->refill.end.ledger >= 0 && self->topic->log) {
-        replication_refill_describe(self->refill.end, &refill);
-        properties[count++] = (struct proto_pulsar_property){
-            RT_BYTES_LITERAL(REPLICATION_REFILL_PROPERTY), rt_buf_bytes(&refill)};
-    }
     if (self->queue_id) count += stored_add(self, BROKER_QUEUE_ID_PROPERTY, &properties[count]);
-    if (self->topic->log) {
-        count += stored_add(self, UNSENT_PROPERTY, &properties[count]);
-        count +=
-            stored_add(self, replication_kept_tails_key(self->cluster, &key), &properties[count]);
-    }
     const struct client_producer_options options = {.topic = self->topic->full,
                                                     .properties = properties,
                                                     .properties_count = count,
@@ -527,9 +316,6 @@ static void producer_open(struct broker_replicator *self, bool expects_topic) {
     self->producer = client_producer_open(self->peer->client, &options, &self->events);
     rt_buf_fini(&name);
     rt_buf_fini(&log);
-    rt_buf_fini(&claim);
-    rt_buf_fini(&key);
-    rt_buf_fini(&refill);
 }
 
 static void on_prepared(struct replication_remote_topic *preparing, const char *why) {
@@ -547,7 +333,6 @@ static void on_prepared(struct replication_remote_topic *preparing, const char *
 
 void replicator_start(struct broker_replicator *self) {
     if (self->state != REPLICATOR_WAITING || self->is_closing || !self->cursor) return;
-    expired_recall(self);
     if (self->is_idle && !replicator_has_backlog(self)) return;
     self->is_idle = false;
     if (self->queue_id) consumed_skip(self);
@@ -614,18 +399,8 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
     self->doubts_copies = cursor->cursor && replication_doubt_is_stored(cursor->cursor);
     self->confirmed = (struct proto_ml_position){-1, -1};
     if (cursor->cursor) replication_confirmed_load(cursor->cursor, &self->confirmed);
-    if (cursor->cursor) self->confirmed_ms = replication_confirmed_date(cursor->cursor);
     if (cursor->cursor) replicator_unanswered_recover(self);
     if (cursor->cursor) replication_compacted_open(&self->compacted, cursor, false);
-    self->leads = replication_leads(cursor);
-    self->says_terminated = replication_is_terminated_here(self->topic);
-    self->unchecked_epoch = replication_unchecked_epoch(cursor);
-    self->doubted = (struct proto_ml_position){-1, -1};
-    self->refill = replication_refill_load(cursor);
-    if (self->refill.state != REFILL_OVER)
-        self->passed =
-            broker_ordinal_upto(managed_ledger_spans(self->topic->log), self->refill.end);
-    replicator_refill_check(self);
     // A new topic with such a name is about to get its queue, and must not be created there before.
     self->queue_id = broker_topic_queue_id(self->topic);
     self->is_idle =
@@ -637,8 +412,6 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
 void broker_replicator_close(struct broker_replicator *self) {
     replicator_unanswered_note(self);
     self->is_closing = true;
-    self->leads = self->suspects_loss = false;
-    self->unchecked_epoch = 0;
     self->cursor = NULL;
     rt_list_remove(&self->link);
     rt_timer_cancel(&self->patience);

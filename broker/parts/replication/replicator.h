@@ -21,14 +21,12 @@
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REPLICATOR_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_REPLICATOR_H
 
-#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/compacted_backlog.h"
-#include "broker/parts/replication/refill.h"
 #include "broker/parts/replication/remote.h"
 #include "broker/parts/replication/remote_topic.h"
 #include "broker/parts/replication/schema_versions.h"
 #include "broker/parts/replication/standstill.h"
-#include "broker/topic/refill_mark.h"
+#include "broker/topic/taken_range.h"
 
 enum replicator_state {
     REPLICATOR_WAITING,
@@ -81,31 +79,13 @@ struct broker_replicator {
     bool needs_schema;                   // the other cluster admits no producer without one
     bool doubts_copies;                  // stored with the cursor
     struct proto_ml_position confirmed;  // its last confirmed message; ledger -1: none
-    uint64_t confirmed_ms;               // see replication_confirmed_date
     int64_t sending_ledger;              // REPLICATION_SENDING_LEDGER; -1: none
     bool has_resumed;                    // this producer has sent a message
     bool is_from_start;                  // it began with the first entry of the topic
     uint64_t offered;                    // entries after this ordinal were never sent
-    uint64_t refused;       // the entry that an active cluster has refused last; 0: none
-    uint64_t refused_last;  // that cluster has the message behind this entry; 0: it has named none
     uint64_t passed;        // markers up to this ordinal are over, though the cursor was reset
     struct replication_compacted_backlog compacted;
-    bool leads;                          // the other cluster is this one's standby
     uint64_t last_expired;               // the last message that was too old for this producer
-    uint64_t unchecked_epoch;            // see replication_unchecked_epoch
-    struct proto_ml_position doubted;    // the kept message for which it has claimed again
-    int64_t run, partner_run;            // of this broker, and of the last producer from there
-    bool suspects_loss;                  // in the active cluster, until that has accepted a claim
-    bool says_terminated;                // its producer has REPLICATION_TERMINATED_PROPERTY
-    struct replication_claimed claimed;  // by its producer
-    struct replication_refill refill;
-    struct {  // the offsets of the last entry without a stamp that a standby was to get
-        struct broker_offset_query query;
-        uint64_t ordinal;
-        int64_t first, end;  // `end` -1: they are not known, but `first` is
-        bool is_asking;
-        void (*done)(struct broker_replicator *self, rt_err err);
-    } counted;
     struct {                        // entries that were taken from its backlog
         struct broker_taken range;  // is stored with the cursor, unless `is_storing`
         struct managed_op op;
@@ -116,7 +96,6 @@ struct broker_replicator {
     uint64_t next;             // the first ordinal that was not read yet
     struct managed_read read;  // entries that were read and are to be sent
     unsigned read_at;          // the next of them
-    uint64_t passed_copy;      // the last of them that came from the other cluster; 0: none
     bool is_reading, has_entries;
     bool is_stale;  // the read under way is for a former producer: its entries are dropped
     unsigned in_flight;
@@ -138,17 +117,10 @@ void broker_replicator_wake(struct broker_replicator *self);    // there are new
 void broker_replicator_rewind(struct broker_replicator *self);  // its cursor was reset
 // Under a higher limit, a replicator that waits for the former one goes on sooner.
 void broker_replicator_limit(struct broker_replicator *self, const struct broker_rate_limit *limit);
-// The topic may have got or lost a queue, or this cluster may have become the active one.
+// The topic may have got or lost a queue.
 void broker_replicator_follow_topic(struct broker_replicator *self);
-static inline bool broker_replicator_claims(const struct broker_replicator *self) {
-    return self->leads || self->unchecked_epoch || self->suspects_loss;
-}
-// Replaces the producer at once. Only a new one names a queue or unsent tails, or makes a claim.
+// Replaces the producer at once. Only a new one names a queue.
 void broker_replicator_renew(struct broker_replicator *self);
-// The other cluster seems to have lost messages of its own, which a new claim will show.
-void broker_replicator_claim_again(struct broker_replicator *self);
-// The producer of the other cluster's replicator has arrived. A standby may have to claim.
-void broker_replicator_meet(struct broker_replicator *self, const struct broker_producer *producer);
 // An entry of a non-persistent topic. It is dropped if it cannot be sent at once.
 void broker_replicator_pass(struct broker_replicator *self, const struct broker_entry_facts *facts,
                             struct rt_slice entry);

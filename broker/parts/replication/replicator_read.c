@@ -117,8 +117,6 @@ static bool compacted_read_next(struct broker_replicator *self) {
 
 static void read_next(struct broker_replicator *self) {
     if (self->compacted.is_open && compacted_read_next(self)) return;
-    replicator_refill_check(self);
-    if (self->state != REPLICATOR_STARTED) return;
     const struct broker_acks *acks = managed_cursor_acks(self->cursor->cursor);
     uint64_t from = self->next > acks->done ? self->next : acks->done + 1;
     self->next = broker_acks_next_open(acks, from);
@@ -138,7 +136,6 @@ void replicator_go_on(struct broker_replicator *self) {
         waits = !replicator_entry_handle(self, &self->read.entries[self->read_at]);
         self->read_at += !waits;
     }
-    replicator_passed_copy_store(self);
     if (waits) return;
     replicator_entries_drop(self);
     read_next(self);

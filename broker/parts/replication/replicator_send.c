@@ -3,21 +3,15 @@
 #include <stdio.h>
 
 #include "broker/forms/version.h"
-#include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/entry_sight.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/group_state.h"
-#include "broker/parts/replication/positions/positions.h"
-#include "broker/parts/replication/positions/terminated.h"
 #include "broker/parts/replication/replicator_private.h"
-#include "broker/parts/replication/stand_in.h"
 #include "broker/storage/log/cursor_numbers.h"
-#include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/delivery.h"
-#include "broker/topic/marker_entry.h"
 #include "broker/topic/pulsar_form.h"
-#include "broker/topic/refill_mark.h"
+#include "broker/topic/taken_range.h"
 #include "runtime/log.h"
 
 // More entries than queue_size are sent while they need less memory than this together. Otherwise a
@@ -31,18 +25,10 @@ static void doubt_set(struct broker_replicator *self, bool doubts) {
     replication_doubt_store(self->cursor->cursor, doubts, self->confirmed);
 }
 
-void replicator_date_raise(struct broker_replicator *self, uint64_t date_ms) {
-    if (date_ms <= self->confirmed_ms) return;
-    self->confirmed_ms = date_ms;
-    replication_confirmed_date_store(self->cursor->cursor, date_ms);
-}
-
-static void unanswered_raise(struct broker_replicator *self, struct proto_ml_position position,
-                             uint64_t date_ms) {
+static void unanswered_raise(struct broker_replicator *self, struct proto_ml_position position) {
     struct managed_cursor *cursor = self->cursor->cursor;
     if (broker_position_compare(position, replication_last_offered(cursor)) <= 0) return;
     replication_cursor_position_set(cursor, REPLICATION_UNANSWERED_SEND, position);
-    replicator_date_raise(self, date_ms);
 }
 
 void replicator_unanswered_note(struct broker_replicator *self) {
@@ -52,7 +38,7 @@ void replicator_unanswered_note(struct broker_replicator *self) {
         const struct replicated_send *sent = rt_container_of(node, struct replicated_send, link);
         if (!sent->is_marker && sent->ordinal) last = sent;
     }
-    if (last) unanswered_raise(self, last->position, last->ledger_ms);
+    if (last) unanswered_raise(self, last->position);
 }
 
 // The send does not wait for the cursor, since a failing cluster should still send what it can.
@@ -72,14 +58,13 @@ void replicator_unanswered_recover(struct broker_replicator *self) {
         broker_ordinal_upto(spans, (struct proto_ml_position){self->sending_ledger + 1, -1});
     const struct proto_ml_position last = broker_position_of(spans, end);
     if (end > broker_ledger_list_first(spans) && last.ledger == self->sending_ledger)
-        unanswered_raise(self, last, managed_ledger_date_of(self->topic->log, last.ledger));
+        unanswered_raise(self, last);
 }
 
 static void confirmed_raise(struct broker_replicator *self, const struct replicated_send *sent) {
     if (broker_position_compare(sent->position, self->confirmed) <= 0 || !self->cursor) return;
     self->confirmed = sent->position;
     replication_doubt_store(self->cursor->cursor, self->doubts_copies, sent->position);
-    replicator_date_raise(self, sent->ledger_ms);
 }
 
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal) {
@@ -90,11 +75,7 @@ void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal) {
 static void confirmed(struct broker_replicator *self, const struct replicated_send *sent) {
     self->progress_ns = rt_loop_now(self->loop);
     if (self->cursor) broker_stats_replicated(self->cursor, &sent->stored);
-    // A terminated topic takes the names of subscriptions, and may refuse the next message again.
-    if (!sent->is_marker || sent->ordinal || !self->cursor ||
-        !replication_is_terminated_there(self->topic) ||
-        (!replicator_has_backlog(self) && self->refill.state == REFILL_OVER))
-        replicator_recovered(self);
+    replicator_recovered(self);
     if (sent->position.ledger < 0) return;
     replicator_entry_ack(self, sent->ordinal);
     if (!sent->ordinal && !sent->is_marker && self->cursor && self->state == REPLICATOR_STARTED)
@@ -133,18 +114,15 @@ static bool taken_store(struct broker_replicator *self) {
     return false;
 }
 
-void replicator_taken_cut(struct broker_replicator *self, uint64_t ordinal) {
-    broker_taken_cut(self->cursor, ordinal);
-    if (ordinal < self->taken.range.last) self->taken.range.last = ordinal;
-}
-
 // After a reset, the other cluster drops taken messages if it has a later one. Once it stores one
 // as its latest, the rest follows, unless some of it has expired meanwhile.
 static void taken_cut(struct broker_replicator *self, const struct replicated_send *sent) {
     if (!self->cursor || sent->ordinal <= self->last_expired || sent->is_marker) return;
-    if (sent->ordinal > broker_subscription_acks(self->cursor)->done &&
-        broker_position_compare(sent->position, self->confirmed) > 0)
-        replicator_taken_cut(self, sent->ordinal - 1);
+    if (sent->ordinal <= broker_subscription_acks(self->cursor)->done ||
+        broker_position_compare(sent->position, self->confirmed) <= 0)
+        return;
+    broker_taken_cut(self->cursor, sent->ordinal - 1);
+    if (sent->ordinal <= self->taken.range.last) self->taken.range.last = sent->ordinal - 1;
 }
 
 static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
@@ -193,36 +171,25 @@ void broker_replicator_limit(struct broker_replicator *self,
         rt_flush_later(self->loop, &self->flush);
 }
 
-static bool has_standby(const struct broker_replicator *self) {
-    return self->leads && self->topic->settings.standby && broker_replicator_has_additions(self);
-}
-
-// `copy` has the schema, the time and the offset, and for a stand-in the date of the ledger.
+// `copy` has the schema and the time.
 static client_result entry_send(struct broker_replicator *self, const struct managed_entry *entry,
                                 const struct broker_entry_facts *facts, struct client_entry copy) {
-    const bool stands_in = facts->is_marker && facts->marker == BROKER_STAND_IN_MARKER;
-    copy = (struct client_entry){
-        .bytes = entry->payload,
-        .ledger = entry->position.ledger,
-        .entry = entry->position.entry,
-        .ledger_ms = stands_in ? copy.ledger_ms : replication_entry_date(self, entry),
-        .replicated_from = rt_bytes_of(self->topic->topics->spaces.cluster),
-        .schema_version = copy.schema_version,
-        .time_us = copy.time_us,
-        .names_txn = entry->ordinal && has_standby(self),
-        .offset_plus_one = copy.offset_plus_one};
-    // A refill can take back all that was confirmed. The other cluster would keep the last history.
-    const bool has_history =
-        self->confirmed.ledger >= 0 || (facts->is_marker && self->refill.end.ledger >= 0);
-    if ((entry->ordinal || stands_in) && has_history && (facts->is_marker || !self->has_resumed))
+    copy =
+        (struct client_entry){.bytes = entry->payload,
+                              .ledger = entry->position.ledger,
+                              .entry = entry->position.entry,
+                              .ledger_ms = replication_entry_date(self, entry),
+                              .replicated_from = rt_bytes_of(self->topic->topics->spaces.cluster),
+                              .schema_version = copy.schema_version,
+                              .time_us = copy.time_us};
+    if (entry->ordinal && self->confirmed.ledger >= 0 && (facts->is_marker || !self->has_resumed))
         replication_entry_history_add(self, &copy);
     struct replicated_send *sent = RT_NEW(struct replicated_send);
     sent->position = entry->position;
     sent->replicator = self;
     sent->ordinal = entry->ordinal;
     sent->published_ms = facts->publish_ms;
-    sent->ledger_ms = copy.ledger_ms;
-    sent->is_marker = facts->is_marker && !stands_in;
+    sent->is_marker = facts->is_marker;
     sent->is_new = entry->ordinal > self->offered;
     sent->stored = (struct broker_stored){entry->payload.size, facts->messages, facts->is_chunk};
     client_result result = client_producer_send_entry(self->producer, &copy, &sent->send, on_sent);
@@ -280,118 +247,15 @@ static bool result_take(struct broker_replicator *self, const struct managed_ent
 static client_result copy_send(struct broker_replicator *self, const struct managed_entry *entry,
                                struct broker_entry_facts facts, struct client_entry labels,
                                bool keeps_form) {
-    const struct replication_keeping keeps = {keeps_form, labels.offset_plus_one != 0};
     struct managed_entry copy = *entry;
-    copy.payload = replication_entry_copy(self, entry, keeps, &facts);
+    copy.payload = replication_entry_copy(self, entry, keeps_form, &facts);
     if (!copy.payload.size) replicator_entry_ack(self, entry->ordinal);
     client_result result = copy.payload.size ? entry_send(self, &copy, &facts, labels) : CLIENT_OK;
     rt_slice_drop(&copy.payload);
     return result;
 }
 
-// A standby learns where the offsets of the entry end, in case no other entry follows, and that it
-// has all messages of a transaction.
-static bool entry_skip(struct broker_replicator *self, const struct managed_entry *entry,
-                       const struct broker_entry_facts *skipped,
-                       struct replicated_offsets offsets) {
-    struct broker_entry_facts facts;
-    struct managed_entry marker = *entry;
-    bool has_offsets = offsets.end != offsets.first;
-    bool ends_txn = skipped->is_marker && skipped->has_txn && has_standby(self);
-    if ((!has_offsets && !ends_txn) || !entry->ordinal) {
-        replicator_entry_ack(self, entry->ordinal);
-        return true;
-    }
-    marker.payload = broker_end_marker_make(
-        rt_loop_slabs(self->loop), has_offsets ? offsets.end : 0, ends_txn ? &skipped->txn : NULL,
-        broker_stats_now_ms(self->topic->topics), &facts);
-    client_result result = entry_send(self, &marker, &facts, (struct client_entry){0});
-    rt_slice_drop(&marker.payload);
-    return result_take(self, entry, result);
-}
-
-// Sends a marker that is in no log here, and frees its bytes.
-static client_result marker_send(struct broker_replicator *self, struct rt_buf *bytes,
-                                 struct proto_ml_position position, uint64_t ledger_ms) {
-    struct broker_entry_facts facts;
-    struct managed_entry marker = {
-        .payload = rt_slice_copy(rt_loop_slabs(self->loop), NULL, rt_buf_bytes(bytes)),
-        .position = position};
-    rt_buf_fini(bytes);
-    rt_err err = broker_entry_facts(rt_slice_bytes(marker.payload), &facts);
-    assert(!err);
-    client_result result =
-        entry_send(self, &marker, &facts, (struct client_entry){.ledger_ms = ledger_ms});
-    rt_slice_drop(&marker.payload);
-    return result;
-}
-
-// The position of this marker only names its receipt, so 0:0 will do.
-client_result replicator_report_send(struct broker_replicator *self, struct rt_buf *entry) {
-    return marker_send(self, entry, (struct proto_ml_position){0, 0}, 0);
-}
-
-// A standby may have lost subscriptions, and the next report of positions lies behind the backlog.
-// Until that arrives, nothing there would keep their messages from being trimmed.
-client_result replicator_subscriptions_send(struct broker_replicator *self) {
-    struct rt_buf bytes = {0};
-    replication_positions_introduce(self->topic, &bytes);
-    return bytes.size ? replicator_report_send(self, &bytes) : CLIENT_OK;
-}
-
-// STAND-INS
-
-// Once for each read, not for each entry.
-void replicator_passed_copy_store(struct broker_replicator *self) {
-    const uint64_t ordinal = self->passed_copy;
-    self->passed_copy = 0;
-    if (!ordinal || !self->cursor || !self->topic->settings.standby) return;
-    const struct managed_ledger *log = self->topic->log;
-    const struct proto_ml_position position =
-        broker_position_of(managed_ledger_spans(log), ordinal);
-    replication_stand_in_note(
-        self->cursor,
-        (struct broker_dedup_last){position, managed_ledger_date_of(log, position.ledger)});
-}
-
-void replicator_stand_in_offer(struct broker_replicator *self) {
-    const struct broker_dedup_last had = replication_stand_in_find(self->cursor, self->confirmed);
-    if (self->leads) unanswered_raise(self, had.position, had.ledger_ms);
-}
-
-static bool has_message_in_flight(const struct broker_replicator *self) {
-    rt_list_each (node, &self->sends) {
-        if (!rt_container_of(node, struct replicated_send, link)->is_marker) return true;
-    }
-    return false;
-}
-
-// The receipt of a later message makes it needless.
-bool replicator_stand_in_send(struct broker_replicator *self) {
-    const struct broker_dedup_last had = replication_stand_in_find(self->cursor, self->confirmed);
-    struct rt_buf bytes = {0};
-    if (!self->leads || had.position.ledger < 0 || self->doubts_copies ||
-        broker_position_compare(had.position, replication_last_offered(self->cursor->cursor)) > 0)
-        return false;
-    if (self->state != REPLICATOR_STARTED || has_message_in_flight(self)) return true;
-    if (!has_standby(self)) return false;
-    if (!taken_store(self)) return true;
-    broker_marker_entry_encode(BROKER_STAND_IN_MARKER, RT_BYTES(NULL, 0), RT_BYTES(NULL, 0),
-                               broker_stats_now_ms(self->topic->topics), &bytes);
-    const client_result result = marker_send(self, &bytes, had.position, had.ledger_ms);
-    if (result && result != CLIENT_QUEUE_FULL) replicator_fail(self, client_result_text(result));
-    return true;
-}
-
 // ENTRIES OF THE TOPIC
-
-static void on_counted(struct broker_replicator *self, rt_err err) {
-    if (self->state != REPLICATOR_STARTED) return replicator_maybe_free(self);
-    if (err)
-        return replicator_stand(self, REPLICATION_LOCAL,
-                                "the offsets of old entries are not counted yet");
-    replicator_go_on(self);
-}
 
 // Returns false if the entry cannot be sent now.
 bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry) {
@@ -408,18 +272,13 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
         replicator_entry_ack(self, entry->ordinal);
         return true;
     }
-    if (entry->ordinal && facts.is_replicated && !facts.is_marker &&
-        replication_entry_is_from(facts.parts.metadata, self->cluster))
-        self->passed_copy = entry->ordinal;
-    struct replicated_offsets offsets = {-1, -1};
-    self->counted.done = on_counted;
-    if (self->topic->settings.standby && broker_replicator_has_additions(self) &&
-        !replicator_offsets_find(self, entry, &facts, &offsets))
-        return false;
     enum broker_sight sight = replication_entry_sight(self, entry, &facts, &schema);
     if (sight == BROKER_SIGHT_WAITS) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
     if (sight == BROKER_SIGHT_WAITS) return false;
-    if (sight == BROKER_SIGHT_SKIPPED) return entry_skip(self, entry, &facts, offsets);
+    if (sight == BROKER_SIGHT_SKIPPED) {
+        replicator_entry_ack(self, entry->ordinal);
+        return true;
+    }
     if (sight == BROKER_SIGHT_LATER) {
         undecided_report(self, entry);
         return false;
@@ -436,8 +295,7 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
     if (is_throttled(self, facts.needs_conversion && !keeps_form)) return false;
     const struct client_entry labels = {
         .schema_version = remote,
-        .time_us = facts.is_marker ? 0 : broker_clock_label_read(&facts.parts),
-        .offset_plus_one = facts.is_marker ? 0 : (uint64_t)(offsets.first + 1)};
+        .time_us = facts.is_marker ? 0 : broker_clock_label_read(&facts.parts)};
     client_result result = copy_send(self, entry, facts, labels, keeps_form);
     // The conversion compresses a batch that is too large.
     if (result == CLIENT_TOO_BIG && keeps_form)

@@ -1,5 +1,6 @@
 #include "broker/parts/replication/restore_hold.h"
 
+#include "broker/parts/parts.h"
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"

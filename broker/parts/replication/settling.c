@@ -38,7 +38,8 @@ struct replication_settling {
     for (const struct broker_subscription *cursor = (topic)->cursors; cursor; \
          cursor = cursor->hh.next)
 
-uint64_t replication_last_sent(const struct broker_topic *topic) {
+// Returns the ordinal up to which all replicators have passed the log; UINT64_MAX: there is none.
+static uint64_t last_sent(const struct broker_topic *topic) {
     uint64_t last = UINT64_MAX;
     EACH_CURSOR(cursor, topic) {
         if (broker_replication_cluster(cursor) && broker_subscription_acks(cursor)->done < last)
@@ -48,17 +49,7 @@ uint64_t replication_last_sent(const struct broker_topic *topic) {
 }
 
 bool replication_has_partners(const struct broker_topic *topic) {
-    return replication_last_sent(topic) != UINT64_MAX;
-}
-
-struct replication_peer *replication_cursor_peer_hold(const struct broker_subscription *cursor) {
-    struct broker_replicator *replicator = broker_replicator_of(cursor);
-    return replicator ? replication_peer_hold(&replicator->user) : NULL;
-}
-
-void replication_cursor_stand(const struct broker_subscription *cursor, const char *why) {
-    struct broker_replicator *replicator = broker_replicator_of(cursor);
-    if (replicator) replication_standstill_begin(&replicator->standstill, REPLICATION_REMOTE, why);
+    return last_sent(topic) != UINT64_MAX;
 }
 
 // ENDING
@@ -181,7 +172,7 @@ struct replication_settling *replication_settling_start(struct broker_topic *top
              skew_us = SKEW_MAX_S * UINT64_C(1000000);
     // A cluster that has an entry gives all later ones a newer version.
     self->settled = (struct replication_settled){
-        .sent = broker_position_of(managed_ledger_spans(topic->log), replication_last_sent(topic)),
+        .sent = broker_position_of(managed_ledger_spans(topic->log), last_sent(topic)),
         .time_us = self->count == 1   ? UINT64_MAX
                    : now_us > skew_us ? now_us - skew_us
                                       : 0};

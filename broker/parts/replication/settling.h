@@ -28,12 +28,6 @@ struct replication_settling *replication_settling_start(struct broker_topic *top
                                                         replication_settled_fn *done);
 void replication_settling_cancel(struct replication_settling *self);  // `done` follows soon
 
-// replication_peer_hold (remote.h) for the cluster of a replicator's cursor. May return NULL.
-struct replication_peer *replication_cursor_peer_hold(const struct broker_subscription *cursor);
-// Names what the cursor's replicator waits for from its cluster, until it goes on.
-void replication_cursor_stand(const struct broker_subscription *cursor, const char *why);
 bool replication_has_partners(const struct broker_topic *topic);
-// Returns the ordinal up to which all replicators have passed the log; UINT64_MAX: there is none.
-uint64_t replication_last_sent(const struct broker_topic *topic);
 
 #endif

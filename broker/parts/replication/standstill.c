@@ -3,31 +3,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/replication/policy.h"
 #include "runtime/log.h"
 #include "runtime/loop.h"
 
 enum { REPORTED_AFTER = 3 };
 
-static void tag_remove(char *text, const char *tag) {
-    char *at = strstr(text, tag);
-    if (at) memmove(at, at + strlen(tag), strlen(at) - strlen(tag) + 1);
-}
-
-// Such a tag follows a sentence and a space, so the text does not become empty.
-static void numbers_cut(char *text, const char *spaced_tag) {
-    char *at = strstr(text, spaced_tag);
-    if (at && at != text) *at = '\0';
-}
-
 // The text may come from the other cluster, and may have been cut within a character.
 static void why_set(struct replication_standstill *self, const char *why) {
     if (why == self->why) return;
     snprintf(self->why, sizeof(self->why), "%s", why);
-    tag_remove(self->why, REPLICATION_TAG_CLAIM);
-    tag_remove(self->why, REPLICATION_TAG_EPOCH);
-    numbers_cut(self->why, " " REPLICATION_TAG_HOLDINGS);
-    numbers_cut(self->why, " " REPLICATION_TAG_NEXT);
     for (char *at = self->why; *at; at++) {
         if ((unsigned char)*at < ' ' || (unsigned char)*at > '~') *at = '?';
     }

@@ -45,8 +45,6 @@ struct broker_txn *broker_txn_add(struct broker_txn_buffer *self, const struct b
 }
 
 void broker_txn_message(struct broker_txn_buffer *self, struct broker_txn *txn, uint64_t ordinal) {
-    if (ordinal > self->last_message) self->last_message = ordinal;
-    txn->last = ordinal;
     if (txn->first || txn->state == BROKER_TXN_ABORTED) return;
     txn->first = ordinal;
     txn->age = (struct broker_txn_age){.since_ns = rt_loop_now(self->part.topic->loop)};

@@ -33,24 +33,13 @@ struct broker_txn {
     UT_hash_handle hh;
     enum broker_txn_state state;
     uint64_t first;  // ordinal of its first message; 0: none was stored
-    uint64_t last;   // ordinal of its last message
     uint64_t end;    // ordinal of its marker; 0: none was stored
     // Ordinal of its abort marker, if a late message has opened it again since a load; 0: none.
     uint64_t former_abort;
     unsigned sends;                    // messages that are being stored
     struct broker_txn_marker *marker;  // is being stored; NULL: none
-    bool is_live;        // a producer has sent a message of it since the topic was loaded
-    bool is_copied;      // the other cluster has a message of it, so it was committed
-    bool is_abort_held;  // until that is known
-    // Its messages in ledgers that are dated before this time were committed; 0: none is known.
-    uint64_t proven_ms;
     struct broker_txn_age age;
     struct rt_list link;  // in `open`, once a message was stored
-};
-
-struct broker_txn_pause {
-    unsigned refusals;  // in a row
-    uint64_t again_ns;  // no question before this time
 };
 
 struct broker_txn_buffer {
@@ -73,17 +62,6 @@ struct broker_txn_buffer {
     bool is_closing;
     struct rt_timer inquiry;
     uint64_t reported;  // `held_from` when it was last logged that the topic stands still
-    // IN A STANDBY NAMESPACE (consultation.c)
-    uint64_t last_message;          // ordinal; no open transaction has a later one
-    enum broker_standby_role role;  // in which it asks
-    uint64_t role_ns;               // since when
-    uint64_t consulted;  // the other cluster has answered for the messages up to this ordinal
-    uint64_t loaded;     // ordinal; later entries are not from a backup
-    uint64_t answered_first, answered_last;  // the ordinals that the latest answer covers
-    // A search of passed entries may fail for good, which must not delay other questions.
-    struct broker_txn_pause pause, review_pause;
-    bool has_consulted_in_vain;                    // which was logged
-    struct broker_txn_consultation *consultation;  // is under way; NULL: none
     // PREPARATION (preparation.c)
     bool is_taken_over;           // readers wait: Apache's brokers may have left transactions open
     bool is_wanted;               // there are, or were, messages of transactions
@@ -121,7 +99,6 @@ struct broker_txn_buffer {
     struct rt_timer retry;
     // What was waited for has come: broker_txn_buffer_advance.
     void (*advance)(struct broker_txn_buffer *self);
-    void (*answered)(struct broker_txn_buffer *self);  // broker_txn_consulted_end
 };
 
 static inline struct broker_txn_id broker_txn_id_of(const struct broker_txn_buffer *self,
@@ -203,21 +180,7 @@ uint64_t broker_txn_outcome_unknown_from(const struct broker_txn_buffer *self,
 // Returns the ordinal up to which all messages have a known outcome.
 uint64_t broker_txn_outcomes_known_upto(const struct broker_txn_buffer *self);
 
-// consultation.c
-// Asks the other cluster about open transactions if that is due. Stops that if the topic closes or
-// its role has changed.
-void broker_txn_consult(struct broker_txn_buffer *self);
-// broker_txn_abort_review for a message of this aborted transaction.
-bool broker_txn_consult_aborted(struct broker_txn_buffer *self,
-                                const struct broker_subscription *cursor,
-                                const struct broker_txn *txn, uint64_t ordinal, uint64_t *last);
-// Whether the transaction must not be aborted yet.
-bool broker_txn_awaits_consultation(const struct broker_txn_buffer *self,
-                                    const struct broker_txn *txn);
-
 // ending.c
-// Commits the copied transactions, and aborts those whose abort need not be held any longer.
-void broker_txn_consulted_end(struct broker_txn_buffer *self);
 void broker_txn_buffer_end(struct broker_txn_buffer *self, struct broker_txn_end *end);
 // Handles requests that have waited for a replay.
 void broker_txn_ends_resume(struct broker_txn_buffer *self);

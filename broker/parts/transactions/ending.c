@@ -111,7 +111,7 @@ static void marker_append(struct broker_txn_buffer *self, struct broker_txn *txn
     struct broker_txn_marker *marker = txn->marker = RT_NEW(struct broker_txn_marker);
     marker->buffer = self;
     marker->txn = txn;
-    marker->commits = commits || txn->is_copied;
+    marker->commits = commits;
     rt_list_init(&marker->ends);
     rt_err err = marker_store(marker);
     if (!err && end) rt_list_push_back(&marker->ends, &end->link);
@@ -122,21 +122,6 @@ static void marker_append(struct broker_txn_buffer *self, struct broker_txn *txn
     if (end) broker_txn_end_answer(topic, end, err);
 }
 
-void broker_txn_consulted_end(struct broker_txn_buffer *self) {
-    rt_list_each (node, &self->open) {
-        struct broker_txn *txn = rt_container_of(node, struct broker_txn, link);
-        const bool is_due =
-            txn->is_copied || (txn->is_abort_held && !broker_txn_awaits_consultation(self, txn));
-        if (!is_due || txn->marker || self->is_closing) continue;
-        if (txn->is_copied)
-            rt_log_info("broker",
-                        "commits a transaction whose messages the other cluster has topic=%s "
-                        "txn=(%" PRIu64 ",%" PRIu64 ")",
-                        self->part.topic->full, txn->id.most, txn->id.least);
-        marker_append(self, txn, txn->is_copied, NULL);
-    }
-}
-
 // Aborts the oldest open transaction if its coordinator has forgotten it: the request to end it
 // here was lost, and it would hold back all later messages.
 static void abort_forgotten(struct broker_txn_buffer *self) {
@@ -144,7 +129,6 @@ static void abort_forgotten(struct broker_txn_buffer *self) {
     struct broker_txn *oldest = rt_container_of(self->open.next, struct broker_txn, link);
     if (oldest->marker || !broker_txn_is_over(self->watermarks, &oldest->id)) return;
     if (oldest->first < self->damaged) return;  // that entry may have been its commit
-    if (broker_txn_awaits_consultation(self, oldest)) return;
     rt_log_warn("broker",
                 "aborts a transaction that its coordinator has forgotten topic=%s txn=(%llu,%llu)",
                 self->part.topic->full, (unsigned long long)oldest->id.most,
@@ -169,11 +153,6 @@ static void handle(struct broker_txn_buffer *self, struct broker_txn_end *end) {
     if (end->low_watermark >= 0)
         broker_txn_watermark_raise(&self->watermarks, end->id.most, end->low_watermark);
     if (txn->marker) return rt_list_push_back(&txn->marker->ends, &end->link);
-    if (!end->commits && broker_txn_awaits_consultation(self, txn)) {
-        txn->is_abort_held = true;
-        broker_txn_consult(self);
-        return broker_txn_end_answer(self->part.topic, end, RT_EAGAIN);
-    }
     if (needs_marker(self, txn, end->commits)) {
         marker_append(self, txn, end->commits, end);
     } else {

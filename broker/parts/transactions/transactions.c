@@ -62,8 +62,6 @@ static void inquiry_fire(struct rt_timer *timer) {
     if (!oldest) return;
     broker_txn_inquiry_arm(topic, timer);
     if (self->next) return;  // the replay may still find their markers
-    broker_txn_consult(self);
-    broker_txn_consulted_end(self);
     rt_list_each (node, &self->open) {
         struct broker_txn *txn = rt_container_of(node, struct broker_txn, link);
         // A damaged entry may have been the marker of a commit, which an abort would undo.
@@ -97,9 +95,7 @@ static struct broker_txn_buffer *buffer_add(struct broker_topic *topic) {
     broker_part_add(topic, &self->part, &broker_part_transactions);
     const struct rt_bytes restored = managed_ledger_property(topic->log, BROKER_TXN_RESTORED_KEY);
     if (!proto_decimal_read(restored, &self->restored_last)) self->restored_last = -1;
-    self->loaded = broker_ledger_list_last(managed_ledger_spans(topic->log));
     self->advance = broker_txn_buffer_advance;
-    self->answered = broker_txn_consulted_end;
     rt_timer_init(&self->inquiry, topic->loop, inquiry_fire, "broker.txn_inquiry");
     broker_txn_replay_init(self);
     broker_txn_preparation_init(self);
@@ -137,7 +133,6 @@ static void txns_load(struct broker_topic *topic, bool has_cursor) {
 static void txns_configure(struct broker_topic *topic) {
     struct broker_txn_buffer *self = buffer_find(topic);
     if (self && self->is_taken_over) broker_txn_buffer_advance(self);
-    if (self) broker_txn_consult(self);
 }
 
 static void txns_enlist(struct broker_topic *topic) {
@@ -189,8 +184,6 @@ static enum broker_turn txns_publish(struct broker_part *part, struct broker_pub
     }
     txn = broker_txn_add(self, &facts->txn);
     txn->sends++;
-    txn->is_live = true;
-    txn->is_copied = false;  // a copy says nothing of this message
     *note_of(part, publish) = txn;
     return BROKER_TURN_GOES_ON;
 }
@@ -266,18 +259,6 @@ enum broker_sight broker_txn_sight(struct broker_topic *topic, const struct mana
         return BROKER_SIGHT_WAITS;
     }
     return txn || transacts ? BROKER_SIGHT_SENT : BROKER_SIGHT_LATER;
-}
-
-bool broker_txn_abort_review(const struct broker_subscription *cursor,
-                             const struct managed_entry *entry,
-                             const struct broker_entry_facts *facts, uint64_t *last) {
-    const enum broker_sight sight = broker_txn_sight(cursor->topic, entry, facts);
-    *last = 0;
-    if (sight != BROKER_SIGHT_SKIPPED) return sight != BROKER_SIGHT_WAITS;
-    struct broker_txn_buffer *self = buffer_find(cursor->topic);
-    const struct broker_txn_id id = broker_txn_id_of(self, entry, facts);
-    const struct broker_txn *txn = broker_txn_find(self, &id);
-    return !txn || broker_txn_consult_aborted(self, cursor, txn, entry->ordinal, last);
 }
 
 static enum broker_sight txns_see(struct broker_subscription *subscription,
@@ -359,7 +340,6 @@ static void txns_close(struct broker_part *part, bool deletes) {
     rt_timer_cancel(&self->retry);
     rt_timer_cancel(&self->preparation);
     broker_txn_preparation_end(self);
-    broker_txn_consult(self);
     broker_txn_ends_fail(self);
 }
 

@@ -51,11 +51,4 @@ void broker_txn_snapshots_start(struct broker_topics *topics, const struct broke
 enum broker_sight broker_txn_sight(struct broker_topic *topic, const struct managed_entry *entry,
                                    const struct broker_entry_facts *facts);
 
-// Finds out whether the entry that a replicator is about to pass was aborted here only because a
-// restore has lost its commit. Then the transaction's messages from this one up to the ordinal
-// `*last` were committed; otherwise that is 0. Returns false if the replicator has to ask again.
-bool broker_txn_abort_review(const struct broker_subscription *cursor,
-                             const struct managed_entry *entry,
-                             const struct broker_entry_facts *facts, uint64_t *last);
-
 #endif

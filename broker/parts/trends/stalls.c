@@ -92,10 +92,6 @@ enum broker_block broker_stall_reason(const struct broker_subscription *subscrip
     if (!subscription->cursor || !broker_subscription_backlog(subscription)) return BROKER_GOES_ON;
     if (broker_audience_of(subscription) == BROKER_AUDIENCE_BROKER) return BROKER_GOES_ON;
     enum broker_block block = obstacle_of(subscription);
-    // A standby cannot tell a group that hangs in the active cluster from one that has left it.
-    if (subscription->is_mirror && !needs_help(block) &&
-        subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
-        return BROKER_GOES_ON;
     uint64_t patience_s = subscription->is_mirror ? BROKER_COMMIT_STALL_S : BROKER_STALL_S;
     if (!needs_help(block) && broker_stall_seconds(subscription) < patience_s)
         return BROKER_GOES_ON;

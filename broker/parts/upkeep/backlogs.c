@@ -2,7 +2,6 @@
 #include <assert.h>
 
 #include "broker/parts/replication/positions/group_state.h"
-#include "broker/parts/replication/positions/moves.h"
 #include "broker/parts/upkeep/tenant_storage.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/storage/log/managed_stats.h"
@@ -113,11 +112,6 @@ static bool backlog_refuses(const struct broker_topic *topic,
     return true;
 }
 
-// The backlog of a restored cluster may have the only copy of moved messages there.
-static bool may_evict(const struct broker_topic *topic, enum broker_quota_policy policy) {
-    return policy == BROKER_QUOTA_EVICT && !replication_may_lack_copies(topic);
-}
-
 // Skips the oldest messages until at most KEPT_PERCENT of the quota are left.
 static void evict_bytes(struct broker_topic *topic) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
@@ -139,7 +133,7 @@ static void evict_bytes(struct broker_topic *topic) {
 
 static void quotas_enforce(struct broker_topic *topic) {
     enum broker_quota_policy policy = BROKER_QUOTA_HOLD;
-    if (may_evict(topic, topic->settings.quota_bytes_policy) &&
+    if (topic->settings.quota_bytes_policy == BROKER_QUOTA_EVICT &&
         is_too_large(topic, broker_topic_slowest_durable(topic)))
         evict_bytes(topic);
     if (rt_list_is_empty(&topic->producers) ||
@@ -171,7 +165,7 @@ static void on_aged(struct broker_search *search) {
     if (topic->state != BROKER_TOPIC_READY) return;
     bool is_old = broker_topic_slowest_durable(topic) < found.ordinal;
     if (is_old || !found.err) self->is_aged = is_old;
-    if (self->is_aged && may_evict(topic, topic->settings.quota_s_policy))
+    if (self->is_aged && topic->settings.quota_s_policy == BROKER_QUOTA_EVICT)
         broker_topic_expire(topic, found.from, found.ordinal);
     quotas_enforce(topic);
 }

@@ -3,7 +3,6 @@
 #include "broker/own_names.h"
 #include "broker/parts/queues/shared/holders.h"
 #include "broker/parts/queues/shared/mover.h"
-#include "broker/parts/replication/positions/moves.h"
 #include "broker/parts/upkeep/topic_records.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/share_names.h"
@@ -44,8 +43,7 @@ static bool is_being_replicated(const struct broker_topic *topic) {
 // Whether only a topic without messages and settings is deleted. The broker's companions of other
 // topics have no settings of a user.
 static bool needs_to_be_bare(const struct broker_topic *topic) {
-    return !topic->settings.deletes_any_idle && !topic->settings.standby &&
-           !broker_name_is_companion(&topic->name);
+    return !topic->settings.deletes_any_idle && !broker_name_is_companion(&topic->name);
 }
 
 static bool has_user_properties(const struct broker_topic *topic) {
@@ -153,7 +151,6 @@ static void subscriptions_expire(struct broker_topic *topic, uint64_t now_ns) {
         bool is_unused = max_s && !subscription->is_fenced && !subscription->consumer_count &&
                          !(subscription->cursor && queue_holder_is_needed(subscription));
         if (!has_been(is_unused, &subscription->unused_since_ns, now_ns, max_s)) continue;
-        if (!replication_moves_have_arrived(subscription, true)) continue;
         rt_log_info("broker", "unused subscription deleted topic=%s subscription=%s", topic->full,
                     subscription->name);
         broker_topic_unsubscribe(subscription, NULL);

@@ -118,7 +118,7 @@ static void on_deliver(struct broker_consumer *core, const struct broker_deliver
         delivery.unacked = given->batch->words;
         delivery.unacked_words = given->batch->word_count;
     }
-    // A standby may have got compacted batches.
+    // Replicators of release 0.4 may have sent compacted batches.
     if (given->facts->is_batch && (core->reads_compacted || given->facts->is_replicated))
         hide_removed(core, given, &delivery, left);
     self->events->deliver(self->attachment.context, &delivery);

@@ -124,8 +124,7 @@ void consumer_join(struct service_consumer *self, struct broker_subscription *su
                                  "The subscription has another filter: change its properties "
                                  "through the admin API");
     if (joining->is_replicated) broker_subscription_replicate(subscription);
-    bool may_travel = joining->is_replicated || subscription->topic->settings.standby;
-    if (may_travel && !subscription->consumer_count &&
+    if (joining->is_replicated && !subscription->consumer_count &&
         (joining->has_created || joining->properties.has_setting)) {
         const struct rt_bytes name = rt_bytes_of(subscription->name);
         broker_topic_note(self->attachment.service, &subscription->topic->name, &name, false);

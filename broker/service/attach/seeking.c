@@ -7,7 +7,6 @@
 #include "broker/parts/queues/filters/filters.h"
 #include "broker/parts/queues/retries/sent_back.h"
 #include "broker/parts/queues/split/piece_search.h"
-#include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/pending_acks.h"
 #include "broker/service/attach/consumer_state.h"
 #include "broker/service/attach/request.h"
@@ -252,9 +251,9 @@ static uint32_t messages_delivered(const struct last_request *self,
     return broker_filters_tally(subscription, rt_slice_bytes(entry->payload), -1).accepted;
 }
 
-// Readers never get markers, messages of aborted transactions, unsent messages, deleted records,
-// dead letters that were sent back, and messages that their filter rejects. If the last message was
-// one, they would wait for it for ever.
+// Readers never get markers, messages of aborted transactions, deleted records, dead letters that
+// were sent back, and messages that their filter rejects. If the last message was one, they would
+// wait for it for ever.
 static void on_last_read(struct managed_backward_read *read, const struct managed_entry *entry,
                          rt_err err) {
     struct last_request *self = rt_container_of(read, struct last_request, read);
@@ -273,7 +272,6 @@ static void on_last_read(struct managed_backward_read *read, const struct manage
                             "Failed to read the last message");
     enum broker_sight sight =
         facts.is_marker ? BROKER_SIGHT_SKIPPED : broker_txn_sight(topic, entry, &facts);
-    if (sight == BROKER_SIGHT_SENT) sight = broker_standby_sight(topic, entry, &facts);
     if (sight == BROKER_SIGHT_WAITS)
         return rt_timer_after(&self->retry, LAST_WAIT_MS * RT_NS_PER_MS);
     if (sight == BROKER_SIGHT_SKIPPED) return last_read(self, read->ordinal - 1);

@@ -1,6 +1,5 @@
 // The life of a backlog: it is placed, joins its subscription, opens, leaves, and is freed.
 #include "broker/parts/queues/shared/parking.h"
-#include "broker/parts/standby/standby.h"
 #include "broker/service/backlogs/placing.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/sampled.h"
@@ -71,16 +70,6 @@ static void opening_advance(struct broker_backlog *self) {
     self->events->opened(self->context, self->checkpoint.note, self->checkpoint.was_exact);
 }
 
-// A new unsent tail hides entries that may have been counted, or read ahead.
-static void tails_follow(struct broker_backlog *self) {
-    const uint64_t tails = broker_standby_tails_found(self->topic);
-    if (tails == self->census.tails) return;
-    self->census.tails = tails;
-    backlog_intake_release(self);
-    backlog_census_restart(self);
-    backlog_change(self);
-}
-
 static void advance_run(struct rt_flush *flush) {
     struct broker_backlog *self = rt_container_of(flush, struct broker_backlog, advance);
     backlog_appends_advance(self);
@@ -92,7 +81,6 @@ static void advance_run(struct rt_flush *flush) {
     }
     if (!self->topic) return;
     if (backlog_is_stream(self)) return backlog_stream_advance(self);
-    tails_follow(self);
     backlog_census_advance(self);
     backlog_checkpoint_advance(self);
     if (!self->is_open) return opening_advance(self);

@@ -16,7 +16,6 @@
 
 #include "broker/service/handles/message.h"
 #include "broker/service/service.h"
-#include "broker/settings.h"
 #include "broker/topic/log_rules.h"
 #include "proto/pulsar/managed_ledger.h"
 #include "proto/pulsar/pulsar.h"
@@ -149,8 +148,7 @@ struct broker_backlog_counts {
     // Rises when others have acknowledged taken messages, which are then not taken any more.
     uint64_t withdrawals;
     // There may be messages that no count includes: behind an open transaction or acknowledged by
-    // one, in a batch that is being counted, in chunks, or in an unsent tail that is not copied
-    // yet.
+    // one, in a batch that is being counted, or in chunks.
     bool has_withheld;
     bool may_have_more;  // though `ready` is 0, a peek may find a message that it has to read first
 };
@@ -189,21 +187,14 @@ void broker_backlog_visit_marks(struct broker_backlog *backlog, broker_backlog_m
 // OTHER REGIONS. The messages and acknowledgements of a queue are replicated with its topic. What
 // a queue does by itself has to happen in one region only.
 
-enum broker_standby_role broker_backlog_role(const struct broker_backlog *backlog);
-// Whether another region decides that the message has expired or exceeds a limit: the active one,
-// or without standby mode the message's own region until that counts as lost. That is
-// sooner after broker_backlog_note_client.
+// Whether another region decides that the message has expired or exceeds a limit: the message's own
+// region, until that counts as lost. That is sooner after broker_backlog_note_client.
 void broker_backlog_note_client(struct broker_backlog *backlog);
 bool broker_backlog_is_judged_elsewhere(const struct broker_backlog *backlog,
                                         const struct broker_backlog_message *message);
-// As their namesakes in broker/parts/replication/positions/moves.h.
-void broker_backlog_note_move(struct broker_backlog *backlog, struct rt_bytes target);
-bool broker_backlog_moves_have_arrived(struct broker_backlog *backlog, bool asks);
 // As queue_copies_check_sender (broker/parts/replication/queue_copies.h).
 rt_err broker_backlog_check_sender(struct broker_backlog *backlog, struct rt_bytes cluster,
                                    const char *partition, struct rt_bytes entry);
-// As queue_copies_feed_rests.
-bool broker_backlog_feed_rests(const struct broker_backlog *backlog, struct rt_bytes source);
 // For a queue that deletes itself when it is not used. With `asks` it returns whether the queue is
 // unused in all regions; if not, the caller asks again at `changed`, and after some seconds.
 bool broker_backlog_note_unused(struct broker_backlog *backlog, bool is_unused, bool asks);

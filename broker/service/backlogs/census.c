@@ -3,7 +3,6 @@
 // appended itself. An entry that is not counted yet passes for one message without bytes.
 #include "broker/parts/delayed/delaying.h"
 #include "broker/parts/offsets/offsets.h"
-#include "broker/parts/standby/standby.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/managed_tiers.h"
@@ -195,14 +194,6 @@ static void entry_sift(struct broker_backlog *self, const struct managed_entry *
         entry_discard(self, entry->ordinal);
 }
 
-// An entry of an unsent tail may be taken or delayed already.
-static void unsent_discard(struct broker_backlog *self, uint64_t ordinal) {
-    entry_discard(self, ordinal);
-    broker_subscription_forget(self->subscription, ordinal);
-    backlog_taken_withdraw(&self->taken, ordinal);
-    broker_delaying_forget(self->topic, ordinal);
-}
-
 // What dispatch will skip must not count, or a length limit drops a message in its place. Returns
 // false if it is not known yet whether the entry will be delivered.
 static bool entry_count(struct broker_backlog *self, const struct managed_entry *entry) {
@@ -221,12 +212,7 @@ static bool entry_count(struct broker_backlog *self, const struct managed_entry 
         entry_discard(self, entry->ordinal);
         return true;
     }
-    if (sight == BROKER_SIGHT_SENT) sight = broker_standby_sight(self->topic, entry, &facts);
     if (sight == BROKER_SIGHT_WAITS) return false;
-    if (sight == BROKER_SIGHT_SKIPPED) {
-        unsent_discard(self, entry->ordinal);
-        return true;
-    }
     if (facts.deliver_at_ms > 0)
         backlog_census_add_delay(self, entry->ordinal, facts.deliver_at_ms);
     else if (backlog_is_free(self, entry->ordinal))
@@ -389,13 +375,10 @@ static struct broker_backlog_counts stream_counts(struct broker_backlog *self) {
 // An uncounted batch passes for one message, from which all its taken ones are subtracted.
 static bool has_withheld(const struct broker_backlog *self, uint64_t last) {
     const uint64_t counted = self->census.counted;
-    const char *trouble;
     if (last < broker_ledger_list_last(backlog_spans(self))) return true;
     if (backlog_census_is_provisional(&self->census)) return true;
     if (counted < last && foreign_count(self)) return true;
-    if (self->taken.batches && broker_ordinal_set_next(&self->taken.entries, counted + 1))
-        return true;
-    return broker_standby_first_uncopied(self->topic, &trouble) != 0;
+    return self->taken.batches && broker_ordinal_set_next(&self->taken.entries, counted + 1);
 }
 
 static bool may_count_too_few(const struct broker_backlog *self, uint64_t last) {

@@ -33,7 +33,7 @@ enum field {
     REWINDS,
     SIFTED_LEDGER,
     SIFTED_ENTRY,
-    TAILS,
+    VAGUENESS,
     FIELDS
 };
 static const char *const names[FIELDS] = {BROKER_QUEUE_FLAGS_NUMBER,
@@ -177,7 +177,7 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
                     &values[DELIVERED_LEDGER]);
     values[REWINDS] = self->checkpoint.rewinds;
     values[OPEN_ENTRIES] = open_entries(self);
-    values[TAILS] = census->may_be_high ? -1 : (int64_t)census->tails;
+    values[VAGUENESS] = census->may_be_high ? -1 : 0;
     values[SURPLUS] = census->surplus;
     values[BYTES] = (int64_t)census->bytes;
     values[MEAN_SIZE] = (int64_t)census->mean_size;
@@ -286,15 +286,14 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
                               [COUNTED_ENTRY] = -1,
                               [SIFTED_LEDGER] = -1,
                               [SIFTED_ENTRY] = -1,
-                              [TAILS] = -1};
+                              [VAGUENESS] = -1};
     numbers_decode(self, values);
     bool was_closed = values[FLAGS] & CLOSED;
     census->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
     census->sifted = checkpoint->sifted = position_decode(self, &values[SIFTED_LEDGER]);
-    census->tails = values[TAILS] < 0 ? 0 : (uint64_t)values[TAILS];
-    // 0.3 stores no number of tails, and counts entries that dispatch skips. And others may have
+    // 0.3 stores no such number, and counts entries that dispatch skips. And others may have
     // acknowledged part of a batch meanwhile, which leaves the open entries as they were.
-    census->may_be_high = !is_new && (values[TAILS] < 0 || backlog_acks(self)->batches);
+    census->may_be_high = !is_new && (values[VAGUENESS] < 0 || backlog_acks(self)->batches);
     census->surplus = values[SURPLUS];
     census->bytes = (uint64_t)values[BYTES];
     census->mean_size = (uint64_t)values[MEAN_SIZE];

@@ -28,7 +28,6 @@ struct backlog_census {
     // The furthest `counted` before a restart. The index has the delayed entries up to both.
     uint64_t indexed;
     uint64_t sifted;  // the search for markers goes on behind this; a restart keeps it
-    uint64_t tails;   // broker_standby_tails_found when they were counted
     int64_t surplus;  // their messages minus their number
     uint64_t bytes;   // of their ready messages, if has_exact_bytes
     uint64_t mean_size;

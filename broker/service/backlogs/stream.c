@@ -80,7 +80,7 @@ void backlog_stream_locate_start(struct broker_backlog *self) {
     broker_offsets_ask(self->topic, &search->query);
 }
 
-// It opens only when each new entry gets its offset, which a standby region has to be told.
+// It opens only when each new entry gets its offset.
 void backlog_stream_advance(struct broker_backlog *self) {
     if (!self->stream.is_saved && !self->stream.is_saving) limits_save(self);
     backlog_stream_locate_start(self);

@@ -80,44 +80,8 @@ void broker_definitions_note(struct broker_service *service, struct rt_bytes spa
 
 // REPORTS
 
-static bool barrier_pass(const struct broker_service *service, const char *space, uint64_t token,
-                         bool is_local) {
-    struct definitions_space *at = definitions_space_find(all_of(service), rt_bytes_of(space));
-    return at && at->table.is_loaded && definitions_space_pass_barrier(at, token, is_local);
-}
-
-bool broker_definitions_pass_barrier(const struct broker_service *service, const char *space,
-                                     uint64_t token) {
-    return barrier_pass(service, space, token, false);
-}
-
-bool broker_definitions_pass_local_barrier(const struct broker_service *service, const char *space,
-                                           uint64_t token) {
-    return barrier_pass(service, space, token, true);
-}
-
-bool broker_definitions_are_drained(const struct broker_service *service, const char *space,
-                                    const char *cluster) {
-    const struct definitions_space *at =
-        definitions_space_find(all_of(service), rt_bytes_of(space));
-    struct rt_buf name = {0};
-    if (!at || !at->table.is_loaded) return false;
-    rt_buf_print(&name, DEFINITIONS_SENT_PREFIX "%s%c", cluster, 0);
-    const json_t *sent = definitions_json(&at->table, (const char *)name.data);
-    rt_buf_fini(&name);
-    return json_is_integer(sent) &&
-           json_integer_value(sent) == definitions_table_digest(&at->table) &&
-           !at->table.note_count && definitions_lanes_are_idle(at);
-}
-
 static struct definitions_space *spaces_of(const struct broker_service *service) {
     return service && service->management && all_of(service) ? all_of(service)->spaces : NULL;
-}
-
-void broker_definitions_compare(const struct broker_service *service) {
-    for (struct definitions_space *at = spaces_of(service); at; at = at->hh.next) {
-        if (definitions_claim_lead(at)) definitions_peers_compare(at);
-    }
 }
 
 bool broker_definitions_are_comparing(const struct broker_service *service) {

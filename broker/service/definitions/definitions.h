@@ -102,23 +102,7 @@ struct broker_definition_state broker_definition_state(struct broker_definition_
 void broker_definitions_note(struct broker_service *service, struct rt_bytes space,
                              const char *kind, const char *key, bool is_explicit);
 
-// Whether the keeper has read or applied all that had changed here before the first call with this
-// token, which is not 0, and has compared with the other clusters since. That call asks it, and a
-// later one gets the answer. Any broker.
-bool broker_definitions_pass_barrier(const struct broker_service *service, const char *space,
-                                     uint64_t token);
-// The same without the other clusters, which may be unavailable.
-bool broker_definitions_pass_local_barrier(const struct broker_service *service, const char *space,
-                                           uint64_t token);
-// Whether `cluster` has stored every definition of the namespace that this broker knows of, and
-// the definitions that have arrived here are applied as far as they can be. Any broker.
-bool broker_definitions_are_drained(const struct broker_service *service, const char *space,
-                                    const char *cluster);
-
-// For the region's status. The keepers on this broker compare at once with their standbys, which
-// may have been restored or installed anew since the last time.
-void broker_definitions_compare(const struct broker_service *service);
-// Whether they await the answer of a cluster that has been answering.
+// For the region's status: whether a keeper on this broker awaits the first answer of a cluster.
 bool broker_definitions_are_comparing(const struct broker_service *service);
 
 // FOR broker/http: the receiving side
@@ -127,7 +111,6 @@ bool broker_definitions_are_comparing(const struct broker_service *service);
 struct broker_definitions_intake {
     const char *space, *cluster;  // borrowed until `done`, like the records
     const json_t *records;        // NULL: the other cluster only compares
-    bool is_of_active;  // the sender takes itself for the active cluster of a standby namespace
     // Called once, perhaps before the start has returned. Takes `answer`. RT_EINVAL: `records`
     // is no list, or too long. RT_EAGAIN: the sender has to repeat the request.
     void (*done)(struct broker_definitions_intake *intake, rt_err err, json_t *answer);
@@ -139,8 +122,6 @@ json_t *broker_definitions_kinds(const struct broker_service *service);
 
 // FOR broker/node
 
-// For each service: it notes the subscriptions that begin to travel in a standby namespace.
-void broker_definitions_serve(struct broker_service *service);
 // Before the listeners open. The result is in the service's `management`.
 struct broker_definitions;
 void broker_definitions_open(struct broker_service *first);

@@ -107,10 +107,6 @@ void broker_definitions_take(struct broker_service *service,
     if (!space && all->survey) definitions_survey_admit(all, intake->space);
     if (!space || !space->table.is_loaded || !space->regions.region.is_known)
         return intake->done(intake, RT_EAGAIN, NULL);
-    // One of the two is deposed and does not know it yet. It would overrule the other one's
-    // changes.
-    if (intake->is_of_active && definitions_claim_lead(space))
-        return intake->done(intake, RT_EAGAIN, NULL);
     struct taking *self = RT_NEW(struct taking);
     struct definitions_write *write = definitions_write_new(&space->table);
     *self = (struct taking){.intake = intake, .space = space, .refused = json_object()};

@@ -177,25 +177,17 @@ static const struct broker_definition *record_load(struct lane *self) {
     return NULL;
 }
 
-static bool overrules(const struct lane *self) {
-    const enum broker_standby_role role = self->space->regions.region.role;
-    return role == BROKER_STANDBY_ACTIVE || role == BROKER_STANDBY_DRAINS;
-}
-
 // An event has no local value: it is done when it has been applied. An empty one takes it back.
 static void event_settle(struct lane *self) {
     const struct broker_definition *stored = record_load(self);
     struct broker_definition *record = &self->record;
     const bool is_applied = record->digest == self->applied;
     if (!record->value || is_applied) record->here.is_pending = false;
-    const bool is_overruled = record->here.is_pending && overrules(self) &&
-                              json_object_size(record->value) &&
-                              strcmp(record->origin, definitions_cluster(self->space)) != 0;
-    if (is_overruled || (is_applied && self->face.takes_back)) {
+    if (is_applied && self->face.takes_back) {
         json_t *nothing = json_object();
-        rt_log_warn("broker", "ignored a deletion %s namespace=%s topic=%s cluster=%s",
-                    is_overruled ? "by a cluster that is not active"
-                                 : "from before this cluster shared it or was adopted",
+        rt_log_warn("broker",
+                    "ignored a deletion from before this cluster shared it or was adopted "
+                    "namespace=%s topic=%s cluster=%s",
                     self->face.space, self->key, record->origin);
         broker_definition_change(record, BROKER_DEFINITION_EVENT, nothing,
                                  definitions_cluster(self->space),
@@ -206,22 +198,9 @@ static void event_settle(struct lane *self) {
     record_store(self, stored);
 }
 
-// A restored cluster waits until it is adopted: the restore may be meant to undo a deletion. As a
-// standby it may be promoted before, so it applies all that has arrived and deletes no messages.
-static bool awaits_adoption(const struct lane *self) {
-    if (offload_custody_state(self->face.service->topics->storage->offload) == OFFLOAD_CUSTODY_HELD)
-        return false;
-    const struct broker_definition *record =
-        definitions_find(&self->space->table, self->kind->name, self->key);
-    return self->space->regions.region.role != BROKER_STANDBY_FOLLOWS || !record ||
-           !record->here.is_pending ||
-           (self->kind->has_messages && !(self->kind->read && record->value));
-}
-
-// What has arrived waits until it is known which cluster is active.
+// A restored cluster waits until it is adopted: the restore may be meant to undo a deletion.
 static void read_start(struct lane *self) {
-    const struct broker_region *region = &self->space->regions.region;
-    if (!region->is_known || region->role == BROKER_STANDBY_ASKS || awaits_adoption(self))
+    if (offload_custody_state(self->face.service->topics->storage->offload) != OFFLOAD_CUSTODY_HELD)
         return key_end(self, true, NULL);
     self->phase = READING;
     self->face.key = self->key;
@@ -279,7 +258,6 @@ static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
                                            .overwrites = self->kind->is_optional,
                                            .is_translated = is_translated(self, self->key),
                                            .is_applied = stored && stored->digest == self->applied,
-                                           .overrules = overrules(self),
                                            .publishes = json_array_size(self->face.clusters) > 0,
                                            .is_late = is_late(self, &self->record),
                                            .is_recent = is_recent,
@@ -516,19 +494,6 @@ void definitions_lanes_note(struct definitions_space *space, const char *kind, c
         if (record->version && strncmp(record->key, key, size) == 0 &&
             strcmp(record->kind, kind) == 0)
             key_note(lane, record->key, false);
-    }
-}
-
-void definitions_lanes_retry(struct definitions_space *space) {
-    rt_list_each (node, &space->lanes) {
-        struct lane *lane = rt_container_of(node, struct lane, link);
-        for (void *at = json_object_iter(lane->failed); at;
-             at = json_object_iter_next(lane->failed, at)) {
-            const char *key = json_object_iter_key(at);
-            const struct broker_definition *record =
-                definitions_find(&space->table, lane->kind->name, key);
-            if (record && record->here.is_pending) key_note(lane, key, false);
-        }
     }
 }
 

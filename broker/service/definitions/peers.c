@@ -28,9 +28,8 @@ struct peer {
     struct replication_web_request request;
     struct rt_timer timer;
     struct rt_task closed;
-    bool is_requesting, is_confirming;
+    bool is_requesting;
     bool is_compared;  // since the last failure
-    bool is_doubted;   // the next request has to compare
     unsigned failures;
     char trouble[DEFINITIONS_WHY_SIZE];  // of the last request; "": none
     bool lacks_route;
@@ -91,15 +90,12 @@ static void on_timer(struct rt_timer *timer) {
     if (custody != OFFLOAD_CUSTODY_HELD)
         return failure_note(self, "this cluster may be a copy, and has not been adopted");
     if (!self->cluster.web_url) return failure_note(self, self->flaw.text);
-    self->is_compared &= !self->is_doubted;
-    self->is_doubted = false;
     json_t *records = self->is_compared ? batch_take(self) : json_array();
     bool has_records = json_array_size(records) > 0;
     if (has_records) broker_json_print(records, &body);
     rt_buf_append(&body, RT_BYTES("", 1));
     rt_buf_print(&path, "/admin/v2/namespaces/%s/definitions/", self->space->name);
     broker_name_encode(rt_bytes_of(definitions_cluster(self->space)), &path);
-    if (has_records && definitions_claim_lead(self->space)) rt_buf_print(&path, "?active=true");
     rt_buf_append(&path, RT_BYTES("", 1));
     self->is_requesting = true;
     self->request.done = on_answer;
@@ -162,8 +158,7 @@ static void answer_take(struct peer *self, const json_t *answer) {
         self->failures = 0;
         self->trouble[0] = '\0';
     }
-    rt_timer_after(&self->timer, has_more || self->is_doubted ? 0 : pause_ms(self) * RT_NS_PER_MS);
-    rt_flush_later(self->service->loop, &self->space->review);
+    rt_timer_after(&self->timer, has_more ? 0 : pause_ms(self) * RT_NS_PER_MS);
 }
 
 static void refusal_take(struct peer *self, const json_t *answer) {
@@ -194,7 +189,7 @@ static void on_closed(struct rt_task *task) {
 }
 
 static void peer_maybe_free(struct peer *self) {
-    if (self->is_requesting || self->is_confirming) return;
+    if (self->is_requesting) return;
     rt_task_init(&self->closed, on_closed, "definitions.peer_closed");
     if (self->cluster.credentials)
         return client_credentials_close(self->cluster.credentials, &self->closed);
@@ -292,65 +287,12 @@ void definitions_peers_send(struct definitions_space *space, const char *name) {
     }
 }
 
-void definitions_peers_compare(struct definitions_space *space) {
-    rt_list_each (node, &space->peers) {
-        struct peer *peer = rt_container_of(node, struct peer, link);
-        peer->is_doubted = true;
-        if (!peer->is_requesting) rt_timer_after(&peer->timer, 0);
-    }
-}
-
-static bool is_known(const struct peer *self) {
-    return self->is_compared && !self->is_doubted;
-}
-
-static bool has_all(const struct peer *self) {
-    return is_known(self) && !json_object_size(self->unsent) && !json_object_size(self->flying);
-}
-
 bool definitions_peers_are_comparing(const struct definitions_space *space) {
     rt_list_each (node, &space->peers) {
         const struct peer *peer = rt_container_of(node, struct peer, link);
-        if (!peer->failures && !is_known(peer)) return true;
+        if (!peer->failures && !peer->is_compared) return true;
     }
     return false;
-}
-
-bool definitions_peers_have_all(const struct definitions_space *space) {
-    rt_list_each (node, &space->peers) {
-        if (!has_all(rt_container_of(node, struct peer, link))) return false;
-    }
-    return true;
-}
-
-static void on_confirmed(void *owner, rt_err err) {
-    struct peer *self = owner;
-    self->is_confirming = false;
-    if (!self->space) return peer_maybe_free(self);
-    if (!err) definitions_peers_confirm(self->space);
-}
-
-static void peer_confirm(struct peer *self) {
-    struct definitions_table *table = &self->space->table;
-    const int64_t digest = definitions_table_digest(table);
-    struct rt_buf name = {0};
-    rt_buf_print(&name, DEFINITIONS_SENT_PREFIX "%s%c", self->name, 0);
-    const json_t *stored = definitions_json(table, (const char *)name.data);
-    if (!json_is_integer(stored) || json_integer_value(stored) != digest) {
-        struct definitions_write *write = definitions_write_new(table);
-        self->is_confirming = true;
-        definitions_write_add(write, (const char *)name.data, json_integer(digest));
-        definitions_write_start(write, on_confirmed, self);
-    }
-    rt_buf_fini(&name);
-}
-
-void definitions_peers_confirm(struct definitions_space *space) {
-    if (!definitions_lanes_are_idle(space)) return;
-    rt_list_each (node, &space->peers) {
-        struct peer *peer = rt_container_of(node, struct peer, link);
-        if (has_all(peer) && !peer->is_confirming) peer_confirm(peer);
-    }
 }
 
 void definitions_peers_tell(const struct definitions_space *space,
@@ -362,14 +304,14 @@ void definitions_peers_tell(const struct definitions_space *space,
         const char *kind;
         json_t *why;
         const char *trouble =
-            *peer->trouble || is_known(peer) ? peer->trouble : "it has not answered yet";
+            *peer->trouble || peer->is_compared ? peer->trouble : "it has not answered yet";
         snprintf(subject, sizeof(subject), "%s%s%s", peer->name, *trouble ? ": " : "", trouble);
         if (peer->lacks_route || !peer->cluster.web_url)
             definitions_gap_add(space, report, BROKER_GAP_PARTNER, subject, 1);
         else if (count || *trouble)
             report->add(report,
                         &(struct broker_gap){BROKER_GAP_DEFINITION, rt_bytes_of(space->name),
-                                             rt_bytes_of(subject), count, !is_known(peer)});
+                                             rt_bytes_of(subject), count, !peer->is_compared});
         json_object_foreach(peer->refused, kind, why) {
             snprintf(subject, sizeof(subject), "%s refuses the kind %s: %s", peer->name, kind,
                      json_is_string(why) ? json_string_value(why) : "");

@@ -96,20 +96,6 @@ static enum definition_step values_reconcile(const struct comparison *c) {
     return follows(c) ? apply(c) : keep_own(c);
 }
 
-// A deposed cluster may have made the change while it was cut off, so it must not remove or replace
-// anything here. Changes of permissions still count. A subject that was created here after the
-// change has never had the value, and what it has instead must not replace that in both clusters.
-static bool is_overruled(const struct comparison *c) {
-    const struct definition_sight *sight = c->sight;
-    const enum broker_definition_form form = c->record->form;
-    const int64_t changed_ms = c->record->local_ms;
-    const bool is_younger = changed_ms && changed_ms < sight->made_ms;
-    if (is_younger && c->record->value && !c->record->here.is_shared) return false;
-    return sight->overrules && c->has_arrived && !sight->overwrites && !sight->is_translated &&
-           form != BROKER_DEFINITION_FOUND && form != BROKER_DEFINITION_MISSING &&
-           strcmp(c->record->origin, sight->cluster) != 0;
-}
-
 static enum definition_step difference_settle(const struct comparison *c) {
     const struct definition_sight *sight = c->sight;
     if (c->record->here.is_own) return sight->value ? DEFINITION_REST : apply(c);
@@ -117,7 +103,6 @@ static enum definition_step difference_settle(const struct comparison *c) {
     if (c->is_changed)
         return publish(c, sight->value ? BROKER_DEFINITION_SET : BROKER_DEFINITION_REMOVED);
     if (!sight->value) return apply(c);
-    if (is_overruled(c)) return publish(c, BROKER_DEFINITION_SET);
     return c->record->value ? values_reconcile(c) : value_announce(c);
 }
 

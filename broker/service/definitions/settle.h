@@ -13,7 +13,6 @@ struct definition_sight {
     bool overwrites;     // the kind is optional
     bool is_translated;  // as the kind says of the key
     bool is_applied;     // the record has just been applied
-    bool overrules;      // this is the active cluster of a standby namespace
     bool publishes;      // the namespace lists other clusters
     bool is_late;     // the record is from before the clusters shared it, and must remove nothing
     bool is_recent;   // the record's change was made while the clusters shared it

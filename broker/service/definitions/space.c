@@ -9,9 +9,7 @@
 #include "broker/storage/offload/custody.h"
 #include "broker/topic/topic.h"
 
-#define LOCAL_BARRIER "l"  // in front of the token of a barrier that needs no other cluster
-
-enum { TICK_MS = 1000, SCAN_MS = 10 * 60 * 1000, BARRIERS_MAX = 16 };
+enum { TICK_MS = 1000, SCAN_MS = 10 * 60 * 1000 };
 
 struct definitions_space *definitions_space_find(const struct broker_definitions *all,
                                                  struct rt_bytes name) {
@@ -87,7 +85,8 @@ static void note_take(struct definitions_space *self, const struct definitions_e
                                json_is_true(json_object_get(entry->json, "explicit")));
 }
 
-// The notes stay until the lanes have read their keys, so that other brokers see unfinished work.
+// The notes stay until the lanes have read their keys, so that the next keeper finds unfinished
+// work.
 static void notes_delete(struct definitions_space *self) {
     if (!self->table.note_count || self->is_writing || !definitions_lanes_are_idle(self)) return;
     struct definitions_write *write = definitions_write_new(&self->table);
@@ -115,63 +114,6 @@ void definitions_space_note(struct definitions_space *self, const char *kind, co
     definitions_write_start(write, NULL, NULL);
 }
 
-// BARRIERS are the members of one record. Only the keeper knows which changes are still to be read
-// or applied, and it hears of a barrier after the records that were written before it.
-
-static void barriers_write(struct definitions_space *self, json_t *barriers) {
-    struct definitions_write *write = definitions_write_new(&self->table);
-    self->is_writing = true;
-    definitions_write_add(write, DEFINITIONS_BARRIERS, barriers);
-    definitions_write_start(write, on_written, self);
-}
-
-static json_t *barriers_copy(const struct definitions_space *self) {
-    const json_t *stored = definitions_json(&self->table, DEFINITIONS_BARRIERS);
-    return json_is_object(stored) ? json_deep_copy(stored) : json_object();
-}
-
-bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t token, bool is_local) {
-    char key[24];
-    snprintf(key, sizeof(key), "%s%" PRIu64, is_local ? LOCAL_BARRIER : "", token);
-    const json_t *known =
-        json_object_get(definitions_json(&self->table, DEFINITIONS_BARRIERS), key);
-    if (known || self->is_writing) return json_is_true(known);
-    json_t *barriers = barriers_copy(self);
-    if (json_object_size(barriers) >= BARRIERS_MAX) json_object_clear(barriers);
-    json_object_set_new(barriers, key, json_false());
-    barriers_write(self, barriers);
-    return false;
-}
-
-static bool barriers_are_open(json_t *barriers) {
-    void *at = json_object_iter(barriers);
-    while (at && json_is_true(json_object_iter_value(at))) at = json_object_iter_next(barriers, at);
-    return at != NULL;
-}
-
-// The topic or subscription that a definition waits for may have arrived just before the barrier.
-// The other cluster may have been restored or installed anew since the last comparison.
-static void barriers_answer(struct definitions_space *self) {
-    if (self->table.note_count || self->is_writing || !definitions_lanes_are_idle(self)) return;
-    const json_t *stored = definitions_json(&self->table, DEFINITIONS_BARRIERS);
-    json_t *barriers = barriers_copy(self);
-    if (barriers_are_open(barriers)) {
-        const int64_t digest = broker_definition_digest(stored);
-        if (self->retried != digest) {
-            definitions_lanes_retry(self);
-            definitions_peers_compare(self);
-        }
-        self->retried = digest;
-        for (void *at = json_object_iter(barriers); at; at = json_object_iter_next(barriers, at)) {
-            if (*json_object_iter_key(at) == *LOCAL_BARRIER || definitions_peers_have_all(self))
-                json_object_iter_set_new(barriers, at, json_true());
-        }
-        if (definitions_lanes_are_idle(self) && !json_equal(barriers, stored))
-            return barriers_write(self, barriers);
-    }
-    json_decref(barriers);
-}
-
 // THE KEEPER
 
 static void role_take(struct definitions_space *self, bool is_keeper) {
@@ -188,10 +130,7 @@ static void on_review(struct rt_flush *flush) {
     if (!self->table.is_loaded || !self->regions.region.is_known) return;
     role_take(self, holds_lock(self));
     if (!self->is_keeper && !self->is_writing) return lock_try(self);
-    if (!self->is_keeper) return;
-    notes_delete(self);
-    barriers_answer(self);
-    definitions_peers_confirm(self);
+    if (self->is_keeper) notes_delete(self);
 }
 
 static void on_entry(struct definitions_table *table, const struct definitions_entry *entry,

@@ -11,9 +11,7 @@
 
 #define DEFINITIONS_LOCK BROKER_DEFINITIONS_PREFIX "keeper"
 #define DEFINITIONS_NOTE_PREFIX BROKER_DEFINITIONS_PREFIX "n."
-#define DEFINITIONS_BARRIERS BROKER_DEFINITIONS_PREFIX "barriers"
 #define DEFINITIONS_LISTED_PREFIX BROKER_DEFINITIONS_PREFIX "l."
-#define DEFINITIONS_SENT_PREFIX BROKER_DEFINITIONS_PREFIX "s."
 
 enum {
     DEFINITIONS_MAX = 100000,  // of a namespace, tombstones included
@@ -71,9 +69,8 @@ struct definitions_space {
     struct rt_timer tick;
     int64_t token;  // in the lock of this broker
     bool is_keeper;
-    bool is_writing;  // the lock, barriers, or the deletion of notes
+    bool is_writing;  // the lock, or the deletion of notes
     uint64_t scanned_ns;
-    int64_t retried;  // the digest of the barriers for which waiting definitions were tried again
     struct rt_list lanes, peers;  // of the keeper
     char name[];
 };
@@ -93,7 +90,6 @@ const json_t *definitions_json(const struct definitions_table *self, const char 
 const struct broker_definition *definitions_find(const struct definitions_table *self,
                                                  const char *kind, const char *key);
 size_t definitions_bucket(const char *name);
-int64_t definitions_table_digest(const struct definitions_table *self);
 int64_t definitions_now_ms(const struct broker_service *service);
 bool definitions_has_expired(const struct definitions_table *self,
                              const struct broker_definition *record);
@@ -122,8 +118,6 @@ void definitions_lanes_review(struct definitions_space *space);
 void definitions_lanes_rescan(struct definitions_space *space);
 void definitions_lanes_note(struct definitions_space *space, const char *kind, const char *key,
                             bool is_explicit);
-// Tries the definitions that have arrived and wait, without the pause.
-void definitions_lanes_retry(struct definitions_space *space);
 // Whether every change that the lanes have heard of has been tried.
 bool definitions_lanes_are_idle(const struct definitions_space *space);
 void definitions_lanes_tell(const struct definitions_space *space,
@@ -134,13 +128,8 @@ void definitions_lanes_tell(const struct definitions_space *space,
 // Opens and closes peers, so that a keeper has one for each other cluster.
 void definitions_peers_review(struct definitions_space *space);
 void definitions_peers_send(struct definitions_space *space, const char *name);
-// Compares with each peer at once. Until then none counts as having every record.
-void definitions_peers_compare(struct definitions_space *space);
 // Whether a comparison is under way with a peer whose last request has not failed.
 bool definitions_peers_are_comparing(const struct definitions_space *space);
-bool definitions_peers_have_all(const struct definitions_space *space);
-// Stores, for each peer that has every record, the digest of the table.
-void definitions_peers_confirm(struct definitions_space *space);
 void definitions_peers_tell(const struct definitions_space *space,
                             struct broker_gap_report *report);
 
@@ -157,7 +146,6 @@ int64_t definitions_period_ms(const struct definitions_space *self, bool since_a
 void definitions_space_close(struct definitions_space *self);
 void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
                             bool is_explicit);
-bool definitions_space_pass_barrier(struct definitions_space *self, uint64_t token, bool is_local);
 
 // survey.c
 
@@ -177,12 +165,6 @@ rt_err definitions_withdraw(struct broker_service *service,
 
 static inline const char *definitions_cluster(const struct definitions_space *space) {
     return broker_service_cluster(space->all->service);
-}
-
-// Whether this cluster takes itself for the active one of a standby namespace, or may soon.
-static inline bool definitions_claim_lead(const struct definitions_space *space) {
-    const enum broker_standby_role role = space->regions.region.role;
-    return role && role != BROKER_STANDBY_FOLLOWS;
 }
 
 static inline bool definitions_are_inherited(const struct definitions_space *space) {

@@ -3,10 +3,9 @@
 #include <string.h>
 
 #include "broker/parts/queues/shared/queue_settings.h"
-#include "broker/parts/replication/positions/positions.h"
 #include "broker/service/definitions/kinds.h"
 #include "broker/service/definitions/subject.h"
-#include "broker/service/manage/notes.h"
+#include "broker/service/manage/management.h"
 #include "broker/storage/log/record_codec.h"
 
 static struct subject *subject_of(struct broker_steps *steps) {
@@ -236,15 +235,6 @@ static void settings_read(struct broker_definition_lane *lane) {
 
 static void settings_apply(struct broker_definition_lane *lane) {
     subscription_find(lane, true);
-}
-
-static void on_travels(void *service, const struct broker_subscription *subscription) {
-    const struct rt_bytes name = rt_bytes_of(subscription->name);
-    broker_topic_note(service, &subscription->topic->name, &name, false);
-}
-
-void broker_definitions_serve(struct broker_service *service) {
-    replication_serve_settings(service->topics, on_travels, service);
 }
 
 const struct broker_definition_kind definitions_of_subscriptions = {.name =

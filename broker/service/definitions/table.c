@@ -48,12 +48,6 @@ size_t definitions_bucket(const char *name) {
     return rt_crc32c(0, rt_bytes_of(name)) % DEFINITIONS_BUCKETS;
 }
 
-int64_t definitions_table_digest(const struct definitions_table *self) {
-    int64_t digest = 0;
-    for (size_t i = 0; i < DEFINITIONS_BUCKETS; i++) digest ^= self->buckets[i];
-    return digest;
-}
-
 int64_t definitions_now_ms(const struct broker_service *service) {
     return (int64_t)(rt_machine_wall_ns(rt_loop_machine(service->loop)) / RT_NS_PER_MS);
 }

@@ -49,9 +49,6 @@ struct broker_fetched {
     struct proto_ml_position last;
     bool is_at_end;         // nothing behind `last` is readable now
     uint64_t throttled_ns;  // a dispatch rate has ended the fetch, and permits more after this time
-    // In a standby: the active cluster has lost the originals of all copies among the entries
-    // (broker/parts/replication/refill.h). A fetch does not mix such copies with others.
-    bool has_adopted;
 };
 
 // Replaces defaults and values above the limits.

@@ -58,7 +58,6 @@ static void on_finished(struct client_fetch_owner *owner, struct rt_bytes bytes)
     const struct broker_refusal refusal = {summary.reason, summary.why};
     fetched->last = summary.last;
     fetched->is_at_end = summary.is_at_end;
-    fetched->has_adopted = summary.has_adopted;
     fetched->throttled_ns = summary.throttled_ns;
     self->done(self->context, fetched, summary.is_refused ? &refusal : NULL,
                summary.is_out_of_range);

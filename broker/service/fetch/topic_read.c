@@ -2,10 +2,8 @@
 
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/offsets/cut_chunks.h"
-#include "broker/parts/replication/refill.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/topic/allowance.h"
-#include "broker/topic/standby_record.h"
 
 enum { READ_COUNT_MAX = 100, READ_BYTES_MAX = 1 << 20 };
 // A read takes a turn of the loop, in which producers can add thousands of small entries.
@@ -123,35 +121,9 @@ static void entry_pass(struct broker_topic_read *self, const struct managed_entr
     self->reader.is_full = ++self->looked_at >= BROKER_FETCH_ENTRIES_MAX;
 }
 
-struct adopted_copies {
-    const char *cluster;
-    struct replication_adoptions adoptions;
-};
-
-static struct adopted_copies adopted_copies_of(const struct broker_topic *topic) {
-    const struct broker_standby *record = broker_topic_standby(topic);
-    const char *cluster;
-    if (!record) return (struct adopted_copies){0};
-    const struct replication_refill refill = replication_refill_find(topic, &cluster);
-    if (!cluster || strcmp(cluster, record->active) != 0) return (struct adopted_copies){0};
-    return (struct adopted_copies){cluster, refill.adoptions};
-}
-
-// Returns false, and ends the read, if the entry is another kind of copy than the result has.
-static bool entry_matches(struct broker_topic_read *self, const struct adopted_copies *adopted,
-                          const struct managed_entry *entry,
-                          const struct broker_entry_facts *facts) {
-    const bool is_adopted =
-        replication_adoptions_have(&adopted->adoptions, adopted->cluster, entry, facts);
-    if (!self->fetched.count) self->fetched.has_adopted = is_adopted;
-    if (!facts->is_replicated || self->fetched.has_adopted == is_adopted) return true;
-    self->reader.is_full = true;
-    return false;
-}
-
 // Returns false if the read cannot go on behind the entry now.
 static bool entry_examine(struct broker_topic_read *self, struct broker_subscription *view,
-                          const struct adopted_copies *adopted, const struct managed_entry *entry) {
+                          const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
     if (err && self->is_replay) {
@@ -164,7 +136,6 @@ static bool entry_examine(struct broker_topic_read *self, struct broker_subscrip
     if (sight == BROKER_SIGHT_WAITS) return false;
     if (sight == BROKER_SIGHT_SENT) {
         const struct broker_stored sent = {entry->payload.size, facts.messages, facts.is_chunk};
-        if (!entry_matches(self, adopted, entry, &facts)) return false;
         if (!broker_reader_take(&self->reader, view, &sent, sent.bytes)) return false;
         broker_fetched_add(&self->fetched, entry->position, entry->payload, &facts);
     }
@@ -182,8 +153,6 @@ static void gone_skip(struct broker_topic_read *self, uint64_t gone) {
 static void on_entries(struct managed_read *storage, rt_err err) {
     struct broker_topic_read *self = rt_container_of(storage, struct broker_topic_read, storage);
     bool is_wanted = self->topic->state == BROKER_TOPIC_READY && !self->is_over;
-    const struct adopted_copies adopted =
-        is_wanted ? adopted_copies_of(self->topic) : (struct adopted_copies){0};
     struct broker_subscription view;
     broker_reader_stand_in(&self->reader, &view);
     if (err == RT_ENOTFOUND && storage->gone >= storage->first)
@@ -191,7 +160,7 @@ static void on_entries(struct managed_read *storage, rt_err err) {
     else if (err)
         storage_fail(self, err);
     for (unsigned i = 0; !err && is_wanted && i < storage->count; i++) {
-        if (!entry_examine(self, &view, &adopted, &storage->entries[i])) break;
+        if (!entry_examine(self, &view, &storage->entries[i])) break;
     }
     managed_read_fini(storage);
     allowance_charge(self, 0);

@@ -17,8 +17,8 @@
 
 enum { VERSION = 1, RANGE_SIZE = 51, RANGE_TEXT_SIZE = RANGE_SIZE / 3 * 4 };
 enum { COMPACTED = 1, UNCOMMITTED = 2, RANGE_FLAGS = 3 };
-// 2 is ignored. 0.3 refuses ADOPTED, which only a standby namespace has.
-enum { AT_END = 1, OUT_OF_RANGE = 4, REFUSED = 8, ADOPTED = 16, SUMMARY_FLAGS = 31 };
+// 2 and 16, which earlier releases may set, are ignored.
+enum { AT_END = 1, OUT_OF_RANGE = 4, REFUSED = 8, SUMMARY_FLAGS = 31 };
 enum { START_AT_INDEX = 3 };
 static_assert(BROKER_FETCH_EARLIEST == 0 && BROKER_FETCH_LATEST == 1 && BROKER_FETCH_AFTER == 2,
               "these numbers are sent");
@@ -78,7 +78,7 @@ void broker_fetch_summary_encode(const struct broker_fetch_summary *summary, str
     rt_write_u8(&w, VERSION);
     rt_write_u8(&w,
                 (uint8_t)(summary->is_at_end * AT_END | summary->is_out_of_range * OUT_OF_RANGE |
-                          summary->is_refused * REFUSED | summary->has_adopted * ADOPTED));
+                          summary->is_refused * REFUSED));
     rt_write_u8(&w, (uint8_t)broker_pulsar_error(summary->reason));
     rt_write_be32(&w, summary->count);
     position_write(&w, summary->last);
@@ -94,7 +94,6 @@ rt_err broker_fetch_summary_decode(struct rt_bytes bytes, struct broker_fetch_su
         .is_at_end = flags & AT_END,
         .is_out_of_range = flags & OUT_OF_RANGE,
         .is_refused = flags & REFUSED,
-        .has_adopted = flags & ADOPTED,
         .reason = broker_pulsar_reason((enum proto_pulsar_server_error)error)};
     summary->last = position_read(&r);
     summary->throttled_ns = rt_read_be64(&r);

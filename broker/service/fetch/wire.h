@@ -13,7 +13,7 @@ struct broker_fetch_summary {
     uint32_t count;  // of the entries that were sent before it
     struct proto_ml_position last;
     uint64_t throttled_ns;
-    bool is_at_end, is_out_of_range, is_refused, has_adopted;
+    bool is_at_end, is_out_of_range, is_refused;
     enum broker_reason reason;
     char why[BROKER_FETCH_WHY_MAX + 1];
 };

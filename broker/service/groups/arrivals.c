@@ -11,8 +11,6 @@
 // An offset that is used in another cluster is stored again after this time.
 enum { RENEWAL_MS = 30 * 60 * 1000 };
 
-enum { SILENCE_MS = 15000 };  // several heartbeats
-
 struct arrival {
     struct broker_remote_request *request;
     struct rt_list link;
@@ -45,14 +43,6 @@ static void arrival_end(struct broker_machine_write *write, const struct broker_
     arrival_free(self);
 }
 
-// A region that returns as a standby still has the members that died with it, until their sessions
-// time out. A switch back must not wait for that.
-static bool is_in_use(const struct arrival *self, const struct coord_group *group) {
-    if (!coord_group_has_members(group)) return false;
-    if (!self->commit.is_on_standby || self->commit.act != BROKER_MIRROR_COMMITS) return true;
-    return group->called_ms && coord_now_ms(group->groups) - group->called_ms < SILENCE_MS;
-}
-
 // `former` NULL: the group has no offset for this partition.
 static void offset_change(struct arrival *self, struct coord_group *group,
                           struct coord_offset offset, const struct coord_offset *former) {
@@ -60,7 +50,7 @@ static void offset_change(struct arrival *self, struct coord_group *group,
     uint64_t now_ms = coord_wall_ms(group->groups);
     bool is_young = !former || former->committed_ms + RENEWAL_MS > now_ms;
     if (act == BROKER_MIRROR_CHECKS || (act == BROKER_MIRROR_RENEWS && is_young) ||
-        is_in_use(self, group) || (group->kind && !group->kind->has_offsets))
+        coord_group_has_members(group) || (group->kind && !group->kind->has_offsets))
         return arrival_end(&self->write, NULL);
     if (act == BROKER_MIRROR_REMOVES && !former) {
         self->verdict = BROKER_MIRROR_ABSENT;

@@ -76,7 +76,7 @@ static void mirror_follow(struct coord_stored *stored, struct coord_stored *form
     if (!former || coord_stored_offset(former, COORD_SECTION_OFFSETS).offset !=
                        coord_stored_offset(stored, COORD_SECTION_OFFSETS).offset)
         coord_stored_mirror_later(stored);
-    // A planned switch to another region knows only the groups that have a mirror.
+    // Other regions know only the groups that have a mirror.
     if (!former) coord_mirroring_hurry(group->coordinator);
 }
 

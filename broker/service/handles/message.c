@@ -4,7 +4,6 @@
 
 #include "broker/forms/to_pulsar.h"
 #include "broker/service/handles/conversions.h"
-#include "broker/topic/entry.h"
 #include "client/chunk_assembly.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "runtime/text/base64.h"
@@ -191,13 +190,4 @@ const struct broker_message *broker_entry_next_message(struct broker_entry_decod
     if (unpacking->is_broken) *err = RT_EPROTO;
     client_unpacking_close(unpacking);
     return NULL;
-}
-
-struct proto_ml_position broker_entry_source_of(struct rt_slice entry, uint64_t *ledger_ms) {
-    struct broker_entry_facts facts;
-    struct proto_ml_position source;
-    if (broker_entry_facts(rt_slice_bytes(entry), &facts) || !facts.is_replicated ||
-        !broker_entry_dated_source(facts.parts.metadata, &source, ledger_ms))
-        return (struct proto_ml_position){-1, -1};
-    return source;
 }

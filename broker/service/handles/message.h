@@ -3,7 +3,6 @@
 #ifndef GEMINGA_BROKER_SERVICE_HANDLES_MESSAGE_H
 #define GEMINGA_BROKER_SERVICE_HANDLES_MESSAGE_H
 
-#include "proto/pulsar/managed_ledger.h"
 #include "proto/pulsar/pulsar_types.h"
 #include "runtime/codec.h"
 #include "runtime/slab.h"
@@ -106,9 +105,5 @@ rt_err broker_entry_decode(struct broker_entry_decoder *decoder, struct rt_slice
 // a message only if it is the last one. `err` is set as above if the rest of a batch is unreadable.
 const struct broker_message *broker_entry_next_message(struct broker_entry_decoder *decoder,
                                                        rt_err *err);
-
-// Returns the position that an entry has in the cluster that it came from; -1:-1: it is from here.
-// Otherwise it sets the date of that ledger; 0: none is named.
-struct proto_ml_position broker_entry_source_of(struct rt_slice entry, uint64_t *ledger_ms);
 
 #endif

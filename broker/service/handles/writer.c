@@ -5,16 +5,13 @@
 #include <inttypes.h>
 
 #include "broker/offset_receipts.h"
-#include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/remote_topic.h"
-#include "broker/parts/standby/unsent.h"
 #include "broker/service/handles/conversions.h"
 #include "broker/service/handles/direct_writer.h"
 #include "broker/service/handles/lifetime.h"
 #include "broker/service/service.h"
 #include "client/routing.h"
 #include "client/whole_batch.h"
-#include "runtime/random.h"
 
 struct broker_writer {
     struct broker_handle_lifetime lifetime;
@@ -111,19 +108,6 @@ static void property_add(struct client_producer_options *options, const char *na
     options->properties = all;
 }
 
-// A topic deduplicates its movers by name, so each writer has its own.
-static void mover_imitate(struct client_producer_options *options, struct rt_loop *loop,
-                          struct rt_arena *arena) {
-    struct proto_pulsar_property *holder = rt_arena_zero(arena, 1, sizeof(*holder));
-    *holder = (struct proto_pulsar_property){RT_BYTES_LITERAL(QUEUE_MOVER_HOLDER),
-                                             RT_BYTES_LITERAL(UNSENT_SUBSCRIPTION)};
-    options->name = rt_arena_print(arena, QUEUE_MOVER_PREFIX QUEUE_MOVER_OF_UNSENT ".%" PRIx64,
-                                   rt_random_u64(rt_loop_random(loop)));
-    options->initial_subscription = UNSENT_SUBSCRIPTION;
-    options->properties = holder;
-    options->properties_count = 1;
-}
-
 struct broker_writer *broker_writer_open(struct broker_service *service,
                                          const struct broker_handle_user *user,
                                          const struct broker_writer_options *options,
@@ -140,7 +124,6 @@ struct broker_writer *broker_writer_open(struct broker_service *service,
     writer->lifetime.destroy = writer_free;
     writer->producer_owner = (struct client_producer_owner){
         .opened = on_opened, .has_room = on_room, .ended = on_ended, .interrupted = on_interrupted};
-    if (options->sets_aside) mover_imitate(&converted, service->loop, &arena);
     if (options->needs_index) property_add(&converted, "geminga.receiptIndex", &arena);
     if (options->needs_offsets) property_add(&converted, BROKER_OFFSET_RECEIPTS, &arena);
     if (options->expects_topic) property_add(&converted, REPLICATION_EXPECTS_TOPIC, &arena);

@@ -62,9 +62,6 @@ struct broker_writer_options {
     bool has_no_partitions;
     bool expects_topic;  // with has_no_partitions: a missing topic is not created
     bool ends_at_quota;  // a backlog quota with producer_request_hold ends it [it waits]
-    // `topic` is a TOPIC-unsent, which keeps the messages as it does those of an unsent tail. The
-    // writer has neither `name` nor `properties`.
-    bool sets_aside;
     // A writer for one request. `topic` is an existing topic or partition of this broker. The
     // writer makes one attempt, never sends a message again, and publishes only with
     // broker_writer_publish_entry(). It has no flush, and no limit of messages without a result.

@@ -63,7 +63,7 @@ static void on_end_found(struct broker_offset_query *query, rt_err err) {
 static void end_find(struct lease_compacted *self) {
     struct broker_subscription *subscription = self->intake->subscription;
     const struct broker_ledger_list *spans = managed_ledger_spans(subscription->topic->log);
-    broker_compaction_pass_replaced(subscription, UINT64_MAX);
+    broker_compaction_pass_replaced(subscription);
     self->query = (struct broker_offset_query){
         .question = {.subject = BROKER_OFFSET_BEHIND_POSITION,
                      .position =

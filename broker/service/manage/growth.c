@@ -1,7 +1,7 @@
 // Adds partitions to a topic. The subscriptions of the first partition are created on all others
 // with their properties, from their first message on, so that consumers miss no message that is
 // published before they know the new partitions. job->scratch lists these subscriptions as
-// {"name", "properties", "replicated", "kinship", "kinshipSince"}.
+// {"name", "properties", "replicated"}.
 //
 // The new partitions are prepared before their number is stored: they get their logs and
 // subscriptions. So no client knows them after a failure, and the replicators of other clusters
@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "broker/own_names.h"
-#include "broker/parts/replication/positions/kinship.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/service/manage/new_topics.h"
 #include "broker/service/manage/operations.h"
@@ -78,13 +77,6 @@ static bool is_on_new_partition(struct manage_job *job) {
     return growth_of(job)->first_new && job->at >= growth_of(job)->first_new;
 }
 
-static struct replication_kinship kinship_of(const json_t *item) {
-    const json_t *flags = json_object_get(item, "kinship");
-    const json_t *since = json_object_get(item, "kinshipSince");
-    return (struct replication_kinship){flags ? json_integer_value(flags) : -1,
-                                        since ? json_integer_value(since) : -1};
-}
-
 // A consumer may have created the subscription on a new partition without its filter and other
 // properties, or a failed growth with former ones.
 static bool needs_properties(struct manage_job *job, const json_t *item) {
@@ -106,10 +98,8 @@ static json_t *subscription_json(const struct broker_subscription *item) {
         json_object_setn_new(properties, (const char *)key.data, key.size,
                              json_stringn((const char *)value.data, value.size));
     }
-    const struct replication_kinship kinship = replication_kinship_of(item);
-    return json_pack("{s:s, s:o, s:b, s:I, s:I}", "name", item->name, "properties", properties,
-                     "replicated", broker_subscription_is_replicated(item), "kinship",
-                     (json_int_t)kinship.flags, "kinshipSince", (json_int_t)kinship.since);
+    return json_pack("{s:s, s:o, s:b}", "name", item->name, "properties", properties, "replicated",
+                     broker_subscription_is_replicated(item));
 }
 
 static void properties_copy(struct manage_job *job, json_t *properties,
@@ -142,7 +132,6 @@ static void settings_copy(struct manage_job *job, struct broker_subscription *su
     broker_topic_properties_changed(job->topic);
     if (json_is_true(json_object_get(item, "replicated")))
         broker_subscription_replicate(subscription);
-    replication_kinship_copy(subscription, kinship_of(item));
     managed_cursor_flush(subscription->cursor, &growth->storing, on_cursor_stored);
 }
 
@@ -162,10 +151,6 @@ static void local_subscribe_next(struct manage_job *job) {
         struct rt_bytes name = rt_bytes_of(json_string_value(json_object_get(item, "name")));
         struct broker_subscription *found = broker_topic_subscription(job->topic, name);
         if (found && needs_properties(job, item)) return settings_copy(job, found);
-        if (found && found->cursor && is_on_new_partition(job) && kinship_of(item).flags >= 0) {
-            replication_kinship_copy(found, kinship_of(item));
-            return managed_cursor_flush(found->cursor, &growth->storing, on_cursor_stored);
-        }
         if (found) continue;
         growth->wait = (struct broker_wait){.done = on_subscribed};
         uint64_t start = broker_ledger_list_first(managed_ledger_spans(job->topic->log));
@@ -202,10 +187,8 @@ static void on_remote_stats(struct manage_job *job) {
             !json_object_get(item, "kafkaOffset") && !json_object_get(item, "rocketmqOffset") &&
             is_copied(name))
             json_array_append_new(job->scratch,
-                                  json_pack("{s:s, s:O*, s:b, s:O*, s:O*}", "name", name,
-                                            "properties", properties, "replicated", is_replicated,
-                                            "kinship", json_object_get(item, "kinship"),
-                                            "kinshipSince", json_object_get(item, "kinshipSince")));
+                                  json_pack("{s:s, s:O*, s:b}", "name", name, "properties",
+                                            properties, "replicated", is_replicated));
     }
     json_decref(stats);
     first_partition_done(job);
@@ -253,10 +236,6 @@ static void remote_subscribe_next(struct manage_job *job) {
     if (!item) return topic_walk_next(job);
     const char *name = json_string_value(json_object_get(item, "name"));
     const char *query = json_is_true(json_object_get(item, "replicated")) ? "?replicated=true" : "";
-    const struct replication_kinship kinship = kinship_of(item);
-    if (kinship.flags >= 0)
-        query = rt_arena_print(job->arena, "?kinship=%lld&kinshipSince=%lld",
-                               (long long)kinship.flags, (long long)kinship.since);
     if (is_on_new_partition(job))
         query = rt_arena_print(job->arena, "%s%cnewPartition=true", query, *query ? '&' : '?');
     json_t *body = json_pack("{s:i, s:i, s:O*}", "ledgerId", -1, "entryId", -1, "properties",

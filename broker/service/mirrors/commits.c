@@ -1,4 +1,4 @@
-// A commit travels as a byte for the act, one that is 1 on standby, be64 shown offset, be64 offset,
+// A commit travels as a byte for the act, one that is ignored, be64 shown offset, be64 offset,
 // be64 earliest birth, be32 partition, and the topic's name.
 #include "broker/service/mirrors/commits.h"
 
@@ -19,7 +19,7 @@ bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_com
     struct rt_reader reader = rt_reader_over(bytes);
     uint8_t act = rt_read_u8(&reader);
     commit->act = (enum broker_mirror_act)act;
-    commit->is_on_standby = rt_read_u8(&reader);
+    (void)rt_read_u8(&reader);
     commit->shown = (int64_t)rt_read_be64(&reader);
     commit->offset = (int64_t)rt_read_be64(&reader);
     commit->born_min_ms = (int64_t)rt_read_be64(&reader);
@@ -108,7 +108,7 @@ static void coordinator_ask(struct committing *self, const struct broker_subscri
     rt_buf_append(&key, broker_name_namespace(topic));
     rt_buf_print(&key, " %s", mirror->name + strlen(traits->prefix));
     rt_write_u8(&writer, (uint8_t)self->commit.act);
-    rt_write_u8(&writer, mirror->topic->settings.standby == BROKER_STANDBY_FOLLOWS);
+    rt_write_u8(&writer, 0);
     rt_write_be64(&writer, (uint64_t)broker_mirror_state(mirror).offset);
     rt_write_be64(&writer, (uint64_t)self->commit.offset);
     rt_write_be64(
@@ -209,17 +209,11 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
     const struct replication_group group = replication_group_load(mirror);
     int64_t shown = broker_mirror_state(mirror).offset, offset = offset_of(mirror, &query->answer);
     if (offset < 0 || group.epoch != self->epoch) return committing_end(self, false);
-    // A kept cursor may lie in front of its offset: at the start of a trimmed log, or of a batch.
-    if (offset < shown && offset < group.kept_offset)
-        offset = group.kept_offset < shown ? group.kept_offset : shown;
     self->commit.shown = shown;
     self->partial = broker_mirror_partial(mirror);
     self->target = offset;
     if (shown < 0) return commit_replace(self, mirror);
     const bool goes_back = group.flags & REPLICATION_GROUP_GOES_BACK;
-    // The clusters of a standby namespace have the same offsets, also between records.
-    if (mirror->topic->settings.standby && (offset > shown || (offset < shown && goes_back)))
-        return commit_replace(self, mirror);
     // The offset is at least the log start, but the cursor may be in front of deleted records.
     const int64_t consumed = query->answer.offset + self->partial;
     const int64_t start = query->answer.bounds.start;
@@ -236,8 +230,8 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
 static bool commit_start(void *service, struct broker_subscription *mirror,
                          enum replication_commit reason) {
     if (broker_mirror_is_of_log_start(mirror)) return broker_log_start_follow(service, mirror);
-    // Without its listener the group has no coordinator, for which a switch could wait. A broker
-    // that stops has no handlers either, and must not confirm a switch for that reason.
+    // Without its listener the group has no coordinator. A broker that stops has no handlers
+    // either, but its commits are still due.
     const struct broker_mirror_traits *traits = broker_mirror_traits_of(rt_bytes_of(mirror->name));
     if (!traits || !(broker_service_is_stopping(service) ||
                      broker_remote_has_handler(service, traits->commit_handler)))

@@ -28,7 +28,6 @@ enum broker_mirror_verdict {
 
 struct broker_mirror_commit {
     enum broker_mirror_act act;
-    bool is_on_standby;  // the topic's namespace is
     int64_t shown;       // the offset that the mirror shows; -1: none
     int64_t offset;
     int64_t born_min_ms;  // a group from before this time is another one than is meant

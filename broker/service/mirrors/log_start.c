@@ -171,11 +171,6 @@ static void on_options(struct meta_record_op *op, rt_err err) {
     bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
     json_decref(options);
     travels &= !replication_groups_stay_local(self->topic);
-    // The active cluster of a standby namespace follows no deposed one. A standby tells it of no
-    // deletion, since that would take effect there when the mode ends.
-    const enum broker_standby_role role = self->topic->settings.standby;
-    travels &= role == BROKER_STANDBY_OFF || (role == BROKER_STANDBY_FOLLOWS) == !self->asked;
-    travels &= !replication_awaits_promotion(self->topic);
     travels &= self->asked || !is_late(self);
     // A rehearsal on a copy of the cluster must delete nothing elsewhere.
     travels &= !self->asked || !offload_custody_is_denied(self->topic->topics->storage->offload);

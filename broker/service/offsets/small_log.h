@@ -5,7 +5,7 @@
 #include "broker/parts/offsets/question.h"
 
 // Whether the log was never trimmed and has at most this many messages. `start` is the answer to
-// BROKER_OFFSET_START. Offsets that have leapt, after a promotion or a restore, do not tell the
+// BROKER_OFFSET_START. Offsets that have leapt, as after a restore, do not tell the
 // size, so entries are counted then.
 static inline bool broker_log_is_small(const struct broker_offset_answer *start,
                                        int64_t messages_max) {

@@ -2,7 +2,6 @@
 // provided that the query permits it and the namespace's policies make new topics partitioned.
 #include <assert.h>
 
-#include "broker/catalog/policies/standby.h"
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/config/config.h"
 #include "broker/half_names.h"
@@ -216,8 +215,7 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
     if (!search->query || (err && err != RT_ENOTFOUND)) return fail(search, err);
     // Attaching then refuses the client with the reason.
     if (!err && space->is_elsewhere && search->creates) return succeed(search, 0);
-    if (!err && !broker_standby_creates(space->settings.standby, &search->name) &&
-        !broker_name_holds_delays(&search->name)) {
+    if (!err && !broker_name_holds_delays(&search->name)) {
         search->creates &= space->creation.is_allowed || broker_name_is_system(&search->name);
         search->partitions = new_topic_partitions(search, space->creation.partitions);
     }

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/standby_names.h"
 #include "broker/storage/backup/restored.h"
 #include "broker/storage/log/origin.h"
 
@@ -43,20 +42,13 @@ static int64_t number_of(struct jump *self, const struct proto_ml_info *info, co
     return number > 0 && number < INT64_MAX / 2 ? number : 0;
 }
 
-// The epoch 0 only says that the topic can do without the floor of an earlier restore.
-static bool drops_floor(const struct proto_ml_property *property) {
-    return rt_bytes_equal(property->key, RT_BYTES_LITERAL(BROKER_LEAP_KEY)) &&
-           rt_bytes_equal(property->value, RT_BYTES_LITERAL("0"));
-}
-
 static void property_set(struct jump *self, struct proto_ml_info *info, const char *key,
                          const char *value) {
     struct proto_ml_property *kept =
         rt_arena_zero(self->arena, info->property_count + 1, sizeof(*kept));
     size_t count = 0;
     for (size_t i = 0; i < info->property_count; i++) {
-        if (!rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)) &&
-            !drops_floor(&info->properties[i]))
+        if (!rt_bytes_equal(info->properties[i].key, rt_bytes_of(key)))
             kept[count++] = info->properties[i];
     }
     kept[count++] = (struct proto_ml_property){rt_bytes_of(key), rt_bytes_of(value)};

@@ -3,9 +3,7 @@
 #include <string.h>
 
 #include "bookie/client/archive.h"
-#include "broker/json.h"
 #include "broker/recovery.h"
-#include "broker/standby_names.h"
 #include "broker/storage/backup/jump.h"
 #include "broker/storage/backup/restore.h"
 #include "broker/storage/log/pages/walk.h"
@@ -237,21 +235,6 @@ static rt_err topic_change(struct tree *self, const struct backup_record *node,
     return err ? err : size_check(self, node->path, changed->size);
 }
 
-// STANDBY NAMESPACES
-
-static struct rt_bytes standby_change(struct tree *self, struct rt_bytes stored) {
-    json_t *record = NULL;
-    if (!broker_json_parse(stored, &record, NULL) &&
-        json_string_length(json_object_get(record, "active"))) {
-        json_object_set_new(record, "isRestored", json_true());
-        rt_buf_clear(&self->data);
-        broker_json_print(record, &self->data);
-        stored = rt_buf_bytes(&self->data);
-    }
-    json_decref(record);
-    return stored;
-}
-
 // THE NODES OF THE SNAPSHOT
 
 static rt_err node_take(struct tree *self, const struct backup_record *record) {
@@ -288,7 +271,6 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
     struct rt_bytes data = record->data;
     rt_err err = broker_record_is_topic(record->path) ? topic_change(self, record, &data) : RT_OK;
     if (err) return err;
-    if (is_below(record->path, BROKER_STANDBY_PATH)) data = standby_change(self, data);
     return node_add(self, record->path, data, &stat, &record->acl);
 }
 

@@ -19,8 +19,6 @@
 // The same for entries that are counted later, with "LEDGER,FLOOR;" for each restore: the floor of
 // the ledgers from that id on.
 #define BACKUP_LEDGER_FLOORS "geminga.ledgerFloors"
-// The topic's property with the last leap epoch that its offsets take into account.
-#define BROKER_LEAP_KEY "geminga.offsetsEpoch"
 
 struct backup_restored {
     const char *from;          // the URL of the place

@@ -102,14 +102,13 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "Subscriptions on {{ $labels.instance }} meet entries that no bookie has"}
       # Only the subscriptions of Pulsar's consumers have geminga_subscription_stalled_seconds.
-      # The consumers of a standby namespace are in the active cluster, so their alerts leave it out.
       - alert: GemingaBacklogGrows
-        expr: pulsar_subscription_back_log > 100000 and deriv(pulsar_subscription_back_log[30m]) > 0 and geminga_subscription_stalled_seconds unless on (instance, namespace) geminga_topic_standby
+        expr: pulsar_subscription_back_log > 100000 and deriv(pulsar_subscription_back_log[30m]) > 0 and geminga_subscription_stalled_seconds
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "The backlog of {{ $labels.subscription }} on {{ $labels.topic }} grows: {{ $value }}"}
       - alert: GemingaNoConsumer
-        expr: pulsar_subscription_back_log{namespace!="pulsar/system"} > 0 and pulsar_subscription_consumers_count == 0 and geminga_subscription_stalled_seconds unless on (instance, namespace) geminga_topic_standby
+        expr: pulsar_subscription_back_log{namespace!="pulsar/system"} > 0 and pulsar_subscription_consumers_count == 0 and geminga_subscription_stalled_seconds
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "Nobody consumes {{ $labels.subscription }} on {{ $labels.topic }}"}
@@ -162,42 +161,42 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} half messages on {{ $labels.topic }} have no verdict and are not checked any more"}
       - alert: GemingaHalfMessagesStuck
-        expr: geminga_half_committed_waiting > 0 and increase(geminga_half_delivered_total[5m]) == 0 unless on (instance, namespace) geminga_topic_standby or geminga_scheduled_stuck > 0
+        expr: geminga_half_committed_waiting > 0 and increase(geminga_half_delivered_total[5m]) == 0 or geminga_scheduled_stuck > 0
         for: 5m
         labels: {severity: critical}
         annotations: {summary: "{{ $value }} committed half messages or delayed messages on {{ $labels.topic }} do not reach their topic"}
       - alert: GemingaKafkaGroupDead
-        expr: sum without (instance, pod, partition) (geminga_kafka_group_lag_records and geminga_kafka_group_stalled_seconds > 300 and geminga_kafka_group_empty == 1 unless on (instance, namespace) geminga_topic_standby)
+        expr: sum without (instance, pod, partition) (geminga_kafka_group_lag_records and geminga_kafka_group_stalled_seconds > 300 and geminga_kafka_group_empty == 1)
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Kafka group {{ $labels.group }} has no member, and {{ $value }} records of {{ $labels.topic }} in {{ $labels.namespace }} wait"}
       - alert: GemingaKafkaGroupStuck
-        expr: max without (instance, pod, partition) (geminga_kafka_group_stalled_seconds > 300 and geminga_kafka_group_empty == 0 unless on (instance, namespace) geminga_topic_standby)
+        expr: max without (instance, pod, partition) (geminga_kafka_group_stalled_seconds > 300 and geminga_kafka_group_empty == 0)
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Kafka group {{ $labels.group }} has not advanced on a partition of {{ $labels.topic }} in {{ $labels.namespace }} for {{ $value | humanizeDuration }}"}
       - alert: GemingaKafkaGroupBehind
-        expr: max without (instance, pod, partition) (geminga_kafka_group_lag_seconds > 900 and deriv(geminga_kafka_group_lag_seconds[30m]) > 0 unless geminga_kafka_group_stalled_seconds > 300 unless on (instance, namespace) geminga_topic_standby)
+        expr: max without (instance, pod, partition) (geminga_kafka_group_lag_seconds > 900 and deriv(geminga_kafka_group_lag_seconds[30m]) > 0 unless geminga_kafka_group_stalled_seconds > 300)
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "Kafka group {{ $labels.group }} falls behind on {{ $labels.topic }} in {{ $labels.namespace }}: {{ $value | humanizeDuration }}"}
       - alert: GemingaRocketmqGroupDead
-        expr: sum without (instance, pod, queue) (geminga_rocketmq_group_lag_messages and geminga_rocketmq_group_stalled_seconds > 300 and geminga_rocketmq_group_empty == 1 unless on (instance, namespace) geminga_topic_standby)
+        expr: sum without (instance, pod, queue) (geminga_rocketmq_group_lag_messages and geminga_rocketmq_group_stalled_seconds > 300 and geminga_rocketmq_group_empty == 1)
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "RocketMQ group {{ $labels.group }} has no member, and {{ $value }} messages of {{ $labels.topic }} in {{ $labels.namespace }} wait"}
       - alert: GemingaRocketmqGroupStuck
-        expr: max without (instance, pod, queue) (geminga_rocketmq_group_stalled_seconds > 300 and geminga_rocketmq_group_empty == 0 unless on (instance, namespace) geminga_topic_standby)
+        expr: max without (instance, pod, queue) (geminga_rocketmq_group_stalled_seconds > 300 and geminga_rocketmq_group_empty == 0)
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "RocketMQ group {{ $labels.group }} has not advanced on a queue of {{ $labels.topic }} in {{ $labels.namespace }} for {{ $value | humanizeDuration }}"}
       - alert: GemingaRocketmqGroupBehind
-        expr: max without (instance, pod, queue) (geminga_rocketmq_group_lag_seconds > 900 and deriv(geminga_rocketmq_group_lag_seconds[30m]) > 0 unless geminga_rocketmq_group_stalled_seconds > 300 unless on (instance, namespace) geminga_topic_standby)
+        expr: max without (instance, pod, queue) (geminga_rocketmq_group_lag_seconds > 900 and deriv(geminga_rocketmq_group_lag_seconds[30m]) > 0 unless geminga_rocketmq_group_stalled_seconds > 300)
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "RocketMQ group {{ $labels.group }} falls behind on {{ $labels.topic }} in {{ $labels.namespace }}: {{ $value | humanizeDuration }}"}
       - alert: GemingaMqttSharedSubscriptionStalled
-        expr: max without (instance, pod, topic) (geminga_mqtt_shared_stalled_seconds > 300 unless on (instance, namespace) geminga_topic_standby)
+        expr: max without (instance, pod, topic) (geminga_mqtt_shared_stalled_seconds > 300)
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "No MQTT client takes the messages of {{ $labels.group }} in {{ $labels.namespace }}"}
@@ -219,7 +218,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} AMQP connections on {{ $labels.instance }} cannot publish"}
       - alert: GemingaAmqpDeadLettersStuck
-        expr: geminga_amqp_queue_dead_letters_waiting > 0 unless on (instance, namespace) geminga_topic_standby
+        expr: geminga_amqp_queue_dead_letters_waiting > 0
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "Dead letters of queue {{ $labels.queue }} in {{ $labels.namespace }} keep waiting"}
@@ -234,12 +233,12 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A consumer of queue {{ $labels.queue }} in {{ $labels.namespace }} has settled no message for {{ $value | humanizeDuration }}"}
       - alert: GemingaAmqpNoConsumer
-        expr: geminga_amqp_queue_messages_ready > 0 and geminga_amqp_queue_consumers == 0 and increase(geminga_amqp_queue_delivered_total[15m]) == 0 unless on (instance, namespace) geminga_topic_standby
+        expr: geminga_amqp_queue_messages_ready > 0 and geminga_amqp_queue_consumers == 0 and increase(geminga_amqp_queue_delivered_total[15m]) == 0
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "Nobody consumes the {{ $value }} messages of queue {{ $labels.queue }} in {{ $labels.namespace }}"}
       - alert: GemingaAmqpQueueGrows
-        expr: geminga_amqp_queue_messages_ready > 100000 and deriv(geminga_amqp_queue_messages_ready[30m]) > 0 unless on (instance, namespace) geminga_topic_standby
+        expr: geminga_amqp_queue_messages_ready > 100000 and deriv(geminga_amqp_queue_messages_ready[30m]) > 0
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "The queue {{ $labels.queue }} in {{ $labels.namespace }} grows: {{ $value }} messages"}

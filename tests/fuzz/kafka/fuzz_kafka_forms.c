@@ -32,7 +32,7 @@ static void packing_check(struct broker_form_scratch *scratch,
                           const struct proto_pulsar_entry *entry) {
     struct proto_pulsar_entry copy;
     struct rt_buf packed = {0};
-    if (!broker_form_pack_records(scratch, entry, 1, false, &packed)) {
+    if (!broker_form_pack_records(scratch, entry, 1, &packed)) {
         rt_err err = proto_pulsar_entry_decode(rt_buf_bytes(&packed), &copy);
         assert(!err && broker_form_is_kafka(&copy));
     }
@@ -48,7 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     assert(broker_form_refusal(&entry) ||
            broker_form_summarize(&entry).producer_id == PROTO_KAFKA_ABSENT);
     assert(broker_version_of(&entry, RT_BYTES_LITERAL("east")).origin >> BROKER_ORIGIN_BITS == 0);
-    assert(broker_original_read(entry.metadata).offset >= -1);
+    assert(broker_original_read(entry.metadata).time_us <= BROKER_ORIGINAL_NUMBER_MAX);
     packing_check(&scratch, &entry);
     if (!broker_form_to_pulsar(&scratch, &entry, &wishes, &converted)) {
         rt_err err = proto_pulsar_entry_decode(rt_buf_bytes(&converted), &entry);

@@ -4,7 +4,6 @@ REST."""
 import http.client
 import http.server
 import json
-import threading
 import unittest
 
 import pulsar
@@ -61,28 +60,11 @@ class Setup(AdminCase):
         self.check(204, "PUT", "namespaces/wide/both", {"replication_clusters": both})
         self.assertCountEqual(self.check(200, "GET", "namespaces/wide/both/replication"), both)
 
-    def test_the_standby_record_of_a_refused_namespace_does_not_keep_its_tenant(self):
-        both, check = ["standalone", "active"], self.check
-
-        class Partner(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):
-                check(204, "DELETE", "tenants/brief")
-                body = json.dumps({"cluster": "active", "peer": "standalone", "active": "active", "epoch": 1,
-                                   "forcedEpoch": 0, "deposedEpoch": 0, "leapEpoch": 0}).encode()
-                self.send_response_only(200)
-                self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                self.wfile.write(body)
-
-        partner = http.server.HTTPServer(("127.0.0.1", 0), Partner)
-        self.addCleanup(partner.server_close)
-        threading.Thread(target=partner.handle_request, daemon=True).start()
-        address = f"127.0.0.1:{partner.server_port}"
-        check(204, "PUT", "clusters/active", {"serviceUrl": f"http://{address}", "brokerServiceUrl": self.server.url})
-        check(204, "PUT", "tenants/brief", {"allowedClusters": both})
-        check(404, "PUT", "namespaces/brief/n", {"replication_clusters": both})
-        check(204, "PUT", "tenants/brief", {"allowedClusters": both})
-        check(204, "DELETE", "tenants/brief")
+    def test_routes_of_standby_namespaces_are_gone_and_name_their_successor(self):
+        for method, step in (("GET", ""), ("PUT", ""), ("GET", "/check"), ("POST", "/switch?to=west"),
+                             ("POST", "/promote")):
+            answer = self.check(410, method, f"namespaces/public/default/standby{step}")
+            self.assertIn("standby cluster", str(answer))
 
 
 class Placing(AdminCase):

@@ -15,10 +15,10 @@ sys.path.insert(0, str(ROOT / "tools"))
 
 import check_dashboards  # noqa: E402
 
-# A standalone has no auto-recovery, and no other brokers. wide/broker/test_prometheus.py has a standby.
+# A standalone has no auto-recovery, and no other brokers.
 OF_CLUSTERS = {"replication_auditor_NUM_UNDER_REPLICATED_LEDGERS_GUAGE",
                "replication_auditor_NUM_LEDGERS_NOT_ADHERING_TO_PLACEMENT_POLICY",
-               "geminga_broker_stepped_aside", "geminga_broker_unreachable_brokers", "geminga_topic_standby"}
+               "geminga_broker_stepped_aside", "geminga_broker_unreachable_brokers"}
 
 
 class Dashboards(AdminCase):

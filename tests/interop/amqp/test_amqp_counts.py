@@ -9,10 +9,9 @@ import pulsar
 from tests.interop.amqp.test_amqp_regions import RegionsCase, numbered
 from tests.interop.support.amqp_wire import Closed
 from tests.interop.support.region_pair import QUIET
-from tests.interop.support.regions import STANDSTILL, replicate
-from tests.interop.support.servers import freeze, wait_until
+from tests.interop.support.servers import wait_until
 
-LIMIT, SENT, UNSENT = 300, 100, 150
+LIMIT = 300
 SIZE = 10
 
 
@@ -27,121 +26,8 @@ class CountsCase(RegionsCase):
 
 
 class HiddenMessages(CountsCase):
-    def setUp(self):
-        super().setUp()
-        self.space = self.new_vhost()
-        self.queues = {f"{self.queue}-{name}": arguments for name, arguments in {
-            "length": {"x-max-length": LIMIT},
-            "quorum": {"x-max-length": LIMIT, "x-queue-type": "quorum"},
-            "bytes": {"x-max-length-bytes": LIMIT * SIZE},
-            # It also refuses messages for markers of replication that it has not read yet.
-            "reject": {"x-max-length": LIMIT + UNSENT // 2, "x-overflow": "reject-publish"}}.items()}
-
-    def publish_to_all(self, bodies, **properties):
-        with self.east.connect(vhost=self.vhost) as connection:
-            channel = connection.channel(confirms=True)
-            channel.declare_exchange(self.exchange, "x-delayed-message", {"x-delayed-type": "direct"})
-            for queue, arguments in self.queues.items():
-                channel.declare(queue, arguments)
-                channel.bind(queue, self.exchange, queue)
-                self.publish(channel, bodies, self.exchange, queue, **properties)
-
-    def replicate_some(self):
-        replicate(self.both, self.space)
-        self.east.ask("POST", f"namespaces/{self.space}/standby/enable?to=east")
-        self.publish_to_all(padded(SENT))
-        for queue in self.queues:
-            self.await_count(self.west, SENT, queue)
-
-    def leave_unsent(self, **properties):
-        self.replicate_some()
-        self.west.end(signal.SIGTERM)
-        self.publish_to_all([b"u" * SIZE] * UNSENT, **properties)
-
-    def promote(self):
-        self.west.start()
-        self.west.ask("POST", f"namespaces/{self.space}/standby/promote?force=true")
-
-    def promote_while_frozen(self):
-        freeze(self.east.process)
-        try:
-            self.promote()
-        finally:
-            self.east.process.send_signal(signal.SIGCONT)
-
-    def await_set_aside(self):
-        def are_set_aside():
-            topics = self.west.ask("GET", f"persistent/{self.space}")
-            return all(f"persistent://{self.space}/amqp.{queue}-unsent" in topics for queue in self.queues)
-        wait_until("the unsent messages are set aside", are_set_aside)
-
-    def switch_back_and_fill(self):
-        self.await_set_aside()
-        self.west.ask("POST", f"namespaces/{self.space}/standby/switch?to=east")
-        self.publish_to_all([])
-        self.await_count(self.east, SENT, f"{self.queue}-reject")
-        self.publish_to_all(padded(LIMIT - SENT, SENT))
-        for queue in self.queues:
-            self.assertEqual(self.bodies(self.east, queue), padded(LIMIT), queue)
-
-    def test_unsent_messages_of_a_running_queue_push_nothing_out(self):
-        self.leave_unsent()
-        self.promote_while_frozen()
-        self.switch_back_and_fill()
-
-    def test_delayed_unsent_messages_leave_the_count_alone(self):
-        self.leave_unsent(headers={"x-delay": 3_600_000})
-        self.promote_while_frozen()
-        self.switch_back_and_fill()
-
-    def test_unsent_messages_that_a_consumer_holds_hide_no_ready_ones(self):
-        """Replication stands still until the queue has its new role, so that the tail is found under the consumer."""
-        self.queues = {self.queue: {}}
-        rate = f"persistent/{self.space}/amqp.{self.queue}/replicatorDispatchRate"
-        self.replicate_some()
-        self.east.ask("POST", rate, STANDSTILL)
-        self.publish_to_all([b"u"] * UNSENT)
-        channel = self.channel(self.east)
-        consumer = channel.consume(self.queue)
-        for _ in range(SENT + UNSENT):
-            channel.receive()
-        self.west.ask("POST", f"namespaces/{self.space}/standby/promote?force=true")
-        self.publish(self.channel(self.west), [b"new"])
-        while channel.receive().body != b"new":
-            pass
-        self.east.ask("DELETE", rate)
-        self.await_set_aside()
-        channel.cancel(consumer)
-        self.publish(self.channel(self.west), padded(7, SENT))
-        wait_until("the queue counts the new messages", lambda: self.count(self.east) >= 7)
-        channel.close()
-        self.west.ask("POST", f"namespaces/{self.space}/standby/switch?to=east")
-        self.assertEqual(sorted(body for body in self.bodies(self.east) if body.isdigit()), padded(SENT + 7))
-
-    def test_unsent_messages_that_a_stopped_queue_had_counted_push_nothing_out(self):
-        self.leave_unsent()
-        self.east.end(signal.SIGTERM)
-        try:
-            self.promote()
-        finally:
-            self.east.start()
-        self.switch_back_and_fill()
-
-    def test_a_queue_is_not_empty_while_its_unsent_messages_have_no_copy(self):
-        self.queues = {self.queue: {}}
-        self.replicate_some()
-        copies = f"persistent/{self.space}/amqp.{self.queue}-unsent"
-        self.west.end(signal.SIGTERM)
-        self.east.ask("PUT", copies)
-        self.east.ask("POST", f"{copies}/terminate")
-        self.publish_to_all([b"u"] * UNSENT)
-        self.promote_while_frozen()
-        self.assertEqual(self.bodies(self.west), padded(SENT))
-        self.await_count(self.east, 0)
-        self.assert_not_empty()
-
     def test_letters_that_were_sent_back_to_another_subscription_push_nothing_out(self):
-        topic = f"persistent://{self.space}/amqp.{self.queue}"
+        topic = f"persistent://{self.new_vhost()}/amqp.{self.queue}"
         channel = self.channel(self.east)
         channel.declare(self.queue, {"x-max-length": LIMIT})
         self.publish(channel, padded(LIMIT))

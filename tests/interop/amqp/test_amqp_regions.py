@@ -12,7 +12,7 @@ from tests.interop.storage.test_offload import on_bookies
 from tests.interop.support.amqp_servers import AmqpStandalone
 from tests.interop.support.amqp_wire import Closed, unique
 from tests.interop.support.region_pair import QUIET
-from tests.interop.support.regions import STANDSTILL, introduce, replicate
+from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import wait_until
 
 CONFIG = ["replicatedSubscriptionsSnapshotFrequencyMillis=100", "geminga.amqpGraceMs=1000"]
@@ -72,43 +72,7 @@ class RegionsCase(unittest.TestCase):
             return []
 
 
-class PromotionCase(RegionsCase):
-    def promote_before_a_letter_arrives(self, earlier_targets):
-        space, dead, witness = self.new_vhost(), unique(), unique()
-        replicate(self.both, space)
-        self.east.ask("POST", f"namespaces/{space}/standby/enable?to=east")
-        east = self.channel(self.east)
-        east.declare(dead)
-        east.declare(witness)
-        east.declare_exchange(self.exchange, "direct")
-        east.declare(self.queue, {"x-dead-letter-exchange": self.exchange})
-        east.bind(self.queue, "amq.direct", "earlier")
-        east.bind(dead, self.exchange, self.queue)
-        for number in range(earlier_targets):
-            east.declare(f"earlier{number}")
-            east.bind(f"earlier{number}", self.exchange, "earlier")
-        self.publish(east, [b"earlier"], "amq.direct", "earlier")
-        east.reject(east.get(self.queue).tag, requeue=False)
-        for number in range(earlier_targets):
-            self.await_count(self.west, 1, f"earlier{number}")
-        self.await_count(self.west, 0)
-        self.east.ask("POST", f"persistent/{space}/amqp.{dead}/replicatorDispatchRate", STANDSTILL)
-        self.publish(east, [b"first"], key=dead)
-        self.publish(east, [b"dies"])
-        self.publish(east, numbered(10), key=witness)
-        for queue, count in (self.queue, 1), (witness, 10):
-            self.await_count(self.west, count, queue)
-        east.reject(east.get(self.queue).tag, requeue=False)
-        self.await_count(self.east, 2, dead)
-        for left in reversed(range(10)):
-            east.ack(east.get(witness).tag)
-            self.await_count(self.west, left, witness)
-        self.west.ask("POST", f"namespaces/{space}/standby/promote?force=true")
-        wait_until("it is in a queue", lambda: b"dies" in self.bodies(self.west) or (
-            self.count(self.west, dead) and b"dies" in self.bodies(self.west, dead)))
-
-
-class Regions(PromotionCase):
+class Regions(RegionsCase):
     def limit(self, queue, definition):
         """Sets a short time once the test is ready for it. As an argument it could pass before the next request."""
         vhost = self.vhost.replace("/", "%2F")
@@ -268,107 +232,6 @@ class Regions(PromotionCase):
             self.assertIn(b"geminga.amqpQueues", error.read())
         self.await_count(self.west, 0)
         self.assertIsNone(self.count(self.west, passing))
-
-    def test_the_active_region_keeps_a_queue_that_the_other_one_has_deleted(self):
-        space = self.new_vhost()
-        replicate(self.both, space)
-        self.east.ask("POST", f"namespaces/{space}/standby/enable?to=east")
-        east = self.channel(self.east)
-        east.declare(self.queue)
-        self.publish(east, numbered(2))
-        self.await_count(self.west, 2)
-        self.channel(self.west).call("queue.delete", queue=self.queue)
-        wait_until("the queue is back", lambda: self.count(self.west) is not None)
-        self.publish(east, [b"later"])
-        wait_until("it gets messages again", lambda: self.count(self.west))
-        self.assertEqual(self.count(self.east), 3)
-
-    def test_a_promoted_region_has_a_message_whose_dead_letter_had_not_arrived(self):
-        self.promote_before_a_letter_arrives(0)
-
-    def make_unreplicated_dead_letter(self, arguments, **flags):
-        """Then the queue's only consumer leaves. Returns the path of the target's topic."""
-        space, dead = self.new_vhost(), unique()
-        replicate(self.both, space)
-        self.east.ask("POST", f"namespaces/{space}/standby/enable?to=east")
-        east, target = self.channel(self.east), f"persistent/{space}/amqp.{dead}"
-        east.declare(dead)
-        east.declare(self.queue, {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead, **arguments},
-                     **flags)
-        consumer = east.consume(self.queue)
-        self.east.ask("POST", f"{target}/replicatorDispatchRate", STANDSTILL)
-        self.publish(east, [b"first"], key=dead)
-        self.publish(east, [b"dies"])
-        self.await_count(self.west, 1)
-        east.reject(east.receive().tag, requeue=False)
-        self.await_count(self.east, 2, dead)
-        east.cancel(consumer)
-        return target
-
-    def has_queue(self, region, queue):
-        """Unlike a passive declare, this does not count as a use."""
-        return any(row["name"] == queue for row in region.manage("GET", f"queues/{self.vhost}"))
-
-    def test_a_queue_expires_only_after_the_standby_has_its_dead_letters(self):
-        self.make_unreplicated_dead_letter({"x-expires": 2000})
-        self.channel(self.east).declare("witness", {"x-expires": 4000})
-        wait_until("a later queue expires", lambda: not self.has_queue(self.east, "witness"))
-        self.assertTrue(self.has_queue(self.east, self.queue))
-        self.assertEqual(self.bodies(self.west), [b"dies"])
-        self.channel(self.east).call("queue.delete", queue=self.queue)
-        self.await_count(self.west, None)
-
-    def test_an_auto_delete_follows_when_the_standby_has_the_dead_letters(self):
-        target = self.make_unreplicated_dead_letter({}, auto_delete=True)
-        self.assertTrue(self.has_queue(self.east, self.queue))
-        self.east.ask("DELETE", f"{target}/replicatorDispatchRate")
-        self.east.ask("PUT", f"{target}/unload")
-        wait_until("it is deleted", lambda: not any(self.has_queue(region, self.queue) for region in self.both))
-
-    def test_a_queue_that_the_standby_has_never_seen_expires_while_that_is_away(self):
-        self.make_unreplicated_dead_letter({})
-        self.west.end(signal.SIGKILL)
-        self.addCleanup(self.west.start)
-        east = self.channel(self.east)
-        east.declare("delay", {"x-expires": 2000, "x-message-ttl": 1, "x-dead-letter-exchange": "",
-                               "x-dead-letter-routing-key": self.queue})
-        self.publish(east, [b"due"], key="delay")
-        self.await_count(self.east, 1)
-        wait_until("it expires", lambda: not self.has_queue(self.east, "delay"))
-
-    def test_a_standby_refuses_publishes_and_acts_only_when_it_is_active(self):
-        space, dead = self.new_vhost(), unique()
-        replicate(self.both, space)
-        self.east.ask("POST", f"namespaces/{space}/standby/enable?to=east")
-        east = self.channel(self.east)
-        east.declare(dead)
-        east.declare(self.queue, {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
-        self.publish(east, numbered(3), key=dead)
-        self.publish(east, [b"held"])
-        east.get(self.queue)
-        east.ack(east.get(dead).tag)
-        self.await_count(self.west, 1)
-        self.limit(self.queue, {"message-ttl": 300})
-        with self.assertRaises(Closed) as refused:
-            self.publish(self.channel(self.west), [b"refused"])
-        self.assertEqual(refused.exception.code, 320)
-        self.assertIn("publish in cluster 'east'", refused.exception.text)
-        time.sleep(0.5)
-        self.assertEqual(self.count(self.west), 1)
-        self.east.ask("POST", f"namespaces/{space}/standby/switch?to=west")
-        self.await_count(self.west, 0)
-        self.await_count(self.west, 3, dead)
-        self.assertEqual(self.bodies(self.west, dead), [b"1", b"2", b"held"])
-
-
-class ManyTargets(PromotionCase):
-    """Each replicated queue has work at every snapshot interval, even when it is idle. At CONFIG's interval these
-    queues would saturate a server under ThreadSanitizer."""
-
-    config = ()
-
-    def test_a_promoted_region_has_a_message_whose_dead_letter_went_to_the_101st_queue(self):
-        self.promote_before_a_letter_arrives(100)
 
 
 class Offloaded(RegionsCase):

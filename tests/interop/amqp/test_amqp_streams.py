@@ -17,7 +17,7 @@ from tests.interop.amqp.test_amqp_topics import TopicCase, numbered
 from tests.interop.storage.test_offload import on_bookies
 from tests.interop.support.amqp_frames import Typed
 from tests.interop.support.amqp_servers import AmqpBrokers, AmqpCase, rabbitmq_differs
-from tests.interop.support.amqp_wire import PATIENCE_S, Closed, unique
+from tests.interop.support.amqp_wire import PATIENCE_S, unique
 from tests.interop.support.laggards import samples
 from tests.interop.support.regions import replicate
 from tests.interop.support.servers import wait_until
@@ -472,17 +472,6 @@ class Moving(unittest.TestCase):
 class Regions(RegionsCase):
     config = (*RegionsCase.config, "retentionCheckIntervalInSeconds=1")
 
-    def publish_once_active(self, region, bodies):
-        """A listener may hear of its new role a moment after the admin API."""
-        def is_taken():
-            try:
-                self.publish(self.channel(region), bodies)
-            except Closed as closed:
-                self.assertEqual(closed.code, 320)
-                return False
-            return True
-        wait_until(f"{region.name} takes publishes", is_taken)
-
     def test_a_region_that_does_not_take_a_stream_does_not_suspend_its_limits(self):
         space = self.new_vhost()
         self.channel(self.west).declare(self.queue)
@@ -494,25 +483,3 @@ class Regions(RegionsCase):
         self.publish(east, numbered(3))
         self.await_count(self.east, 0)
         self.assertEqual(self.count(self.west), 0)
-
-    def test_both_standby_regions_have_the_same_offsets(self):
-        space = self.new_vhost()
-        replicate(self.both, space)
-        self.east.ask("POST", f"namespaces/{space}/standby/enable?to=east")
-        east = self.channel(self.east)
-        east.declare(self.queue, STREAM)
-        self.publish(east, numbered(20))
-        self.await_count(self.west, 20)
-        readers = [follow(self.channel(region), self.queue, 5) for region in self.both]
-        self.east.ask("POST", f"namespaces/{space}/standby/switch?to=west")
-        self.publish_once_active(self.west, numbered(5, 20))
-        for reader in readers:
-            self.assertEqual(take(reader, 20), in_order(20, 5))
-
-        self.west.end(signal.SIGKILL)
-        self.east.ask("POST", f"namespaces/{space}/standby/promote")
-        self.publish_once_active(self.east, [b"promoted"])
-        self.west.start()
-        ((offset, body),) = take(readers[0], 1)
-        self.assertEqual((offset > 1 << 40, body), (True, b"promoted"))
-        self.assertEqual(take(follow(self.channel(self.west), self.queue, 25), 1), [(offset, body)])

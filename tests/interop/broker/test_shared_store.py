@@ -195,37 +195,6 @@ class SharedStore(Case):
         wait_until("east changes records again", lambda: status_of(self.east, "PUT", "namespaces/shop/after") == 200)
         wait_until("west sees them", lambda: "shop/after" in self.west.address.ask("GET", "namespaces/shop"))
 
-    def test_positions_reach_a_standby_while_the_store_is_away(self):
-        space = self.namespace("standby", ["east", "west"])
-        names = ("s", "a/b", "../ü //", "x" * 250, "retrying")
-        consumers = [self.client(self.east).subscribe(f"{space}/t", name) for name in names]
-        self.east.address.ask("POST", f"namespaces/{space}/standby/enable?to=east")
-        # As if a broker that still reaches the store had made the partition of a new retry topic.
-        partition = f"/managed-ledgers/{space}/persistent/t-retrying-RETRY-partition-0"
-        self.assertEqual(zk(self.clusters["east"].meta, "create", partition).returncode, 0)
-        self.publish(self.east, f"{space}/t", [1])
-        place = self.client(self.west).create_reader(f"{space}/t", pulsar.MessageId.earliest).read_next(
-            PATIENCE_MS).message_id()
-
-        def is_owed(name):
-            cursor = self.west.address.ask("GET", f"persistent/{space}/t/internalStats")["cursors"][name]
-            return tuple(map(int, cursor["markDeletePosition"].split(":"))) < (place.ledger_id(), place.entry_id())
-
-        self.store.kill(0)
-        try:
-            self.assertEqual(status_of(self.east, "PUT", "namespaces/shop/later"), 503)
-            for consumer in reversed(consumers):
-                consumer.acknowledge(consumer.receive(PATIENCE_MS))
-                consumer.close()
-            wait_until("the positions arrive", lambda: not any(map(is_owed, names[:-1])))
-            self.assertTrue(is_owed("retrying"))
-        finally:
-            self.store.start_one(0)
-            self.store.wait_serving()
-        wait_until("east changes records again", lambda: status_of(self.east, "PUT", "namespaces/shop/later") == 200)
-        wait_until("west sees them", lambda: "shop/later" in self.west.address.ask("GET", "namespaces/shop"))
-        wait_until("the last position arrives", lambda: not is_owed("retrying"))
-
     def test_flag_freezes_policies(self):
         space = self.namespace("frozen", ["east"])
         both = self.namespace("frozen-letters", ["east", "west"])

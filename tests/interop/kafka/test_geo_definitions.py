@@ -489,21 +489,6 @@ class Definitions(TopicCase):
         self.expect_namesake(space, "killed", rights)
         self.assertEqual(get(self.east, "users/killed?hashes=true"), namesake)
 
-    def test_the_active_region_follows_no_change_or_deletion_of_the_other_one(self):
-        space = self.namespace(self.regions)
-        topic = self.topic = f"{space}/t"
-        self.create(1, {"retention.ms": "-1"})
-        subprocess.run([program(), "region", "standby", space, "--active", "west", "--admin-url", self.east.http],
-                       check=True, stdout=subprocess.DEVNULL)
-        self.alter({"retention.ms": "1"})
-        self.await_config(self.east, "-1", topic)
-        self.delete()
-        wait_until("it is ignored", lambda: f"not active namespace={space}" in self.west.whole_log())
-        self.await_config(self.west, "-1", topic)
-        self.server = self.west
-        self.produce([(b"k", b"v")])
-        self.await_config(self.east, "-1", topic)
-
     def test_bad_requests_are_refused(self):
         self.assert_refused(412, "POST", f"{SPACE}/replicatedDefinitions", {"include": ["everything"]})
         self.assert_refused(400, "POST", f"{SPACE}/replicatedDefinitions", {"with": ["users"]})

@@ -67,9 +67,3 @@ class Taken(TopicCase):
         self.delete_all(self.west)  # from now on west reports its log start
         self.withhold()
         self.assert_spared(self.east)
-
-    def test_a_record_from_before_standby_mode_stays_in_the_standby(self):
-        self.begin(self.east, self.north)
-        self.withhold()
-        self.east.ask("POST", f"{self.space}/standby/enable?to=north")
-        self.assert_spared(self.north)

@@ -633,15 +633,3 @@ class Regions(Case):
             "region", "status", "--url", self.west.http).stdout)
         self.assertEqual([name_of(region.registry, self.first) for region in self.regions], ["A", "B"])
         self.assertEqual(self.west.registry.get("subjects"), ["B", "C"])
-
-    def test_a_standby_takes_changes_only_after_a_switch(self):
-        replicate(self.regions)
-        self.geminga("region", "standby", "public/default", "--active", "east", "--url", self.east.http)
-        self.expect_equal()
-        self.assertEqual(self.west.registry.register("A", record("A")), self.first)
-        self.assertIn("standby", self.refused(42205, self.west.registry.register, "B", record("B")))
-        last = self.east.registry.register("C", record("C"))
-        self.geminga("region", "switch", "public/default", "--to", "west", "--url", self.east.http)
-        self.assertEqual(name_of(self.west.registry, last), "C")
-        self.west.registry.register("B", record("B"))
-        self.expect_equal()

@@ -1,7 +1,5 @@
 """Messages of devices reach the queues that are bound to amq.topic."""
 
-import contextlib
-import itertools
 import signal
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -13,7 +11,6 @@ from tests.interop.support.mosquitto_files import WITH_USERS
 from tests.interop.support.mqtt_admin import Operator, login
 from tests.interop.support.mqtt_processes import UNPERMITTED, connect_patiently
 from tests.interop.support.mqtt_wire import Will, unique
-from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import free_ports, wait_until
 
 EXCHANGE, FEW_SHARDS = "amq.topic", "geminga.mqttShards=3"
@@ -316,33 +313,3 @@ class Cluster(Case):
                     self.assertEqual((answer.code, device.release(answer.packet_id)), (0, 0))
         for queue in queues:
             self.assertEqual(sorted(bodies(channel, queue)), sorted(sent))
-
-
-class Standby(Case):
-    def test_a_planned_switch_keeps_what_devices_were_told(self):
-        ports = free_ports(2)
-        east, west = both = [self.enterContext(AmqpStandalone([FEW_SHARDS], name, flags=[f"--mqtt-port={port}"]))
-                             for name, port in zip(("east", "west"), ports, strict=True)]
-        introduce(both)
-        replicate(both)
-        east.ask("POST", "namespaces/public/default/standby/enable?to=east")
-        self.server, self.mqtt_port = east, ports[0]
-        queue, acknowledged = self.bound(self.channel()), []
-
-        def publish(device):
-            with contextlib.suppress(ConnectionError):
-                for number in itertools.count():
-                    payload = f"{device.client_id} {number}".encode()
-                    self.assertEqual(device.publish(f"{self.topic}/a", payload, 1), 0)
-                    acknowledged.append(payload)
-        with ThreadPoolExecutor() as pool, contextlib.ExitStack() as devices:
-            runs = [pool.submit(publish, devices.enter_context(connect_patiently(ports[0]))) for _ in range(4)]
-            wait_until("messages flow", lambda: len(acknowledged) > 50)
-            east.ask("POST", "namespaces/public/default/standby/switch?to=west")
-            for run in runs:
-                run.result()
-        self.server = west
-        channel = self.channel()
-        wait_until("the queue has them", lambda: channel.count(queue) >= len(acknowledged))
-        channel.consume(queue, no_ack=True)
-        self.assertEqual(sorted(channel.receive().body for _ in acknowledged), sorted(acknowledged))

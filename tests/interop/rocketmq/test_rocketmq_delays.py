@@ -62,7 +62,7 @@ def send_back(wire, group, message, level=0, most=16, **fields):
 
 def companions(ask, topic):
     names = (name.rsplit("/", 1)[1] for name in ask("GET", SPACE))
-    return [name for name in names if name.startswith(f"__delay.{topic}.") and not name.endswith("-unsent")]
+    return [name for name in names if name.startswith(f"__delay.{topic}.")]
 
 
 def path(topic):
@@ -74,11 +74,6 @@ def positions(server, topic):
     stats = server.ask("GET", f"{path(topic)}/internalStats")
     return [tuple(map(int, text.split(":")))
             for text in (stats["cursors"]["pulsar.repl.west"]["markDeletePosition"], stats["lastConfirmedEntry"])]
-
-
-def await_replication(server, topic):
-    end = positions(server, topic)[1]
-    wait_until(f"west has {topic}", lambda: positions(server, topic)[0] >= end)
 
 
 def waiting(server, topic):
@@ -306,9 +301,6 @@ class RegionsTest(unittest.TestCase):
         replicate(both)
         self.here, self.there = (self.enterContext(Wire(server.rocketmq_port)) for server in both)
 
-    def region(self, server, verb, *words):
-        geminga("region", verb, "public/default", *words, "--url", server.http)
-
     def test_each_region_gets_a_message_once(self):
         self.here.create("t").ok()
         self.here.send("t", b"first", TIMER_DELAY_MS=200).ok()
@@ -316,33 +308,6 @@ class RegionsTest(unittest.TestCase):
         for wire in self.there, self.here:
             self.assertEqual(bodies(arrived(wire, "t", 2)), [b"first", b"last"])
         self.assertEqual(companions(self.west.ask, "t"), [])
-
-    def test_switches_among_due_messages_lose_and_repeat_none_and_a_promotion_has_the_rest(self):
-        self.region(self.east, "standby", "--active", "east")
-        self.here.create("t").ok()
-        due, count = in_ms(1000), 1000
-        for opaque in [self.here.start_send("t", b"%d" % number, TIMER_DELIVER_MS=due + 6 * number)
-                       for number in range(count)]:
-            self.here.answer(opaque).ok()
-        for server, wire, other in (self.east, self.here, "west"), (self.west, self.there, "east"):
-            arrived(wire, "t", min(len(content(wire, "t")) + 1, count))
-            self.region(server, "switch", "--to", other)
-        wait_until("it is sent", lambda: not self.here.send("t", b"%d" % count, TIMER_DELIVER_MS=due + 6 * count).code)
-        for wire in self.here, self.there:
-            self.assertEqual(sorted(map(int, bodies(arrived(wire, "t", count + 1)))), list(range(count + 1)))
-        self.here.create("u").ok()
-        self.here.send("u", b"rest", TIMER_DELAY_MS=500).ok()
-        await_replication(self.east, *companions(self.east.ask, "u"))
-        arrived(self.here, "u", 1)  # east is lost while the news of the move may be on their way
-        self.east.end(signal.SIGKILL)
-        self.region(self.west, "promote")
-        self.assertEqual(bodies(arrived(self.there, "u", 1))[0], b"rest")
-        self.there.send("u", b"back", TIMER_DELAY_SEC=1).ok()
-        self.east.start()
-        self.region(self.west, "switch", "--to", "east")
-        wire = self.enterContext(Wire(self.east.rocketmq_port))
-        wait_until("it is due", lambda: b"back" in bodies(content(wire, "u")), PATIENCE_S)
-        self.assertIn(bodies(content(wire, "u")), ([b"rest", b"back"], [b"rest", b"rest", b"back"]))
 
 
 class RestoreTest(unittest.TestCase):

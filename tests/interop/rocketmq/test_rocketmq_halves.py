@@ -3,17 +3,15 @@
 import base64
 import json
 import signal
-import subprocess
 import unittest
 import urllib.request
 
 from tests.interop.listeners.test_pulsar_access import SECRET, token
 from tests.interop.rocketmq.test_rocketmq_sends import locators_of, read_all
 from tests.interop.support.brokers import Redirects
-from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
 from tests.interop.support.rocketmq_wire import IS_ONE_WAY, Wire
-from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, wait_until
 
 VERDICT, CHECK = 37, 39
 UNKNOWN, COMMIT, ROLLBACK = 0, 8, 12
@@ -204,32 +202,6 @@ class BrokersTest(unittest.TestCase):
         wait_until("the checker has gone", lambda: checkers() == 0)
         stranger.heartbeat("stranger", producers=["shop"]).ok()
         self.assertEqual([frame for frame in stranger.requests if frame.code == CHECK], [])
-
-
-class RegionsTest(unittest.TestCase):
-    def test_open_messages_are_decided_in_the_other_region_after_a_switch(self):
-        east, west = regions = [self.enterContext(RocketStandalone(name=name)) for name in ("east", "west")]
-        introduce(regions)
-        replicate(regions)
-
-        def region(*words):
-            subprocess.run([program(), "region", words[0], "public/default", *words[1:], "--url", east.http],
-                           check=True, stdout=subprocess.DEVNULL, timeout=START_TIMEOUT_S)
-
-        for each in regions:
-            check_often(each)
-        region("standby", "--active", "east")
-        before, after = (self.enterContext(Wire(each.rocketmq_port)) for each in regions)
-        before.create("orders", 2).ok()
-        decided = prepare(before, "shop", "orders", b"decided", 1, **NEVER)
-        prepare(before, "shop", "orders", b"checked", 1, **AT_ONCE)
-        after.heartbeat("after", producers=["shop"]).ok()
-        wait_until("west refuses as the standby", lambda: "standby" in after.send("orders", b"", 1).remark)
-        region("switch", "--to", "west")
-        self.assertIn("standby", before.send("orders", b"", 1).remark)
-        decide(after, decided, COMMIT).ok()
-        decide(after, next_check(after)[0], COMMIT).ok()
-        self.assertEqual(await_bodies(after, "orders", 2, 1), [b"decided", b"checked"])
 
 
 if __name__ == "__main__":

@@ -1,9 +1,8 @@
-"""RocketMQ's groups in metrics, why-blocked and `geminga status`, in a standby region, and after a restore."""
+"""RocketMQ's groups in metrics, why-blocked and `geminga status`, and after a restore."""
 
 import contextlib
 import json
 import os
-import signal
 import subprocess
 import sys
 import tempfile
@@ -14,12 +13,13 @@ from pathlib import Path
 import pulsar
 
 from tests.interop.rocketmq.test_rocketmq_pop import Group
+from tests.interop.rocketmq.test_rocketmq_pulls import BY_ID, locator_of
+from tests.interop.rocketmq.test_rocketmq_topics import ends_of, statistics_of
 from tests.interop.support.laggards import findings, samples
 from tests.interop.support.region_pair import QUIET
-from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
 from tests.interop.support.rocketmq_wire import Wire
-from tests.interop.support.servers import ROOT, START_TIMEOUT_S, free_ports, program, wait_until
+from tests.interop.support.servers import ROOT, START_TIMEOUT_S, program, wait_until
 
 sys.path.insert(0, str(ROOT / "tools"))
 
@@ -87,132 +87,61 @@ class Brokers(unittest.TestCase):
             for lag in samples(broker.address.http, LAG, group="g%|", topic="a%b|c-partition-1")))
 
 
-class Regions(unittest.TestCase):
-    def setUp(self):
-        self.east, self.west = both = [self.enterContext(RocketStandalone(name=name)) for name in ("east", "west")]
-        introduce(both)
-        replicate(both)
-        self.region(self.east, "standby", "--active", "east")
-        self.here, self.there = (self.enterContext(Wire(server.rocketmq_port)) for server in both)
-        self.here.create("orders", 2).ok()
-        for queue in 0, 1:
-            fill(self.here, "orders", 0, 10, queue)
-        self.here.commit("billing", "orders", 0, queue=1).ok()
-        self.here.commit("billing", "orders", 2).ok()
-        self.await_copy(2)
-
-    def region(self, server, verb, *words):
-        return geminga("region", verb, "public/default", *words, "--url", server.http)
-
-    def await_copy(self, offset):
-        for queue, wanted in (0, offset), (1, 0):
-            wait_until("the standby has the offset", lambda queue=queue, wanted=wanted: wanted == subscription(
-                self.west, f"orders-partition-{queue}", "rocketmq.billing").get("rocketmqOffset"))
-
-    def test_after_a_switch_a_group_goes_on_where_it_was(self):
-        self.assertIn("publish in cluster east", self.there.send("orders", b"refused").remark)
-        self.here.ask(17, {"topic": "orders", "readQueueNums": 2, "writeQueueNums": 1, "perm": 6}).ok()
-        wait_until("the standby has the topic's settings",
-                   lambda: self.there.ask(105, {"topic": "orders"}).json()["queueDatas"][0]["writeQueueNums"] == 1)
-        self.here.commit("billing", "orders", 7).ok()
-        self.region(self.east, "switch", "--to", "west")
-        self.assertEqual(fill(self.there, "orders", 10, 12), [10, 11])
-        self.assertEqual(rest(self.there, "billing", "orders"), bodies(7, 12))
-        self.assertEqual(rest(self.there, "billing", "orders", 1), bodies(0, 10))
-        self.there.commit("billing", "orders", 11).ok()
-        wait_until("the offset is back in the first region", lambda: 11 == subscription(
-            self.east, "orders-partition-0", "rocketmq.billing").get("rocketmqOffset"), SILENCE_PATIENCE_S)
-        self.region(self.west, "switch", "--to", "east")
-        self.assertEqual(rest(self.here, "billing", "orders"), bodies(11, 12))
-
-    def test_the_status_names_a_group_only_if_it_stays_in_its_region(self):
-        def status():
-            return subprocess.run([program(), "region", "status", "--url", self.east.http], capture_output=True,
-                                  text=True, timeout=START_TIMEOUT_S, check=False).stdout
-        self.assertRegex(said := status(), r"public/default .* west +active")
-        self.assertNotIn("billing", said)
-        self.east.ask("POST", "persistent/public/default/orders-partition-0/subscription/rocketmq.billing/"
-                      "replicatedSubscriptionStatus", False)
-        wait_until("it names the group", lambda: "rocketmq.billing" in status())
-
-    def test_a_topic_with_the_name_of_a_partition_keeps_its_offsets(self):
-        self.here.create("a%|-partition-1").ok()
-        fill(self.here, "a%|-partition-1", 0, 3)
-        self.here.commit("g%|", "a%|-partition-1", 2).ok()
-        wait_until("it has a mirror", lambda: samples(self.east.http, LAG, group="g%|"))
-        self.region(self.east, "switch", "--to", "west")
-        self.assertEqual(rest(self.there, "g%|", "a%|-partition-1"), bodies(2, 3))
-
-    def test_after_a_promotion_a_group_passes_the_leap_and_skips_nothing(self):
-        self.here.commit("billing", "orders", 4).ok()
-        self.await_copy(4)
-        wait_until("the standby has all messages", lambda: [6, 10] == sorted(samples(self.west.http, LAG)))
-        self.east.end(signal.SIGKILL)
-        self.addCleanup(self.east.start)
-        self.region(self.west, "promote")
-        leapt = fill(self.there, "orders", 10, 13)
-        self.assertGreater(leapt[0], 1 << 42)
-        self.assertEqual(rest(self.there, "billing", "orders"), bodies(4, 13))
-        self.assertEqual(rest(self.there, "billing", "orders", 1), bodies(0, 10))
-        for message in resume(self.there, "billing", "orders")[5:7]:
-            self.there.ask(SEND_BACK, {"group": "billing", "offset": message.locator, "delayLevel": 1,
-                                       "maxReconsumeTimes": 16, "originTopic": "orders",
-                                       "originMsgId": message.properties["UNIQ_KEY"]}).ok()
-        wait_until("messages from both sides of the leap are retried",
-                   lambda: rest(self.there, "billing", "%RETRY%billing") == bodies(9, 11))
-        self.there.commit("billing", "orders", leapt[1]).ok()
-        self.assertEqual(rest(self.there, "billing", "orders"), bodies(11, 13))
-        wait_until("the lag has no leap", lambda: samples(self.west.http, LAG, queue=0) == [2])
-        self.there.create("later").ok()
-        fill(self.there, "later", 0, 2)
-        self.assertEqual(rest(self.there, "new", "later"), bodies(0, 2))
-        self.assertEqual(rest(self.there, "new", "orders"), bodies(0, 13))
-        popped = Group(self.there, "popping", "orders").pop(initMode=1, queueId=0)
-        self.assertEqual([loan.message.body for loan in popped][:1], bodies(0, 1))
-
-
-class OtherListeners(unittest.TestCase):
-    def test_a_switch_does_not_wait_for_a_listener_that_the_standby_lacks_and_its_groups_go_on_later(self):
-        east = self.enterContext(RocketStandalone(name="east"))
-        west = RocketStandalone([f"kafkaListeners=PLAINTEXT://127.0.0.1:{free_ports(1)[0]}"], "west")
-        west.has_listeners = True  # so it gets no port for RocketMQ
-        self.enterContext(west)
-        introduce([east, west])
-        replicate([east, west])
-        geminga("region", "standby", "public/default", "--active", "east", "--url", east.http)
-        with Wire(east.rocketmq_port) as wire:
-            wire.create("orders").ok()
-            fill(wire, "orders", 0, 3)
-            wire.commit("billing", "orders", 2).ok()
-        wait_until("the standby has the mirror", lambda: subscription(west, "orders-partition-0", "rocketmq.billing"))
-        said = geminga("region", "switch", "public/default", "--to", "west", "--url", east.http)
-        self.assertIn("active in west", said)
-        east.end(signal.SIGTERM)  # its replicator would load the queue
-        self.addCleanup(east.start)
-        west.has_listeners = False
-        west.restart()
-        with Wire(west.rocketmq_port) as wire:
-            self.assertEqual(rest(wire, "billing", "orders"), bodies(2, 3))
-
-
 class Restore(unittest.TestCase):
-    def test_a_group_goes_on_at_its_offset_of_the_backup(self):
-        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+    @classmethod
+    def setUpClass(cls):
+        folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         (folder / "key").write_text(os.urandom(32).hex())
         (folder / "backups").mkdir()
         with RocketStandalone() as lost, Wire(lost.rocketmq_port) as wire:
-            wire.create("orders").ok()
-            fill(wire, "orders", 0, 10)
+            for topic in "orders", "parcels":
+                wire.create(topic).ok()
+                fill(wire, topic, 0, 10)
             wire.commit("billing", "orders", 6).ok()
+            wire.create("ids").ok()
+            cls.locator = locator_of(wire.send("ids", b"old"))
             geminga("backup", "--to", folder / "backups", "--key-file", folder / "key", "--admin-url", lost.http)
-        server = RocketStandalone()
+        cls.server = RocketStandalone()
         geminga("restore", "--from", folder / "backups", "--key-file", folder / "key",
-                "--data-dir", f"{server.folder.name}/data")
-        with server, Wire(server.rocketmq_port) as wire:
-            self.assertGreater(fill(wire, "orders", 10, 12)[0], 10)
-            self.assertEqual(rest(wire, "billing", "orders"), bodies(6, 12))
-            self.assertEqual(rest(wire, "new", "orders"), bodies(0, 12))
-            wait_until("it has its metrics", lambda: samples(server.http, "geminga_rocketmq_group_offset") == [6])
+                "--data-dir", f"{cls.server.folder.name}/data")
+        cls.enterClassContext(cls.server)
+
+    def setUp(self):
+        self.wire = self.enterContext(Wire(self.server.rocketmq_port))
+
+    def test_a_group_goes_on_at_its_offset_of_the_backup(self):
+        wire, http = self.wire, self.server.http
+        leapt = fill(wire, "orders", 10, 13)
+        self.assertGreater(leapt[0], 1 << 31)
+        self.assertEqual(rest(wire, "billing", "orders"), bodies(6, 13))
+        self.assertEqual(rest(wire, "new", "orders"), bodies(0, 13))
+        wait_until("it has its metrics", lambda: samples(http, "geminga_rocketmq_group_offset", group="billing") == [6])
+        for message in resume(wire, "billing", "orders")[3:5]:
+            wire.ask(SEND_BACK, {"group": "billing", "offset": message.locator, "delayLevel": 1,
+                                 "maxReconsumeTimes": 16, "originTopic": "orders",
+                                 "originMsgId": message.properties["UNIQ_KEY"]}).ok()
+        wait_until("messages from both sides of the leap are retried",
+                   lambda: rest(wire, "billing", "%RETRY%billing") == bodies(9, 11))
+        wire.commit("billing", "orders", leapt[1]).ok()
+        self.assertEqual(rest(wire, "billing", "orders"), bodies(11, 13))
+        wait_until("the lag has no leap", lambda: samples(http, LAG, topic="orders") == [2])
+
+    def test_the_leap_of_offsets_is_not_counted_as_messages(self):
+        fill(self.wire, "parcels", 10, 11)
+        self.assertGreater(ends_of(self.wire, "parcels")[0][1], 1 << 31)
+        self.assertIn("leapt", statistics_of(self.wire, "parcels").remark)
+        self.assertEqual(self.wire.committed("pulls", "parcels").ok().number("offset"), 0)
+        popped = Group(self.wire, "popping", "parcels").pop(initMode=1, queueId=0)
+        self.assertEqual([loan.message.body for loan in popped][:1], bodies(0, 1))
+
+    def test_pulls_and_ids_pass_the_gap(self):
+        receipt = self.wire.send("ids", b"new").ok()
+        offset = receipt.number("queueOffset")
+        for start in 1, 7, offset // 2:
+            self.assertEqual([m.offset for m in self.wire.pull("g", "ids", start).messages()], [offset])
+        for locator, body in (self.locator, b"old"), (locator_of(receipt), b"new"):
+            self.assertEqual([m.body for m in self.wire.ask(BY_ID, {"offset": locator}).ok().messages()], [body])
+        self.assertEqual(self.wire.ask(BY_ID, {"offset": self.locator + 1}).remark, "No message has this id")
 
 
 class Stalls(unittest.TestCase):

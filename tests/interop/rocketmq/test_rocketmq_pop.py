@@ -14,7 +14,7 @@ from tests.interop.rocketmq.test_rocketmq_clients import SECURED, permit
 from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
 from tests.interop.support.rocketmq_wire import Message, Wire, encode_batch
-from tests.interop.support.servers import START_TIMEOUT_S, wait_until
+from tests.interop.support.servers import wait_until
 
 POP, ACKNOWLEDGE, CHANGE, ASSIGNMENT, SET_MODE, UPDATE_GROUP = 200050, 200051, 200053, 400, 401, 200
 DELETE_GROUP, PROGRESS, RESET = 207, 208, 222
@@ -405,23 +405,6 @@ class RegionsTest(unittest.TestCase):
             return len(copies) == 4 and there.wire.committed("g", "t").number("offset") > copies[2].offset
         wait_until("the position has arrived", has_arrived)
         self.assertEqual((bodies(there.take(1)), there.pop()), ([b"003"], []))
-
-    def test_a_new_group_gets_the_backlog_after_a_promotion(self):
-        regions = [self.enterContext(RocketStandalone(name=name)) for name in ("east", "west")]
-        introduce(regions)
-        replicate(regions)
-        regions[0].ask("POST", f"namespaces/public/default/standby/enable?to=east&timeout={START_TIMEOUT_S}")
-        east, west = (self.enterContext(Wire(region.rocketmq_port)) for region in regions)
-        fill(east, "old", 2)
-        wait_until("they are copied", lambda: len(west.pull("other", "old").messages()) == 2)
-        regions[0].end(signal.SIGKILL)
-        regions[1].ask("POST", "namespaces/public/default/standby/promote")
-        regions[0].start()
-        self.assertGreater(west.send("old", b"002").ok().number("queueOffset"), 1 << 42)
-        fill(west, "new", 3)
-        for topic in ("old", "new"):
-            self.assertEqual(west.committed("pulls", topic).ok().number("offset"), 0, topic)
-            self.assertEqual(bodies(Group(west, "g", topic).take(1)), [b"000"], topic)
 
 
 class RightsTest(unittest.TestCase):

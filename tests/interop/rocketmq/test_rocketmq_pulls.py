@@ -470,29 +470,6 @@ class ClusterTest(unittest.TestCase):
         self.assertEqual(wire.answer(pull).messages()[0].body, b"2")
 
 
-class LeapTest(unittest.TestCase):
-    def test_pulls_and_ids_pass_the_gap_of_a_promotion(self):
-        regions = [self.enterContext(RocketStandalone(name=name)) for name in ("east", "west")]
-        introduce(regions)
-        replicate(regions)
-        regions[0].ask("POST", f"namespaces/public/default/standby/enable?to=east&timeout={START_TIMEOUT_S}")
-        east, west = (self.enterContext(Wire(region.rocketmq_port)) for region in regions)
-        east.create("orders").ok()
-        old = locator_of(east.send("orders", b"old"))
-        wait_until("it is copied", lambda: west.pull("g", "orders").messages())
-        regions[0].end(signal.SIGKILL)
-        regions[1].ask("POST", "namespaces/public/default/standby/promote")
-        regions[0].start()
-        receipt = west.send("orders", b"new").ok()
-        offset = receipt.number("queueOffset")
-        self.assertGreater(offset, 1 << 42)
-        for start in (1, 7, 1 << 41):
-            self.assertEqual([m.offset for m in west.pull("g", "orders", start).messages()], [offset])
-        for locator, body in ((old, b"old"), (locator_of(receipt), b"new")):
-            self.assertEqual(bodies(west.ask(BY_ID, {"offset": locator}).ok().messages()), [body])
-        self.assertEqual(west.ask(BY_ID, {"offset": old + 1}).remark, "No message has this id")
-
-
 class RightsTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):

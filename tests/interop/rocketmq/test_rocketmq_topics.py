@@ -2,7 +2,6 @@
 
 import json
 import re
-import signal
 import subprocess
 import tempfile
 import unittest
@@ -11,7 +10,6 @@ from pathlib import Path
 from urllib.parse import quote
 
 from tests.interop.listeners.test_pulsar_access import token
-from tests.interop.rocketmq.test_rocketmq_delays import geminga
 from tests.interop.rocketmq.test_rocketmq_halves import (
     AT_ONCE,
     COMMIT,
@@ -332,23 +330,6 @@ class RegionsTest(unittest.TestCase):
         for region in (east, west):
             stats = region.ask("GET", f"{path_of('t-partition-0')}/stats")
             self.assertEqual(stats["kafkaRetentionLimitMs"], 72 * HOUR_MS)
-
-    def test_a_leap_of_offsets_is_not_counted_as_messages(self):
-        east, west = regions = [self.enterContext(RocketStandalone(name=name)) for name in ("east", "west")]
-        introduce(regions)
-        replicate(regions)
-        geminga("region", "standby", "public/default", "--active", "east", "--url", east.http)
-        here, there = (self.enterContext(Wire(region.rocketmq_port)) for region in regions)
-        here.create("t").ok()
-        wait_until("it is sent", lambda: not here.send("t", b"before").code)
-        wait_until("the standby has it", lambda: there.pull("g", "t").messages())
-        self.assertEqual(statistics_of(there, "t").json()["statsDay"]["sum"], 1)
-        east.end(signal.SIGKILL)
-        geminga("region", "promote", "public/default", "--url", west.http)
-        wait_until("it is sent", lambda: not there.send("t", b"after").code)
-        self.assertIn("leapt", statistics_of(there, "t").remark)
-        self.assertGreater(ends_of(there, "t")[0][1], 1 << 42)
-        east.start()
 
 
 if __name__ == "__main__":

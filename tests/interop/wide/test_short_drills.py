@@ -16,9 +16,6 @@ class ShortDrillsTest(unittest.TestCase):
     def test_regions_get_each_message_once_over_kills(self):
         self.drill("geo_chaos --regions 2 --topics 2 --kills 3")
 
-    def test_four_protocols_fail_over_to_a_standby_and_back(self):
-        self.drill("region_failover 1")
-
     def test_offload_and_compaction_lose_nothing_over_kills(self):
         self.drill("offload_kills 2")
 

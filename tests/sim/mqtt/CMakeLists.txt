@@ -5,5 +5,5 @@ gem_sim_test(mqtt
     DEPENDS gem_broker_node gem_broker_mqtt gem_broker_config gem_client gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)
 if(TARGET sim_mqtt)
-    target_link_options(sim_mqtt PRIVATE -Wl,--wrap=broker_remote_call_start)
+    target_link_options(sim_mqtt PRIVATE -Wl,--wrap=broker_remote_call_start,--wrap=mqtt_migration_start)
 endif()

@@ -14,23 +14,7 @@ gem_sim_test(system
         amqp/bindings.c amqp/setup.c amqp/streams.c amqp/test_amqp.c
         rocketmq/acts.c rocketmq/consumers.c rocketmq/link.c rocketmq/orders.c rocketmq/producers.c
         rocketmq/test_rocketmq.c
-        standby/acts.c standby/devices.c standby/jobs.c standby/jobs_amqp.c standby/jobs_pulsar.c
-        standby/roles.c standby/rules.c standby/test_standby.c standby/unsent.c
-        standby/distance.c
-        standby/test_backlogs.c standby/test_backups.c
-        standby/test_epochs.c
-        standby/test_jobs.c
-        standby/test_kinship.c
-        standby/test_letter_limits.c standby/test_lists.c standby/test_lost_reports.c
-        standby/test_moves.c
-        standby/test_refills.c
-        standby/test_snapshots.c
-        standby/test_schemas.c standby/test_terminated.c
-        standby/test_unsent.c
-        standby/test_devices.c standby/test_inboxes.c standby/test_offsets.c standby/test_restores.c
-        standby/copies.c standby/losses.c standby/neighbour.c standby/plan_text.c standby/script.c
-        standby/test_switches.c standby/test_transactions.c standby/topics.c
-        standby/test_forks.c standby/test_refusals.c
+        scripts/plan_text.c scripts/script.c scripts/test_backups.c scripts/test_schemas.c
         together/amqp_guest.c together/mqtt_guest.c together/search.c together/setup.c together/test_together.c
         together/test_bugs.c together/test_survivors.c together/trends.c
     DEPENDS gem_broker_service_planted gem_broker_topic_planted
@@ -47,7 +31,7 @@ if(TARGET sim_system)
         target_link_options(sim_system PRIVATE -Wl,--wrap=amqp_message_${name})
     endforeach()
     foreach(name broker_spill_read proto_amqp_method_decode search_payload_matches trend_table_add
-            ledger_client_fullest managed_draft_delete managed_absence_judge managed_ledger_bytes_behind
+            ledger_client_fullest managed_draft_delete managed_ledger_bytes_behind
             broker_recovery_of)
         target_link_options(sim_system PRIVATE -Wl,--wrap=${name})
     endforeach()

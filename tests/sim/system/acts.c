@@ -15,7 +15,7 @@
 #include "tests/sim/system/mqtt/acts.h"
 #include "tests/sim/system/nng_clients.h"
 #include "tests/sim/system/nng_one_way.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 #include "tests/sim/system/together/together.h"
 
 enum { OUTAGE_NOTICED_S = 25, ACK_TRAVEL_MS = 200, RECOVERY_S = 10 };
@@ -38,10 +38,6 @@ static const char *partition_choose(const struct step *step) {
 
 bool backup_exists(unsigned region) {
     return has_backup[region];
-}
-
-bool backup_is_in_bucket(unsigned region) {
-    return is_in_bucket[region];
 }
 
 void backup_forget(unsigned region) {
@@ -229,17 +225,12 @@ static void topic_recreate(const struct step *step) {
     unsigned region = step->region, topic = step->topic;
     const char *name = topic_names[topic], *kind = run.partitions[topic] ? "/partitions" : "";
     bool forces = step->number % 2;
-    const bool has_shadow = audience_exists((struct audience_place){region, topic, SHADOWING});
-    if (has_shadow && !has_trait(STANDBY)) return;
+    if (audience_exists((struct audience_place){region, topic, SHADOWING})) return;
     if (has_guests() && region == EAST && topic == 0) return;
     faults_await_repair(region);
     clients_stop(region, topic);
     time_pass(MILLISECONDS(10));
     clients_disturb(region);
-    if (has_shadow) {
-        rest_insist(region, "DELETE", NULL, TOPIC_PATH "/shadowTopics", name);
-        rest_insist(region, "DELETE", NULL, TOPIC_PATH "%s?force=true", shadow_name, kind);
-    }
     if (!forces) {
         int status = rest(region, "DELETE", NULL, TOPIC_PATH "%s", name, kind);
         if (status / 100 == 4 && !run.partitions[topic]) return;
@@ -271,13 +262,8 @@ static void partitions_add(const struct step *step) {
 
 // POLICIES. The oracle hears of a limit before it is set, and of its end after brokers have.
 
-// The rules of MQTT's devices and of a standby's jobs excuse no message.
-static bool limits_are_of_topics(void) {
-    return uses(TOGETHER) || standby_has_devices() || standby_has_jobs();
-}
-
 static void limit_call(unsigned region, const char *method, const char *body, const char *policy) {
-    if (!limits_are_of_topics()) return rest_insist(region, method, body, SPACE_PATH "/%s", policy);
+    if (!uses(TOGETHER)) return rest_insist(region, method, body, SPACE_PATH "/%s", policy);
     for (unsigned t = 0; t < TOPICS; t++)
         rest_insist(region, method, body, TOPIC_PATH "/%s", topic_names[t], policy);
 }
@@ -288,7 +274,7 @@ static void ttl_set(const struct step *step) {
     oracle_limit(step->region, limits);
     has_backup[step->region] = false;
     limit_call(step->region, "POST", "3",
-               limits_are_of_topics() ? "messageTTL?messageTTL=3" : "messageTTL");
+               uses(TOGETHER) ? "messageTTL?messageTTL=3" : "messageTTL");
 }
 
 static void quota_set(const struct step *step) {
@@ -382,7 +368,6 @@ void back_up_running(const struct step *step) {
     offsets_back_up(step->region);
     machines_back_up(step->region);
     last_values_back_up(step->region);
-    copies_note_backup(step->region);
     has_backup[step->region] = backup_take(step->region);
     is_in_bucket[step->region] = true;
     oracle_backup_ends(step->region);
@@ -396,7 +381,6 @@ static void back_up(const struct step *step) {
     oracle_back_up(step->region);
     machines_back_up(step->region);
     last_values_back_up(step->region);
-    copies_note_backup(step->region);
     store_back_up(step->region);
     has_backup[step->region] = true;
     region_start(step->region);
@@ -452,39 +436,7 @@ void restore_beside_clients(const struct step *step) {
     restore_adopt(region);
 }
 
-// Without a serviceUrl the question for the standby record fails at once. Fixed plans depend on the
-// time that an installation takes.
-static void space_prepare_apart(unsigned region) {
-    const unsigned other = region_next(region);
-    char body[200];
-    snprintf(body, sizeof(body), "{\"brokerServiceUrl\":\"%s\"}", region_service_url(other));
-    rest_insist(region, "PUT", body, "/admin/v2/clusters/%s", region_names[other]);
-    space_prepare(region);
-    snprintf(body, sizeof(body), "{\"serviceUrl\":\"http://x1.%s:8080\"}", region_names[other]);
-    rest_insist(region, "POST", body, "/admin/v2/clusters/%s", region_names[other]);
-}
-
-// The oracle takes these subscriptions for the region's own. A copy that the active region has sent
-// would follow the acknowledgements there.
-static void subscription_copies_delete(unsigned region, unsigned topic) {
-    static const enum audience own[] = {ORDERED, SHARED, TABLE, LEASING};
-    for (const enum audience *a = own; a < own + COUNT_OF(own); a++) {
-        if (!audience_exists((struct audience_place){region, topic, *a})) continue;
-        for (unsigned p = 0; p < partition_count(topic); p++)
-            rest_insist(region, "DELETE", NULL, TOPIC_PATH "/subscription/%s",
-                        partition_name(topic, p), audience_rows[*a].name);
-    }
-}
-
-static void space_prepare_in_reach(unsigned region) {
-    regions_separate(false);
-    space_prepare(region);
-    regions_separate(true);
-    time_pass(MILLISECONDS(ACK_TRAVEL_MS));  // until the reports that have arrived are applied
-    for (unsigned t = 0; t < TOPICS; t++) subscription_copies_delete(region, t);
-}
-
-void region_reinstall(unsigned region, bool asks) {
+static void region_reinstall(unsigned region) {
     region_halt(region, DISKS_ERASE);
     for (unsigned t = 0; t < TOPICS; t++) oracle_log_replaced(region, t, true);
     oracle_limit(region, (struct limits){.ttl_s = 0});
@@ -495,7 +447,7 @@ void region_reinstall(unsigned region, bool asks) {
     has_backup[region] = false;
     regions_separate(true);
     region_found(region);
-    (asks ? space_prepare_in_reach : space_prepare_apart)(region);
+    space_prepare(region);
     for (unsigned t = 0; t < TOPICS; t++) topic_prepare(region, t);
     if (uses(MQTT)) mqtt_data_topic_create(region);
     regions_separate(false);
@@ -503,7 +455,7 @@ void region_reinstall(unsigned region, bool asks) {
 
 static void reinstall(const struct step *step) {
     if (region_may_lose_data(step->region) && !(uses(TOGETHER) && step->region == EAST))
-        region_reinstall(step->region, false);
+        region_reinstall(step->region);
 }
 
 const struct act act_rows[] = {

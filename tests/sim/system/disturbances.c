@@ -40,16 +40,6 @@ bool region_was_faultless(unsigned region, uint64_t from_ns, uint64_t until_ns) 
     return !overlaps_any((struct disturbance){region, from_ns, until_ns, true});
 }
 
-uint64_t region_doubt_end(unsigned region) {
-    uint64_t end_ns = 0, away_ns = 0;
-    for (const struct disturbance *d = disturbances; d < disturbances + disturbance_count; d++) {
-        uint64_t *raised = d->region == region ? &end_ns : &away_ns;
-        if (d->is_fault && d->until_ns > *raised) *raised = d->until_ns;
-        if (end_ns > d->from_ns && away_ns > end_ns) end_ns = away_ns;
-    }
-    return end_ns;
-}
-
 static struct position last_evicted(const char *line) {
     static const char key[] = " up_to=";
     const char *found = strstr(line, key);

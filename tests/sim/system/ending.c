@@ -8,7 +8,7 @@
 #include "tests/sim/system/halves.h"
 #include "tests/sim/system/kafka/acts.h"
 #include "tests/sim/system/last_values.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 #include "tests/sim/system/together/together.h"
 
 enum { ALONE_S = 60 };  // for the regions to catch up
@@ -173,13 +173,8 @@ static void all_backlogs_await(unsigned region) {
     }
 }
 
-// A standby's own subscriptions keep what has expired or failed too often, until the mode ends.
-static bool keeps_backlogs(unsigned region) {
-    return has_trait(STANDBY) && region != standby_active() && (uses(EXPIRY) || uses(RETRIES));
-}
-
 static void features_check(unsigned region) {
-    if (!keeps_backlogs(region)) all_backlogs_await(region);
+    all_backlogs_await(region);
     for (unsigned f = 0; f < FEATURES; f++) {
         if (uses((enum feature)f) && feature_rows[f].check_end) feature_rows[f].check_end(region);
     }
@@ -242,7 +237,6 @@ void ending_run(void) {
     faults_repair_all();
     kafka_switch_on();
     for (unsigned r = 0; r < run.regions; r++) limits_lift(r);
-    if (has_trait(STANDBY)) standby_settle();
     halves_settle();
     if (uses(TOGETHER)) together_settle();
     clients_end();
@@ -252,13 +246,5 @@ void ending_run(void) {
     backup_await_copies();
     deliveries_await(true);
     for (unsigned r = 0; r < run.regions; r++) features_check(r);
-    if (has_trait(STANDBY)) standby_end();
-    for (unsigned r = 0; r < run.regions; r++) {
-        if (!keeps_backlogs(r)) continue;
-        deliveries_await(false);
-        all_backlogs_await(r);
-    }
-    unsent_readers_stop();
-    neighbour_delete();
     (uses(TOGETHER) ? together_finish : everything_delete)();
 }

@@ -7,7 +7,7 @@
 #include "tests/sim/system/last_values.h"
 #include "tests/sim/system/machines.h"
 #include "tests/sim/system/queues.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 #include "tests/sim/system/together/together.h"
 
 static const char earliest[] = "{\"ledgerId\":-1,\"entryId\":-1}";
@@ -132,9 +132,9 @@ static void replication_prepare_space(unsigned region) {
     rest_insist(region, "POST", clusters_text(), SPACE_PATH "/replication");
 }
 
-// At first the consumer creates the subscription, in one region. A standby is sent it.
+// At first the consumer creates the subscription, in one region.
 static void roaming_prepare_topic(unsigned region, unsigned topic) {
-    if (!is_founded[topic][region] || (has_trait(STANDBY) && region != standby_active())) return;
+    if (!is_founded[topic][region]) return;
     rest_insist(region, "PUT", earliest, TOPIC_PATH "/subscription/%s?replicated=true",
                 topic_names[topic], audience_rows[ROAMING].name);
 }
@@ -264,13 +264,8 @@ static void rights_give(unsigned region) {
     "{\"permission\":\"" permission                        \
     "\",\"operation\":\"All\",\"resourceType\":\"Topic\"," \
     "\"name\":\"" name "\"}"
-#define RULES(more)                                                                        \
-    "[{\"principal\":\"User:application\",\"add\":{\"kafka\":[" ACL("Allow", "*") "," ACL( \
-        "Deny", "salaries") more "]}}]"
-    // A role with a Deny needs an ACL by name for dead letters of unknown origin
-    // (docs/security.md).
-    const char *acls =
-        standby_has_amqp() ? RULES("," ACL("Allow", "amqp.failed-unsent")) : RULES("");
+    const char *acls = "[{\"principal\":\"User:application\",\"add\":{\"kafka\":[" ACL(
+        "Allow", "*") "," ACL("Deny", "salaries") "]}}]";
     if (run.plan->seed % 2 && !uses(MQTT))
         rest_insist(region, "POST", acls, SPACE_PATH "/rules");
     else
@@ -291,8 +286,8 @@ void space_prepare(unsigned region) {
     for (unsigned other = region_next(region); other != region; other = region_next(other))
         cluster_name(region, other);
     // Clients of some protocols also create and change topics, which only an administrator may.
-    bool administers = has_trait(AUTHORIZATION) &&
-                       (uses(KAFKA) || uses(AMQP) || standby_has_amqp() || has_trait(ROCKETMQ));
+    bool administers =
+        has_trait(AUTHORIZATION) && (uses(KAFKA) || uses(AMQP) || has_trait(ROCKETMQ));
     snprintf(body, sizeof(body), "{\"allowedClusters\":%s,\"adminRoles\":[%s]}", clusters_text(),
              administers ? "\"application\"" : "");
     rest_insist(region, "PUT", body, "/admin/v2/tenants/shop");
@@ -306,7 +301,6 @@ void space_prepare(unsigned region) {
             feature_rows[f].prepare_space(region);
     }
     elasticity_prepare_space(region);
-    neighbour_prepare_space(region);
 }
 
 void topic_prepare(unsigned region, unsigned topic) {

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "tests/sim/system/library.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 
 // The numbers of producers differ from those of nng, whose clients send all messages with theirs.
 enum { FIRST_NUMBER = 30000, CHECK_AFTER_MS = 400, SETTLE_S = 400, NAME_SIZE = 80 };
@@ -72,8 +72,7 @@ static void application_fail(struct application *self, client_result result, con
 }
 
 static bool is_own(const struct application *self, const struct message *message) {
-    bool is_of_region = message->region == self->region || (self->is_checker && has_trait(STANDBY));
-    return message->is_half && is_of_region && message->topic == self->topic;
+    return message->is_half && message->region == self->region && message->topic == self->topic;
 }
 
 // VERDICTS
@@ -309,15 +308,8 @@ void halves_unload(unsigned region, unsigned topic) {
          topic_names[topic]);
 }
 
-void halves_doubt_verdicts(void) {
-    for (unsigned i = 0; i < message_count; i++) halves[i].is_decided = false;
-}
-
 static bool is_unsettled(const struct message *message) {
     if (!message->is_half || halves[message - messages].is_decided) return false;
-    if (has_trait(STANDBY) && message->state == CONFIRMED && message->txn->state == TXN_COMMITTED &&
-        !standby_may_have_lost(message))
-        return true;
     for (unsigned r = 0; r < run.regions; r++) {
         if (oracle_must_have(message, r)) return true;
     }
@@ -330,13 +322,12 @@ void halves_settle(void) {
     is_settling = true;
     for (unsigned i = 0; i < REGIONS * TOPICS; i++) halves_stop(i / TOPICS, i % TOPICS);
     for (const struct message *m = messages; m < messages + message_count; m++) {
-        unsigned region = has_trait(STANDBY) ? standby_active() : m->region;
         while (is_unsettled(m)) {
-            halves_answer_checks(region, m->topic);
+            halves_answer_checks(m->region, m->topic);
             time_pass(MILLISECONDS(20) + (now_ns() - began_ns) / 3);
             if (is_unsettled(m) && now_ns() - began_ns > patience_ns(SETTLE_S, 8))
                 rule_overdue("open half messages are checked", "%s has no verdict; %s",
-                             message_text(m), applications[region][m->topic][true].trouble);
+                             message_text(m), applications[m->region][m->topic][true].trouble);
         }
     }
     for (unsigned i = 0; i < REGIONS * TOPICS; i++) halves_stop(i / TOPICS, i % TOPICS);

@@ -11,7 +11,6 @@ void halves_answer_checks(unsigned region, unsigned topic);
 void halves_stop(unsigned region, unsigned topic);
 void halves_unload(unsigned region, unsigned topic);
 // Waits until brokers have confirmed a verdict for each committed row.
-void halves_doubt_verdicts(void);  // a region has lost its disks, so the last checker repeats all
 void halves_settle(void);
 
 #endif

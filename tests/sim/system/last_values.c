@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "tests/sim/system/library.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 
 #define TOPIC "persistent://" SPACE "/prices"
 
@@ -16,7 +16,6 @@ static struct value {
     bool deletes, is_sent, is_answered;
     uint64_t queued_ns, confirmed_ns;  // confirmed_ns UINT64_MAX: it may have been stored
     bool may_lack[REGIONS];            // after a restore or a new installation
-    bool may_be_unsent;                // or lost, with a standby: both regions have it, or none
 } values[STEPS_MAX];
 static unsigned value_count;
 static uint64_t backups_ns[REGIONS];
@@ -62,10 +61,8 @@ void last_values_back_up(unsigned region) {
     backups_ns[region] = now_ns();
 }
 
-// The model does not know which values had been replicated, and no region sends them again,
-// except to a standby.
+// The model does not know which values had been replicated, and no region sends them again.
 void last_values_restore(unsigned region) {
-    if (has_trait(STANDBY)) return;
     for (struct value *value = values; value < values + value_count; value++) {
         if (value->region == region && value->confirmed_ns < backups_ns[region]) continue;
         for (unsigned r = 0; r < run.regions; r++)
@@ -76,20 +73,6 @@ void last_values_restore(unsigned region) {
 void last_values_erase(unsigned region) {
     backups_ns[region] = 0;
     last_values_restore(region);
-}
-
-static struct origin origin_of(const struct value *value) {
-    return (struct origin){value->region, value->queued_ns, value->confirmed_ns, NULL};
-}
-
-void last_values_note_loss(void) {
-    for (struct value *value = values; value < values + value_count; value++)
-        value->may_be_unsent |= !copies_exist(origin_of(value));
-}
-
-void last_values_note_promotion(unsigned to) {
-    for (struct value *value = values; value < values + value_count; value++)
-        value->may_be_unsent |= !copies_exist_in(to, origin_of(value));
 }
 
 // WRITING
@@ -135,17 +118,12 @@ static void writer_boot(struct rt_sim_program *program, struct rt_machine *machi
     self->producer = application_producer_open(client, TOPIC, NULL, NO_SCHEMA, &self->owner);
 }
 
-// A standby has refused it, or it waits there until its region is active again.
 static void writer_end(struct writer *self) {
     if (self->node) rt_sim_crash(self->node, RT_SIM_KILL);
     self->is_open = self->is_posted = self->has_failed = false;
     for (struct value *value = values; value < values + value_count; value++) {
         if (&writers[value->region] == self) value->is_sent = value->is_answered = true;
     }
-}
-
-void last_values_stop(unsigned region) {
-    writer_end(&writers[region]);
 }
 
 void last_value_write(const struct step *step) {
@@ -158,8 +136,7 @@ void last_value_write(const struct step *step) {
                        .key = step->number % LAST_VALUE_KEYS,
                        .deletes = step->number >= LAST_VALUE_DELETES || step->number / 100 % 4 == 3,
                        .queued_ns = now_ns(),
-                       .confirmed_ns = UINT64_MAX,
-                       .may_be_unsent = standby_was_deposed_since(step->region, now_ns())};
+                       .confirmed_ns = UINT64_MAX};
     snprintf(name, sizeof(name), "prices.%s", region_names[step->region]);
     self->program.boot = writer_boot;
     if (!self->node) self->node = rt_sim_node_add(run.sim, name, 1, &self->program);
@@ -183,7 +160,6 @@ static void receipts_find_lack(struct lack *lack) {
 }
 
 void last_values_settle(void) {
-    if (has_trait(STANDBY)) writer_end(&writers[!standby_active()]);
     lack_await(receipts_find_lack);
     for (unsigned r = 0; r < run.regions; r++) writer_end(&writers[r]);
 }
@@ -277,7 +253,7 @@ static void compaction_await(unsigned region) {
 static bool is_replaced(const struct value *value, unsigned key, unsigned region) {
     for (const struct value *other = values; other < values + value_count; other++) {
         if (other->key != key || other->confirmed_ns == UINT64_MAX) continue;
-        if (other->may_lack[region] || other->may_be_unsent) continue;
+        if (other->may_lack[region]) continue;
         if (!value) return true;
         if (value->confirmed_ns == UINT64_MAX) continue;
         if (other->region == value->region

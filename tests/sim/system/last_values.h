@@ -15,9 +15,6 @@ void last_values_compact(const struct step *step);
 void last_values_back_up(unsigned region);
 void last_values_restore(unsigned region);
 void last_values_erase(unsigned region);
-void last_values_note_loss(void);  // in a standby namespace
-void last_values_note_promotion(unsigned to);
-void last_values_stop(unsigned region);
 void last_values_settle(void);  // waits for the receipts, and ends the writers
 void last_values_check_end(unsigned region);
 

@@ -25,19 +25,12 @@ struct rt_sim_node *region_member(unsigned region, unsigned number) {
     return members[region][number % region_member_count()].sim_node;
 }
 
-static char new_addresses[REGIONS][32];
-
-void region_metadata_rename(unsigned region) {
-    snprintf(new_addresses[region], sizeof(new_addresses[region]), "m1.%s:02181",
-             region_names[region]);
-}
 
 const char *region_metadata_address(unsigned region) {
     static const char *const addresses[REGIONS][2] = {
         {"m1.east:2181", "m1.east:2181,m2.east:2181,m3.east:2181"},
         {"m1.west:2181", "m1.west:2181,m2.west:2181,m3.west:2181"},
         {"m1.north:2181", "m1.north:2181,m2.north:2181,m3.north:2181"}};
-    if (new_addresses[region][0]) return new_addresses[region];
     return addresses[region][has_trait(PRODUCTION)];
 }
 

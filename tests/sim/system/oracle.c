@@ -4,9 +4,7 @@
 #include <string.h>
 
 #include "tests/sim/system/kafka/offsets.h"
-#include "tests/sim/system/kafka/sharers.h"
 #include "tests/sim/system/queues.h"
-#include "tests/sim/system/standby/standby.h"
 
 enum {
     RECEIPT_PATIENCE_S = 15,
@@ -65,20 +63,15 @@ static void outcome_await(struct audience_place place) {
 // A time to live or a quota takes messages from subscriptions and from the replicator.
 static void backlogs_excuse(struct message *message, unsigned region) {
     message->in[region].may_be_dropped = true;
-    message->dropping_regions |= 1u << region;
     for (unsigned a = 0; a < AUDIENCES; a++)
         message->in[region].fates[a].is_excused |= !audience_rows[a].is_reader;
     EACH_OTHER(r, region) message->in[r].is_excused |= message->region == region;
-    // The active region gets a copy of the standby's share group, and tells what that has dropped.
-    if (has_trait(STANDBY) && region <= WEST && !standby_is_passive_since(region, now_ns()) &&
-        sharer_has_group((struct audience_place){!region, message->topic, KAFKA_SHARER}))
-        message->in[!region].fates[KAFKA_SHARER].is_excused = true;
 }
 
 void oracle_limits_apply(void) {
     for (unsigned r = 0; r < run.regions; r++) {
         uint64_t ttl_ns = SECONDS(facts[r].limits.ttl_s);
-        if (!ttl_ns || standby_is_passive_since(r, now_ns())) continue;
+        if (!ttl_ns) continue;
         EACH_MESSAGE(m) {
             if (now_ns() - m->queued_ns + MILLISECONDS(CLOCK_SKEW_MS) >= ttl_ns)
                 backlogs_excuse(m, r);
@@ -176,12 +169,8 @@ struct rt_bytes oracle_payload(const struct message *message, char text[PAYLOAD_
     return RT_BYTES(text, at);
 }
 
-static bool may_refuse(unsigned region, uint64_t since_ns) {
-    return facts[region].limits.refuses || standby_may_refuse(region, since_ns);
-}
-
 bool oracle_is_excused_since(unsigned region, uint64_t time_ns) {
-    return may_refuse(region, time_ns) || facts[region].calm_ns > time_ns;
+    return facts[region].limits.refuses || facts[region].calm_ns > time_ns;
 }
 
 static void receipt_check_time(const struct message *message) {
@@ -234,8 +223,7 @@ static void pushes_settle(void) {
             continue;
         m->is_settled = true;
         m->was_undisturbed = !oracle_is_excused_since(m->region, m->queued_ns);
-        bool may_be_dropped =
-            may_refuse(m->region, m->queued_ns) || region->faultless_ns > m->queued_ns;
+        bool may_be_dropped = region->limits.refuses || region->faultless_ns > m->queued_ns;
         if (!may_be_dropped) push_confirm(m);
         if (m->state != CONFIRMED) m->state = UNKNOWN;
     }
@@ -344,9 +332,6 @@ static void delivery_check_count(struct message *message, struct audience_place 
     const struct fate *fate = fate_of(message, place);
     bool is_stored = fate->txn || now_ns() > fate->done_ns + MILLISECONDS(ACK_TRAVEL_MS);
     is_stored &= !ack_has_met_move(fate, place, MILLISECONDS(ACK_TRAVEL_MS));
-    // After a forced promotion the deposed region takes over the other one's acknowledgements.
-    if (place.audience == ROAMING && standby_was_deposed_since(place.region, fate->done_ns))
-        is_stored = false;
     if (position_is_at(fate->stored, id) && is_stored && !oracle_is_lenient(message, place))
         rule_broken("acknowledgements last", "%s got %s again, which it had left at %llu ms",
                     audience_text(place), message_text(message),
@@ -378,7 +363,6 @@ void oracle_delivery(struct audience_place place, const struct client_message *d
     bool is_of_nng = place.audience == LEASING || place.audience == LISTENING;
     run.verdict->passed[message->protocol][is_of_nng ? BY_NNG : BY_PULSAR]++;
     run.verdict->kafka_reached[KAFKA_TO_PULSAR] += message->is_idempotent;
-    standby_note_delivery(message);
     run.verdict->reached[REACHED_HALF] += message->is_half;
     if (!queue_filter_may_pass(message, place))
         rule_broken("filters let nothing else pass", "%s got %s", audience_text(place),
@@ -561,15 +545,9 @@ void oracle_sent_back(struct message *message, struct audience_place place) {
     fate->has_come = true;
 }
 
-// A standby is refilled with exactly what it lacks.
 static void presence_forget(struct presence *presence) {
-    const struct presence former = *presence;
-    *presence = (struct presence){.is_excused = true,
-                                  .awaits_refill = former.awaits_refill || !former.is_excused,
-                                  .may_be_twice = former.may_be_twice || !has_trait(STANDBY),
-                                  .may_die_twice = true,
-                                  .schema_version = -1};
-    standby_excuse_consumed(presence, &former);
+    *presence = (struct presence){
+        .is_excused = true, .may_be_twice = true, .may_die_twice = true, .schema_version = -1};
 }
 
 void oracle_log_replaced(unsigned region, unsigned topic, bool drops_unsent) {
@@ -634,18 +612,16 @@ void oracle_restore(unsigned region) {
         is_saved |= message_outlive(m, region);
         EACH_OTHER(r, region) {
             struct presence *other = &m->in[r];
-            other->may_be_twice |= m->region == region && !has_trait(STANDBY);
+            other->may_be_twice |= m->region == region;
             other->is_excused |= !is_saved && m->region == region && !other->position.is_known;
         }
         if (!is_saved) {
             presence_forget(presence);
-            standby_excuse_consumed(presence, saved);
             presence->may_be_dropped =
                 m->queued_ns < facts[region].backup_ns && saved->may_be_dropped;
             continue;
         }
-        presence->may_be_twice |= m->region != region && !has_trait(STANDBY);
-        standby_excuse_read_letter(presence, saved);
+        presence->may_be_twice |= m->region != region;
         presence->is_dead_letter = saved->is_dead_letter;
         presence->may_die_twice = true;
         for (unsigned a = 0; a < AUDIENCES; a++) {

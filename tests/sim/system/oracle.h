@@ -93,7 +93,6 @@ struct letter_copy {
 // A message in the log of one region.
 struct presence {
     bool is_excused;     // the log need not have it
-    bool awaits_refill;  // only the loss of a standby's disks or topic excuses it
     bool may_be_twice;
     struct position position;
     int64_t schema_version;        // as delivered; -1: none
@@ -133,8 +132,6 @@ struct message {
     bool was_undisturbed;  // until it was settled, not even by an unload
     bool is_half;          // `txn` is its row in the database
     bool is_idempotent;    // from a producer of Kafka
-    // A bit for each region that may have dropped it, even if that has lost its disks or the topic.
-    unsigned dropping_regions;
     struct traits traits;
     const struct transaction *txn;
     uint64_t queued_ns, sent_ns, confirmed_ns;
@@ -199,7 +196,7 @@ void oracle_disturb(unsigned region, uint64_t unstored_ns, uint64_t until_ns);
 // The same, and pushed messages and broadcasts may be dropped.
 void oracle_fault(unsigned region, uint64_t unstored_ns, uint64_t until_ns);
 uint64_t oracle_calm_ns(unsigned region);  // the end of its last disturbance
-// Whether a disturbance, a quota or a standby may have delayed or refused a producer since then.
+// Whether a disturbance or a quota may have delayed or refused a producer since then.
 bool oracle_is_excused_since(unsigned region, uint64_t time_ns);
 // Whether a move of the load manager may have dropped the acknowledgement (disturbances.c).
 bool ack_has_met_move(const struct fate *fate, struct audience_place place, uint64_t travel_ns);

@@ -8,7 +8,7 @@
 
 enum { STEPS_MIN = 8, PRODUCTION_PERCENT = 55, THREE_REPLICAS_PERCENT = 35 };
 enum { THIRD_REGION_PERCENT = 20 };  // of the seeds with replication
-enum { DISTANCE_PERCENT = 50, SMALL_PAGES_PERCENT = 60 };
+enum { SMALL_PAGES_PERCENT = 60 };
 enum { SPLITS_PERCENT = 25, ZONES_PERCENT = 25, FULL_PERCENT = 35, TIERS_PERCENT = 45 };
 enum { THIRD_BROKER_PERCENT = 25, CUMULATIVE_PERCENT = 30, COMPRESSION_PERCENT = 30 };
 enum { REBALANCES_PERCENT = 45 };
@@ -18,8 +18,6 @@ const char *const trait_names[TRAIT_COUNT] = {"production's shape",
                                               "three replicas",
                                               "authorization",
                                               "a third region",
-                                              "a standby",
-                                              "a distance",
                                               "small pages",
                                               "bundle splits",
                                               "zones",
@@ -110,7 +108,7 @@ void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_feature
         if (!(row->needs & ~plan->features) && is_chosen(seed, row->name, row->percent))
             plan->features |= WITH(f);
     }
-    if (plan->features & WITH(OFFLOAD) && is_chosen(seed, trait_names[6], SMALL_PAGES_PERCENT))
+    if (plan->features & WITH(OFFLOAD) && is_chosen(seed, trait_names[4], SMALL_PAGES_PERCENT))
         plan->traits |= SMALL_PAGES;
     bool may_have_third = !(plan->features & (WITH(MQTT) | WITH(AMQP)));
     if (may_have_third && plan->features & WITH(REPLICATION) &&
@@ -118,20 +116,16 @@ void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_feature
         plan->traits |= THIRD_REGION;
 }
 
-void plan_draw_distance(struct plan *plan) {
-    if (is_chosen(plan->seed, trait_names[5], DISTANCE_PERCENT)) plan->traits |= DISTANCE;
-}
-
 // Kafka refuses remote storage for compacted topics.
 void plan_draw_elasticity(struct plan *plan) {
     const uint64_t seed = plan->seed, kafka = plan->features & (WITH(KAFKA) | WITH(KAFKA_COMPACTS));
-    if (is_chosen(seed, trait_names[7], SPLITS_PERCENT)) plan->traits |= BUNDLE_SPLITS;
-    if (plan->traits & PRODUCTION && is_chosen(seed, trait_names[8], ZONES_PERCENT))
+    if (is_chosen(seed, trait_names[5], SPLITS_PERCENT)) plan->traits |= BUNDLE_SPLITS;
+    if (plan->traits & PRODUCTION && is_chosen(seed, trait_names[6], ZONES_PERCENT))
         plan->traits |= ZONES;
     if (!(plan->features & WITH(OFFLOAD))) return;
-    if (kafka == WITH(KAFKA) && is_chosen(seed, trait_names[10], TIERS_PERCENT))
+    if (kafka == WITH(KAFKA) && is_chosen(seed, trait_names[8], TIERS_PERCENT))
         plan->traits |= KAFKA_TIERS;
-    else if (is_chosen(seed, trait_names[9], FULL_PERCENT))
+    else if (is_chosen(seed, trait_names[7], FULL_PERCENT))
         plan->traits |= FULL_BOOKIES;
 }
 
@@ -153,7 +147,7 @@ void plan_draw_variants(struct plan *plan) {
 
 unsigned plan_regions(const struct plan *plan) {
     if (!(plan->features & WITH(REPLICATION))) return 1;
-    return plan->traits & THIRD_REGION && !(plan->traits & STANDBY) ? 3 : 2;
+    return plan->traits & THIRD_REGION ? 3 : 2;
 }
 
 void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_count) {
@@ -213,9 +207,8 @@ void plan_print(const struct plan *plan, FILE *out) {
         else
             fprintf(out, "%s", act_listener(step->act) ? "mqtt" : topic_names[step->topic]);
         fprintf(out, ", number %u)", step->number);
-        // Some acts of a standby begin a fault.
-        if (step->act->traits & (STANDBY | ROCKETMQ))
-            fprintf(out, ", faults for %u ms", step->duration_ms);
+        // Some acts of RocketMQ begin a fault.
+        if (step->act->traits & ROCKETMQ) fprintf(out, ", faults for %u ms", step->duration_ms);
         if (step->pause_ms) fprintf(out, ", wait %u ms", step->pause_ms);
         fputc('\n', out);
     }

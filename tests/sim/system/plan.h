@@ -80,7 +80,6 @@ enum feature {
 #define WITH(feature) (UINT64_C(1) << (feature))
 #define SIX_FEATURES \
     (WITH(FILTERS) | WITH(RETRIES) | WITH(EXPIRY) | WITH(PRIORITIES) | WITH(HALVES) | WITH(TRACE))
-#define STANDBY_FEATURES (WITH(REPLICATION) | WITH(REPLICATED_SUBSCRIPTIONS) | WITH(RETENTION))
 #define FOUR_NEIGHBOURS (WITH(COMPACTION) | WITH(OFFLOAD) | WITH(REPLICATION) | WITH(TRANSACTIONS))
 
 // The shape of the regions. Without any trait a region has one metadata server and one replica.
@@ -88,21 +87,19 @@ enum trait {
     PRODUCTION = 1 << 0,  // three metadata servers, three bookies, two replicas, two brokers
     THREE_REPLICAS = 1 << 1,
     AUTHORIZATION = 1 << 2,
-    THIRD_REGION = 1 << 3,  // with replication; beside a standby it has another namespace
-    STANDBY = 1 << 4,       // never drawn: one test gives it to all its seeds
-    DISTANCE = 1 << 5,      // between the regions; drawn only beside a standby
-    SMALL_PAGES = 1 << 6,   // topics list offloaded ledgers in pages of two
-    BUNDLE_SPLITS = 1 << 7,
-    ZONES = 1 << 8,
-    FULL_BOOKIES = 1 << 9,  // they cause early offloads
-    KAFKA_TIERS = 1 << 10,  // remote.storage.enable and local.retention.*
-    ROCKETMQ = 1 << 11,     // never drawn: one test gives it to all its seeds
-    THIRD_BROKER = 1 << 12,
-    CUMULATIVE_ACKS = 1 << 13,  // on all of Pulsar's subscriptions that are not shared
-    COMPRESSION = 1 << 14,
-    KAFKA_REBALANCES = 1 << 15,  // Kafka's group has two dynamic members instead of a static one
-    SURVIVORS = 1 << 16,         // never drawn: clients keep running across restores
-    TRAIT_COUNT = 17
+    THIRD_REGION = 1 << 3,  // with replication
+    SMALL_PAGES = 1 << 4,   // topics list offloaded ledgers in pages of two
+    BUNDLE_SPLITS = 1 << 5,
+    ZONES = 1 << 6,
+    FULL_BOOKIES = 1 << 7,  // they cause early offloads
+    KAFKA_TIERS = 1 << 8,   // remote.storage.enable and local.retention.*
+    ROCKETMQ = 1 << 9,      // never drawn: one test gives it to all its seeds
+    THIRD_BROKER = 1 << 10,
+    CUMULATIVE_ACKS = 1 << 11,  // on all of Pulsar's subscriptions that are not shared
+    COMPRESSION = 1 << 12,
+    KAFKA_REBALANCES = 1 << 13,  // Kafka's group has two dynamic members instead of a static one
+    SURVIVORS = 1 << 14,         // never drawn: clients keep running across restores
+    TRAIT_COUNT = 15
 };
 extern const char *const trait_names[TRAIT_COUNT];
 
@@ -239,33 +236,7 @@ enum rocketmq_reached {
     ROCKETMQ_MEMBER,
     ROCKETMQ_ACKNOWLEDGED,
     ROCKETMQ_RESTORE,
-    ROCKETMQ_SWITCH,
-    ROCKETMQ_PROMOTION,
     ROCKETMQ_REACHED_KINDS
-};
-
-// The same for the rules of standby namespaces.
-enum standby_reached {
-    STANDBY_SWITCH,
-    STANDBY_INTERRUPTED,
-    STANDBY_ABORTED_TXN,
-    STANDBY_POSITION,
-    STANDBY_PROMOTION,
-    STANDBY_REFUSED,
-    STANDBY_UNSENT,
-    STANDBY_HALF,
-    STANDBY_OFFSET,
-    STANDBY_DEVICE,
-    STANDBY_JOB,
-    STANDBY_JOB_LETTER,
-    STANDBY_RETRY,
-    STANDBY_LOST_ACTIVE,
-    STANDBY_SAFE_STATUS,
-    STANDBY_NEW,
-    STANDBY_BULLETIN,
-    STANDBY_RESET,
-    STANDBY_DELETION,
-    STANDBY_REACHED_KINDS
 };
 
 // The same for the rules of the console.
@@ -299,7 +270,7 @@ struct verdict {
     unsigned direct_entries;  // that the bookies have written directly since their last start
     unsigned reached[REACHED_KINDS], kafka_reached[KAFKA_REACHED_KINDS];
     unsigned mqtt_reached[MQTT_REACHED_KINDS], amqp_reached[AMQP_REACHED_KINDS];
-    unsigned console_reached[CONSOLE_REACHED_KINDS], standby_reached[STANDBY_REACHED_KINDS];
+    unsigned console_reached[CONSOLE_REACHED_KINDS];
     unsigned elastic_reached[ELASTIC_REACHED_KINDS], rocketmq_reached[ROCKETMQ_REACHED_KINDS];
     unsigned confirmed[PROTOCOLS], passed[PROTOCOLS][PROTOCOLS];  // from a sender to a receiver
 };
@@ -324,8 +295,7 @@ void plan_draw(struct plan *plan, uint64_t seed, uint64_t given_features);
 // The two halves of plan_draw. Unless `own` is NULL, its acts replace all but the general ones.
 void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_features);
 void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_count);
-void plan_draw_distance(struct plan *plan);                         // it changes no other draw
-void plan_draw_elasticity(struct plan *plan);                       // nor does this one
+void plan_draw_elasticity(struct plan *plan);  // it changes no other draw
 // Nor does this one: a third broker, cumulative acknowledgements, compression and rebalances.
 void plan_draw_variants(struct plan *plan);
 void plan_remove_feature(struct plan *plan, enum feature feature);  // with all that need it

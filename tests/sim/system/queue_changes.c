@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "tests/sim/system/clients.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 
 enum { CHANGE_MS = 1000 };  // until brokers and consumers have heard of a change
 
@@ -62,7 +62,7 @@ static unsigned changed_region;
 // A cluster with a separate configuration store does not send the settings that are in it.
 bool settings_travel(void) {
     if (!uses(REPLICATION) || !uses(CHANGES)) return uses(REPLICATION);
-    return !uses(OTHER_STORES) && (has_trait(STANDBY) || run.plan->seed % 4);
+    return !uses(OTHER_STORES) && run.plan->seed % 4;
 }
 
 static void setting_remove(unsigned region, const char *key) {
@@ -161,10 +161,7 @@ void dead_letters_send_back(const struct step *step) {
     for (unsigned i = 0; i < message_count && !uses(TIME_TO_LIVE) && !uses(QUOTAS); i++)
         is_owed[i] =
             messages[i].topic == place.topic && messages[i].in[place.region].is_dead_letter;
-    const uint64_t asked_ns = now_ns();
-    const bool is_complete = is_all_sent_back(place);
-    if (has_trait(STANDBY)) standby_note_sending_back(place, asked_ns, is_complete);
-    if (!is_complete) return;
+    if (!is_all_sent_back(place)) return;
     for (unsigned i = 0; i < message_count; i++) {
         if (is_owed[i]) oracle_sent_back(&messages[i], place);
     }

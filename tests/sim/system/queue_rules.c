@@ -2,7 +2,7 @@
 // has sent a message. A consumer with a prefetch queue knows only a time before that moment.
 #include "runtime/digest/crc32c.h"
 #include "tests/sim/system/queues.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 
 enum {
     CLOCK_SKEW_MS = 100,
@@ -81,24 +81,10 @@ bool queue_may_be_given_up(const struct message *message, struct audience_place 
            failures_possible(message, place) > RETRIES_MAX;
 }
 
-// A standby makes no dead letters, and with Key_Shared other messages wait for them. All are owed
-// again when it ceases to be one.
-static bool may_await_promotion(const struct message *message, struct audience_place place) {
-    if (!standby_is_passive_since(place.region, now_ns())) return false;
-    return queue_may_be_given_up(message, place) || (uses(KEY_SHARED) && is_retried(place));
-}
-
-// Limits remove dead letters too. What a former standby has removed follows when it is active.
-static bool may_be_lost_letter(const struct message *message, struct audience_place place) {
-    return has_trait(STANDBY) && message->in[!place.region].may_be_dropped &&
-           queue_may_be_given_up(message, place);
-}
-
 bool queue_excuses(const struct message *message, struct audience_place place) {
     if (place.audience == DEAD_LETTERS || !is_wanted(message, place)) return true;
     if (has_colour(message, subscription_changes_of(place)->unsure_colours)) return true;
     if (place.audience == SHARED && message->in[place.region].is_dead_letter) return true;
-    if (may_await_promotion(message, place) || may_be_lost_letter(message, place)) return true;
     return !keeps_expired(place) && queue_may_have_expired(message);
 }
 
@@ -284,9 +270,6 @@ void queue_dead_letter_check(struct audience_place place, const struct client_me
     bool is_expired = keeps_expired(place) && queue_may_have_expired(message);
     if (message->txn && (message->txn->state == TXN_OPEN || message->txn->state == TXN_ABORTED))
         rule_broken("only what was committed arrives", "%s is a dead letter",
-                    message_text(message));
-    if (standby_is_passive_since(place.region, message->queued_ns))
-        rule_broken("a standby makes no dead letter", "%s has given up %s", audience_text(place),
                     message_text(message));
     if (!queue_may_be_given_up(message, place))
         rule_broken("dead letters have a reason", "%s has given up %s after %u failures at most",

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "tests/sim/system/queues.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 
 #define COLOUR(name) (1U << (name))
 enum { ALL_COLOURS = COLOUR(COLOURS) - 1, HOUR_MS = 3600000 };
@@ -236,9 +236,7 @@ void queue_consumer_options_fill(struct audience_place place, bool is_second,
     static struct proto_pulsar_property list[3];
     const struct filter filter = filter_of(place, is_second);
     if (is_prioritized(place)) options->queue_size = 1;
-    // A new standby may be promoted before the roaming subscription has reached it.
-    if (place.audience == DEAD_LETTERS || (place.audience == ROAMING && copies_began_anew()))
-        options->initial = PROTO_PULSAR_INITIAL_EARLIEST;
+    if (place.audience == DEAD_LETTERS) options->initial = PROTO_PULSAR_INITIAL_EARLIEST;
     if (!filter.key || !filter.is_of_consumer) return;
     options->properties = list;
     list[options->properties_count++] = property_of(filter.key, filter.value);

@@ -1,4 +1,4 @@
-// The schema registry's port, which only scripts open (standby/test_schemas.c).
+// The schema registry's port, which only scripts open (scripts/test_schemas.c).
 #ifndef GEMINGA_TESTS_SIM_SYSTEM_REGISTRY_H
 #define GEMINGA_TESTS_SIM_SYSTEM_REGISTRY_H
 

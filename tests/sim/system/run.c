@@ -7,7 +7,7 @@
 #include "tests/sim/system/elasticity.h"
 #include "tests/sim/system/mqtt/acts.h"
 #include "tests/sim/system/rocketmq/acts.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 #include "tests/sim/system/together/together.h"
 
 enum { POLL_MS = 20, HASTY_S = 8 };
@@ -151,9 +151,7 @@ bool flag_await(const bool *flag, uint64_t limit_ns) {
 static void system_build(void) {
     store_open();
     for (unsigned r = 0; r < run.regions; r++) region_create(r);
-    distance_set(EAST, WEST);
     for (unsigned r = 0; r < run.regions; r++) region_found(r);
-    neighbour_found();
     for (unsigned r = 0; r < run.regions; r++) space_prepare(r);
     if (has_trait(ROCKETMQ)) return rocketmq_prepare();
     if (uses(AMQP) && !uses(TOGETHER)) return amqp_prepare();
@@ -165,7 +163,6 @@ static void system_build(void) {
     }
     if (uses(REPLICATED_SUBSCRIPTIONS)) roamers_begin();
     if (uses(TOGETHER)) together_prepare();
-    if (has_trait(STANDBY)) standby_prepare();
 }
 
 static void step_run(const struct step *planned) {

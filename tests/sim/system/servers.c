@@ -156,7 +156,6 @@ static void config_load(struct broker *self, struct rt_machine *machine) {
         flags[count++] = store[i];
     for (unsigned i = 0; kafka_is_on() && i < COUNT_OF(kafka); i++) flags[count++] = kafka[i];
     if (has_trait(ROCKETMQ)) flags[count++] = "--rocketmqListeners=rocketmq://0.0.0.0:9876/" SPACE;
-    if (has_trait(STANDBY)) flags[count++] = "--replicationStartAt=latest";
     if (has_registry) flags[count++] = "--geminga.schemaRegistryPort=8081";
     count += trait_flags_add(flags + count);
     count += backup_flags_add(self->region, machine, flags + count);
@@ -274,17 +273,6 @@ struct rt_sim_node *region_bookie_named(unsigned region, unsigned number) {
         if (self->bookies[i] == self->base.sim_nodes[number]) return self->bookies[i];
     }
     return NULL;
-}
-
-unsigned region_servers(unsigned region, struct rt_sim_node *nodes[SERVERS_MAX]) {
-    unsigned count = 0;
-    for (unsigned i = 0; i < region_broker_count(); i++) nodes[count++] = region_broker(region, i);
-    for (unsigned i = 0; i < region_member_count(); i++) nodes[count++] = region_member(region, i);
-    for (unsigned i = 0; i < region_bookie_count(region); i++)
-        nodes[count++] = region_bookie(region, i);
-    nodes[count++] = regions[region].recovery_node;
-    if (uses(PROXY)) nodes[count++] = region_proxy(region);
-    return count;
 }
 
 void region_bookie_retire(unsigned region, struct rt_sim_node *bookie) {

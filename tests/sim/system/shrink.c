@@ -129,7 +129,6 @@ static bool features_remove(struct shrinking *self) {
         // These decide which clients and rules a run has.
         if (self->plan->features & WITH(TOGETHER) ? f == TOGETHER : f == MQTT || f == AMQP)
             continue;
-        if (self->plan->traits & STANDBY && WITH(f) & STANDBY_FEATURES) continue;
         struct plan candidate = *self->plan;
         plan_remove_feature(&candidate, (enum feature)f);
         if (candidate.features != self->plan->features)

@@ -25,7 +25,6 @@
 
 enum { EAST, WEST, NORTH };
 enum { BROKERS_MAX = 3, BOOKIES_MAX = 3, MEMBERS_MAX = 3 };
-enum { SERVERS_MAX = BROKERS_MAX + BOOKIES_MAX + MEMBERS_MAX + 2 };  // with proxy and auto-recovery
 enum { PARTITIONS_AT_FIRST = 2, PARTITIONS_MAX = 4 };
 
 // run.c
@@ -111,7 +110,6 @@ extern const struct act act_rows[], fault_rows[], replica_fault_rows[];
 extern const unsigned act_row_count, fault_row_count, replica_fault_row_count;
 void limits_lift(unsigned region);  // time to live and quotas
 bool backup_exists(unsigned region);
-bool backup_is_in_bucket(unsigned region);
 void backup_forget(unsigned region);
 void back_up_running(const struct step *step);
 void restore(const struct step *step);  // or makes a backup, if there is none
@@ -120,8 +118,6 @@ void restore_beside_clients(const struct step *step);  // those of Pulsar and Ka
 void restore_disks(unsigned region, unsigned number);
 void restore_start(unsigned region);
 void restore_adopt(unsigned region);
-// `asks`: it reaches the other region while its namespace is set up.
-void region_reinstall(unsigned region, bool asks);
 // Clients of the region may be disconnected, but the broker has the time to store what it knows.
 void clients_disturb(unsigned region);
 const struct act *fault_draw_local(struct rt_random *random, uint64_t features);
@@ -141,9 +137,6 @@ void disturbance_note(unsigned region, uint64_t until_ns, bool is_fault);  // it
 // Whether no disturbance, or no fault, overlaps the time. Both include the recovery.
 bool region_was_calm(unsigned region, uint64_t from_ns, uint64_t until_ns);
 bool region_was_faultless(unsigned region, uint64_t from_ns, uint64_t until_ns);
-// A broker that starts in a standby namespace refuses producers until it reaches the other region.
-// Returns the time until which that may last.
-uint64_t region_doubt_end(unsigned region);
 // No step causes the moves of the load manager, so the model learns of them from the brokers' logs.
 // Their number is bounded.
 void disturbance_read_log(const char *line);
@@ -160,7 +153,6 @@ void region_start(unsigned region);
 void region_found(unsigned region);  // on empty disks; starts it
 enum disk_job { DISKS_BACK_UP, DISKS_RESTORE, DISKS_ERASE, DISKS_BACK_UP_2, DISKS_RESTORE_2 };
 void region_disks(unsigned region, enum disk_job job);  // kills the region first
-unsigned region_servers(unsigned region, struct rt_sim_node *nodes[SERVERS_MAX]);  // their count
 unsigned region_broker_count(void);
 // The values of a step's number that choose a broker; its other details come from the quotient.
 unsigned region_broker_choices(void);
@@ -187,8 +179,6 @@ const struct meta_zoo_config *region_member_config(unsigned region, unsigned num
 void region_members_join_first(unsigned region);  // they found no cluster until the next founding
 void region_members_may_found(unsigned region);
 const char *region_metadata_address(unsigned region);
-// Servers that start from now on spell that address differently, as those of a copy would.
-void region_metadata_rename(unsigned region);
 
 // proxies.c
 

@@ -4,7 +4,7 @@
 
 #include "tests/sim/system/last_values.h"
 #include "tests/sim/system/oracle.h"
-#include "tests/sim/system/standby/script.h"
+#include "tests/sim/system/scripts/script.h"
 
 enum { KEY_A, KEY_B };
 
@@ -81,7 +81,7 @@ Test(sim_system, the_newest_value_wins_though_the_last_entry_could_not_be_read) 
         "   4. east: write a last value (orders, number 802), wait 1200 ms\n"
         "   5. west: write a last value (orders, number 342), wait 1200 ms\n"
         "   6. east: write a last value (orders, number 134)\n";
-    (void)text_judge(text);
+    text_judge(text);
     *strstr(text, "   6.") = '\0';
-    (void)text_judge(text);
+    text_judge(text);
 }

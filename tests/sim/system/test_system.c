@@ -13,7 +13,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/queues.h"
-#include "tests/sim/system/standby/script.h"
+#include "tests/sim/system/scripts/script.h"
 
 enum { SEEDS = 160, QUEUE_SEEDS = 70, KAFKA_SEEDS = 70, DAMAGE_SEEDS = 40, COVERING_SEEDS = 1000 };
 enum { DELETION_SEEDS = 4, THINNING_SEEDS = 12, RESTORE_SEEDS = 11 };
@@ -588,7 +588,7 @@ Test(sim_system, no_metadata_server_is_elected_without_entries_that_a_running_on
         "   1. east: publish with another schema (orders, number 851), wait 30 ms\n"
         "   2. east: kill a metadata server (for 3000 ms, number 737), wait 100 ms\n"
         "   3. east: damage a metadata server (for 100 ms, number 806)\n";
-    (void)text_judge(text);
+    text_judge(text);
 }
 
 // A quota in east keeps records from north, which then deletes later ones.
@@ -602,7 +602,7 @@ Test(sim_system, a_deletion_of_records_spares_those_that_never_reached_its_regio
         "   4. east: cut the regions apart (for 8000 ms, number 571)\n"
         "   5. east: interrupt requests of Kafka by a fault (orders, number 95), wait 1200 ms\n"
         "   6. east: publish (orders, number 492), wait 1200 ms\n";
-    (void)text_judge(text);
+    text_judge(text);
 }
 
 // Only the first entry that the new east gets from west tells what it has lost. It is of Kafka.
@@ -620,7 +620,7 @@ Test(sim_system, a_deletion_of_records_spares_those_that_its_region_has_lost) {
         "   8. west: publish (orders, number 386)\n"
         "   9. east: set a backlog quota (orders-eu, number 719)\n"
         "  10. east: consume by Kafka (orders, number 961)\n";
-    (void)text_judge(text);
+    text_judge(text);
 }
 
 Test(sim_system, a_planted_bug_is_found_and_shrunk_to_a_few_steps) {

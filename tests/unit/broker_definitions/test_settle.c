@@ -13,7 +13,7 @@ struct cluster {
     int value;        // NONE: there is none
     int64_t made_ms;  // of its subject; 0: the kind has no subjects
     int64_t clock_ms;
-    bool lacks_subject, is_copy, lists_nobody, is_active;
+    bool lacks_subject, is_copy, lists_nobody;
     int64_t period_ms;  // earlier records are late
 };
 static struct cluster clusters[CLUSTERS];
@@ -40,7 +40,6 @@ static bool step(int at, bool is_explicit) {
                                            .lacks_subject = self->lacks_subject,
                                            .is_copy = self->is_copy,
                                            .is_explicit = is_explicit,
-                                           .overrules = self->is_active,
                                            .publishes = !self->lists_nobody,
                                            .is_late = self->record.local_ms < self->period_ms,
                                            .is_recent = self->record.local_ms >= self->period_ms,
@@ -167,26 +166,6 @@ Test(definition_settle, subject_that_is_lost_and_made_again_erases_nothing_elsew
     clusters[WEST].made_ms++;
     clusters[WEST].value = 9;
     values_are(2, 9, 2);
-}
-
-Test(definition_settle, active_cluster_takes_back_a_removal_and_a_change_of_another_one) {
-    clusters[WEST].is_active = true;
-    set(EAST, 1);
-    values_are(1, 1, 1);
-    set(EAST, NONE);
-    values_are(1, 1, 1);
-    set(EAST, 2);
-    values_are(1, 1, 1);
-}
-
-Test(definition_settle, active_cluster_takes_no_removal_for_a_subject_that_it_has_made_since) {
-    clusters[WEST].is_active = clusters[WEST].lacks_subject = clusters[NORTH].lacks_subject = true;
-    subjects_make(1, NONE, NONE);
-    set(EAST, NONE);
-    clusters[WEST].lacks_subject = false;
-    clusters[WEST].made_ms = ++now_ms;
-    clusters[WEST].value = 1;
-    values_are(1, 1, NONE);
 }
 
 Test(definition_settle, removal_from_before_a_cluster_returned_is_taken_back) {

@@ -1,4 +1,5 @@
 // Snapshots of replicated subscriptions. The linker redirects the publishing of markers here.
+#include "broker/parts/parts.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "tests/unit/broker_dispatch/stage.h"
 

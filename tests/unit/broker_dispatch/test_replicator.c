@@ -1,5 +1,6 @@
 // A replicator and another cluster that answers when the test says so. The linker redirects the
 // calls to the client of the other cluster here.
+#include "broker/parts/parts.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/replicator.h"
 #include "broker/parts/transactions/transactions.h"
@@ -279,21 +280,6 @@ static void wake(struct stage *stage) {
 static void interrupt(struct stage *stage) {
     (void)stage;
     remote.owner->interrupted(remote.owner, "the link is down");
-}
-
-Test(broker_replicator, a_trouble_has_no_tags_and_none_of_their_numbers) {
-    static const char *const cases[][2] = {
-        {REPLICATION_TAG_CLAIM "It waits", "It waits"},
-        {"refused: " REPLICATION_TAG_EPOCH "It is active", "refused: It is active"},
-        {REPLICATION_TAG_EPOCH "It is active. " REPLICATION_TAG_NEXT "7 3 ", "It is active."},
-        {REPLICATION_TAG_CLAIM "It lacks. " REPLICATION_TAG_HOLDINGS "1 2 3 ", "It lacks."},
-        {REPLICATION_TAG_NEXT "7 3", REPLICATION_TAG_NEXT "7 3"},
-        {"geminga.replicatorRoles: not listed", "geminga.replicatorRoles: not listed"}};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct replication_standstill standstill = {0};
-        replication_standstill_fail(&standstill, cases[i][0]);
-        cr_expect_str_eq(standstill.why, cases[i][1]);
-    }
 }
 
 Test(broker_replicator, after_a_lost_connection_it_says_why_and_believes_in_copies) {

@@ -1,5 +1,5 @@
-// Broker entry metadata: the message index continues after the last entry of the topic, and so do
-// the offsets of a standby.
+// Broker entry metadata: the message index continues after the last entry of the topic. Offsets
+// pass those of failed appends.
 #include "broker/parts/entry_metadata.h"
 #include "broker/parts/offsets/state.h"
 #include "tests/unit/broker_dispatch/stage.h"
@@ -102,13 +102,12 @@ Test(broker_stamping, message_index_continues_after_damaged_entries) {
 }
 
 // Stamps two batches of three whose appends fail, and returns the offset of the next entry.
-static int64_t offset_after_failures(struct stage *stage, enum broker_standby_role role) {
+static int64_t offset_after_failures(struct stage *stage) {
     const struct broker_entry_facts facts = {.messages = 3, .is_replicated = true};
     struct broker_offsets *offsets = RT_NEW(struct broker_offsets);
     struct broker_publish publishes[3];
     uint8_t label[3 * BROKER_ENTRY_HEADROOM];
     struct rt_writer fields = rt_writer_over(label, sizeof(label));
-    stage->topic.settings.standby = role;
     offsets->is_known = true;
     offsets->next = offsets->segments.end.offset = 10;
     rt_list_init(&offsets->queries);
@@ -127,11 +126,10 @@ static int64_t offset_after_failures(struct stage *stage, enum broker_standby_ro
 static void failures_check(struct stage *stage) {
     rt_list_init(&stage->log.queue);
     rt_list_init(&stage->log.sent);
-    cr_expect_eq(offset_after_failures(stage, BROKER_STANDBY_FOLLOWS), 10);
-    cr_expect_eq(offset_after_failures(stage, BROKER_STANDBY_OFF), 16);
+    cr_expect_eq(offset_after_failures(stage), 16);
 }
 
-Test(broker_stamping, standby_gives_the_offsets_of_failed_copies_again) {
+Test(broker_stamping, offsets_of_failed_appends_stay_unused) {
     struct stage stage;
     stage_open(&stage);
     stage_turn(&stage, failures_check);

@@ -35,13 +35,12 @@ CopyTest(an_entry_and_its_copy_have_the_same_version) {
                                 there = broker_version_of(&copy, TEXT("west"));
     cr_expect(here.time_us == 300 && there.time_us == 300 && here.origin == there.origin);
     cr_expect_eq(here.origin, 2084369);  // stored with retained messages
-    cr_expect_eq(broker_original_read(ORIGINAL).offset, 5);
 }
 
 CopyTest(fields_that_are_cut_off_too_large_or_of_no_copy_count_as_absent) {
     for (size_t size = 0; size < ORIGINAL.size; size++) {
         const struct broker_original original = broker_original_read(RT_BYTES(ORIGINAL.data, size));
-        cr_expect(original.offset == -1 && original.time_us == (size < 10 ? 0 : 300));
+        cr_expect(original.time_us == (size < 10 ? 0 : 300));
     }
     for (size_t size = 0; size < CLOCK_LABEL.size; size++)
         cr_expect_eq(broker_clock_label_read(&(struct proto_pulsar_entry){
@@ -49,8 +48,8 @@ CopyTest(fields_that_are_cut_off_too_large_or_of_no_copy_count_as_absent) {
                      0);
     cr_expect_eq(broker_original_read(rt_bytes_skip(ORIGINAL, 6)).time_us, 0);
     cr_expect_eq(
-        broker_original_read(TEXT("\x2a\x01x\x98\x3f\xff\xff\xff\xff\xff\xff\xff\xff\x7f")).offset,
-        -1);
+        broker_original_read(TEXT("\x2a\x01x\x90\x3f\xff\xff\xff\xff\xff\xff\xff\xff\x7f")).time_us,
+        0);
 }
 
 CopyTest(the_log_decides_within_a_cluster_and_without_a_time) {
@@ -86,35 +85,26 @@ CopyTest(a_stamp_says_that_its_marker_takes_no_offset) {
     cr_expect(broker_offset_stamp_read(&entry, &stamp) && stamp.offset == 9 && stamp.takes_none);
 }
 
-static struct proto_pulsar_entry packed(uint32_t skipped, bool renumbers) {
+static struct proto_pulsar_entry packed(uint32_t skipped) {
     const struct proto_pulsar_entry whole = kafka_entry_of(sample_batch(PROTO_KAFKA_GZIP));
     struct rt_buf out = {0};
-    cr_assert(!broker_form_pack_records(&scratch, &whole, skipped, renumbers, &out));
+    cr_assert(!broker_form_pack_records(&scratch, &whole, skipped, &out));
     return entry_keep(&out);
 }
 
 CopyTest(a_packed_batch_keeps_its_codec_and_timestamps) {
-    for (int renumbers = 0; renumbers < 2; renumbers++) {
-        const struct proto_pulsar_entry entry = packed(1, renumbers);
-        struct broker_records records;
-        struct proto_kafka_record record;
-        cr_assert(broker_form_is_kafka(&entry) && !broker_records_open(&records, &scratch, &entry));
-        cr_expect_eq(records.batch.attributes & PROTO_KAFKA_BATCH_COMPRESSION, PROTO_KAFKA_GZIP);
-        cr_expect_eq(broker_form_summarize(&entry).count, renumbers ? 2 : 3);
-        cr_assert(proto_kafka_record_next(&records.reader, &record));
-        cr_expect_eq(record.offset_delta, renumbers ? 0 : 1);
-        cr_expect_eq(proto_kafka_batch_timestamp(&records.batch, &record), 3000);
-    }
+    const struct proto_pulsar_entry entry = packed(1);
+    struct broker_records records;
+    struct proto_kafka_record record;
+    cr_assert(broker_form_is_kafka(&entry) && !broker_records_open(&records, &scratch, &entry));
+    cr_expect_eq(records.batch.attributes & PROTO_KAFKA_BATCH_COMPRESSION, PROTO_KAFKA_GZIP);
+    cr_expect_eq(broker_form_summarize(&entry).count, 2);
+    cr_assert(proto_kafka_record_next(&records.reader, &record));
+    cr_expect_eq(record.offset_delta, 0);
+    cr_expect_eq(proto_kafka_batch_timestamp(&records.batch, &record), 3000);
 }
 
-CopyTest(only_a_copy_that_keeps_its_offsets_may_have_gaps) {
-    const struct proto_pulsar_entry kept = copy_of(packed(1, false), ORIGINAL);
-    const struct proto_pulsar_entry plain = copy_of(packed(1, false), RT_BYTES(ORIGINAL.data, 6));
-    cr_expect_null(broker_form_refusal(&kept));
-    cr_expect_not_null(broker_form_refusal(&plain));
-}
-
-CopyTest(a_copy_that_is_converted_for_the_log_still_names_its_first_producer) {
+CopyTest(a_copy_that_is_converted_for_the_log_keeps_its_time_and_names_no_producer) {
     const struct proto_pulsar_entry copy =
         copy_of(kafka_entry_of(sample_batch(PROTO_KAFKA_GZIP)), ORIGINAL);
     const struct broker_pulsar_wishes wishes = {.is_exact = true, .adds_mark = true};
@@ -122,6 +112,5 @@ CopyTest(a_copy_that_is_converted_for_the_log_still_names_its_first_producer) {
     cr_assert(!broker_form_to_pulsar(&scratch, &copy, &wishes, &out));
     const struct proto_pulsar_entry converted = entry_keep(&out);
     cr_expect_eq(broker_form_summarize(&converted).producer_id, PROTO_KAFKA_ABSENT);
-    cr_expect_eq(broker_form_summarize_original(&converted).producer_id, 7);
-    cr_expect_eq(broker_original_read(converted.metadata).offset, 5);
+    cr_expect_eq(broker_original_read(converted.metadata).time_us, 300);
 }

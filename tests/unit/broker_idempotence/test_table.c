@@ -130,22 +130,13 @@ TableTest(a_snapshot_has_the_stored_batches_in_a_fixed_format) {
     rt_arena_fini(&arena);
 }
 
-TableTest(a_producer_may_leave_a_gap_only_behind_a_batch_of_the_other_cluster) {
-    struct broker_sequenced copy = batch_of(1, 0, 10);
-    struct rt_arena arena = {0};
-    size_t count;
-    copy.is_copy = true;
-    copy.range.offset = 3;
-    broker_idempotents_replay(&table, &copy, NOW_MS);
-    const struct proto_ml_number *numbers = broker_idempotents_save(&table, &arena, &count);
-    cr_expect(rt_bytes_equal(numbers[0].name, RT_BYTES_LITERAL("AgEAAAAACgIDTg==")));
-    table_clear();
-    cr_assert(broker_idempotents_load(&table, numbers));
+TableTest(a_producer_of_a_snapshot_of_version_2_may_leave_one_gap) {
+    const struct proto_ml_number number = {RT_BYTES_LITERAL("AgEAAAAACgIDTg=="), NOW_MS};
+    cr_assert(broker_idempotents_load(&table, &number));
     cr_expect_eq(verdict(1, 0, 10), BROKER_SEQUENCE_DUPLICATE);
     cr_expect_eq(verdict(1, 0, 4), BROKER_SEQUENCE_OUT_OF_ORDER);
     store(1, 0, 20);
     cr_expect_eq(verdict(1, 0, 30), BROKER_SEQUENCE_OUT_OF_ORDER);
-    rt_arena_fini(&arena);
 }
 
 TableTest(a_producer_from_before_a_recovery_may_leave_a_gap_once) {

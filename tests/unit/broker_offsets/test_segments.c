@@ -2,7 +2,6 @@
 #include <criterion/criterion.h>
 
 #include "broker/forms/offset_stamp.h"
-#include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/offsets/segments.h"
 
 static const struct broker_ledger_span first = {7, 10, 5}, second = {9, 15, 3};
@@ -115,29 +114,4 @@ Test(broker_offset_stamp, stands_behind_pulsars_index_and_leaves_the_entry_intac
     cr_expect(stamp.offset == 300 && stamp.timestamp_bound == -1);
     rt_buf_fini(&plain);
     rt_buf_fini(&stamped);
-}
-
-Test(broker_end_marker, names_a_transaction_in_sixteen_more_bytes) {
-    struct broker_entry_facts facts = {.is_marker = true, .marker = BROKER_END_MARKER};
-    const struct rt_bytes payload = RT_BYTES_LITERAL(
-        "\0\0\0\0\0\0\0\0"
-        "\0\0\0\0\0\0\0\3"
-        "\0\0\0\0\0\0\1\4");
-    struct broker_txn_id id = {0};
-    for (size_t size = 0; size <= payload.size; size++) {
-        facts.parts.payload = RT_BYTES(payload.data, size);
-        cr_expect_eq(broker_end_marker_txn(&facts, &id), size == payload.size);
-    }
-    cr_expect(id.most == 3 && id.least == 260);
-}
-
-Test(broker_end_marker, has_its_offset_in_eight_bytes) {
-    struct broker_entry_facts facts = {0};
-    const struct rt_bytes payload = RT_BYTES_LITERAL("\0\0\0\2\0\0\0\5");
-    for (size_t size = 0; size <= payload.size; size++) {
-        facts.parts.payload = RT_BYTES(payload.data, size);
-        cr_expect_eq(broker_end_marker_read(&facts), size < 8 ? 0 : (INT64_C(2) << 32) + 5);
-    }
-    facts.parts.payload = RT_BYTES_LITERAL("\x7f\0\0\0\0\0\0\0");
-    cr_expect_eq(broker_end_marker_read(&facts), 0);
 }

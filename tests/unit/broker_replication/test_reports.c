@@ -22,26 +22,27 @@ static size_t items_make(struct report_item *items) {
     const struct rt_bytes east = RT_BYTES_LITERAL("e");
     const struct report_item all[] = {
         {REPORT_SUBSCRIPTION, .bytes = RT_BYTES_LITERAL("s"),
-         .subscription = {REPORT_OF_MIRROR, 9, 1, 33, 4, 3}},
+         .numbers = {REPORT_OF_MIRROR, 9, 1, 33, 4, 3}},
         {REPORT_POSITION, .origin = {RT_BYTES_LITERAL("w"), {-1, -1}, 0}},
         {REPORT_ACKED, {east, {7, 3}, 100}, .count = 2},
         {REPORT_PARTIAL, {east, {7, 5}, 100}, RT_BYTES(words, sizeof(words)), .count = 3},
         {REPORT_RETRY, {east, {7, 6}, 100}, .retry = {2, 1, 77}},
         {.kind = REPORT_COMPLETE},
         {REPORT_DELETED, .deletion = {55, 44}},
-        {REPORT_REQUEST, .id = 42},
-        {REPORT_CONFIRMATION, .id = 43},
-        {REPORT_START, {east, {7, 8}, 100}, .id = 45},
-        {REPORT_ABSENT, .bytes = RT_BYTES_LITERAL("g"),
+        // The kinds that only release 0.4 sends.
+        {8, .numbers = {42}},
+        {9, .numbers = {43}},
+        {REPORT_START, {east, {7, 8}, 100}, .numbers = {45}},
+        {11, .bytes = RT_BYTES_LITERAL("g"),
          .subscription = {.class = REPORT_OF_SHARE_GROUP, .epoch = 9}},
-        {REPORT_COUNT, {east, {7, 9}, 100}, .tally = {5, 0}},
-        {REPORT_COUNTED, {east, {7, 9}, 100}, .tally = {5, 30}},
-        {REPORT_KEEPS, .offset = 20},
-        {REPORT_FLOOR, {east, {7, 4}, 100}, .id = 45},
-        {REPORT_PURGED, .offset = 21},
-        {REPORT_ROLL_CALL, .id = 70},
-        {REPORT_ROLL, .id = 70},
-        {REPORT_OFFSET, .commit = {22, 1}}};
+        {12, {east, {7, 9}, 100}, .numbers = {5}},
+        {13, {east, {7, 9}, 100}, .numbers = {5, 30}},
+        {14, .numbers = {20}},
+        {15, {east, {7, 4}, 100}, .numbers = {45}},
+        {16, .numbers = {21}},
+        {17, .numbers = {70}},
+        {18, .numbers = {70}},
+        {19, .numbers = {22, 1}}};
     memcpy(items, all, sizeof(all));
     return sizeof(all) / sizeof(all[0]);
 }
@@ -111,11 +112,4 @@ Test(broker_reports, restored_log_lacks_what_it_has_sent_since) {
     cr_expect_not(has(log, 12, 0), "the id is used again");
     cr_expect_not(has("-1 -1 ", 0, 0), "it is installed anew");
     cr_expect(has("", 7, 10), "an older broker describes nothing");
-}
-
-Test(broker_reports, log_of_an_earlier_snapshot_is_known_by_its_dates) {
-    const struct rt_bytes log = RT_BYTES_LITERAL("7 3 -1 100 0 7 100 10 9 500 4 12 900 50 ");
-    cr_expect(replication_log_is_older(log, 300));
-    cr_expect_not(replication_log_is_older(log, 500) || replication_log_is_older(log, 50));
-    cr_expect_not(replication_log_is_older(RT_BYTES_LITERAL("7 3 -1 0 0 "), 300), "not known");
 }

@@ -13,7 +13,6 @@ gem_unit_test(broker_topic
         test_ordinals.c
         test_search.c
         test_sequences.c test_source_positions.c
-        test_standby_records.c
         test_stats.c
         test_trend_series.c
     DEPENDS gem_test_lib gem_broker_parts gem_broker_topic gem_proto gem_runtime)

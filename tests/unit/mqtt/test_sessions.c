@@ -121,6 +121,19 @@ Test(mqtt_sessions, the_last_removal_of_the_role_follows_the_list_of_roles) {
     }
 }
 
+Test(mqtt_sessions, packet_ids_that_release_0_4_stored_for_a_standby_are_read) {
+    const uint8_t add_id_type = 13, ids_type = 17;
+    log_open(&stored);
+    struct mqtt_session *session = create("t/n", "c");
+    deliver(session, 8, 2, 0);
+    cr_assert_eq(mqtt_sessions_apply(sessions, add_id_type, spelled("00 aa80fcffffff3f")), RT_OK);
+    cr_assert(mqtt_session_has_received(session, 42) && session->received->count == 1);
+    cr_assert_eq(mqtt_sessions_apply(sessions, ids_type, spelled("00 09 01 07 01")), RT_OK);
+    const struct mqtt_inbox_item *item = mqtt_inbox_at(&session->inbox, 0);
+    cr_assert(session->inbox.last_id == 9 && item->packet_id == 7 && item->is_released);
+    log_close(&stored);
+}
+
 static void assert_truncations_are_refused(struct rt_bytes records) {
     const uint8_t deliver_type = 9;  // without its recipients it is still a record
     for (struct rt_reader r = rt_reader_over(records); rt_reader_left(&r);) {

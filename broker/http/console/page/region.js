@@ -22,13 +22,9 @@ function clustersText({ clusters, isReplicated }) {
     return isReplicated ? "single topics" : "–";
 }
 
-function nameDraw({ name, standby }) {
-    if (!standby) return name;
-    return [name, " ", h("span", { title: `${standby.active} is active, epoch ${standby.epoch}` }, tag(standby.state, standby.state === "active" ? "good" : ""))];
-}
 
 const namespaceColumns = [
-    { title: "Namespace", name: "name", cell: nameDraw },
+    { title: "Namespace", name: "name" },
     { title: "Topics", isNumber: true, minor: true, cell: (space) => format.count(space.topics) },
     { title: "Replicated to", minor: true, cell: clustersText },
     { title: "Messages", isNumber: true, hint: "Published here, and in no other cluster", cell: ({ loss }) => lossDraw(loss, loss?.messages, loss?.knownMessages, format.count) },

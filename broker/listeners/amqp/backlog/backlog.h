@@ -14,7 +14,6 @@
 
 #include "broker/listeners/amqp/core/deaths.h"
 #include "broker/listeners/amqp/core/queue_events.h"
-#include "broker/settings.h"
 
 struct amqp_queue_terms;
 
@@ -119,12 +118,8 @@ struct amqp_backlog_kind {
     // `visit` may claim and acknowledge its message.
     void (*visit_deaths)(struct amqp_backlog *backlog, amqp_backlog_death_fn *visit, void *context);
     void (*note)(struct amqp_backlog *backlog, struct amqp_backlog_notes notes);
-    enum broker_standby_role (*role)(struct amqp_backlog *backlog);
     void (*note_client)(struct amqp_backlog *backlog);  // an application uses the queue here
-    // A dead letter is about to be copied to the queue with this topic. May be NULL.
-    void (*note_move)(struct amqp_backlog *backlog, struct rt_bytes topic);
-    // As their namesakes in broker/service/backlogs/backlog.h.
-    bool (*moves_have_arrived)(struct amqp_backlog *backlog, bool asks);
+    // As its namesake in broker/service/backlogs/backlog.h.
     bool (*note_unused)(struct amqp_backlog *backlog, bool is_unused, bool asks);
     // A policy has changed the terms, which are borrowed during the call.
     void (*set_terms)(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms);

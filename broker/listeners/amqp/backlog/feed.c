@@ -2,15 +2,13 @@
 // acknowledgement is stored, too, the feed remembers the message and recognises a second delivery.
 #include "broker/listeners/amqp/backlog/pulsar_topic.h"
 
-#include "broker/config/config.h"
 #include "broker/listeners/amqp/core/tenants.h"
 #include "broker/service/handles/subscriber.h"
-#include "proto/pulsar/move_names.h"
 #include "runtime/hash.h"
 
 // A backlog recalls more entries of its former owner than can be under way.
 enum { TRANSFERS_MAX = 500, TRANSFER_BYTES_MAX = 8 << 20, DOUBTFUL_MAX = 2000 };
-enum { ASKING_MS = 50, REST_MS = 250 };
+enum { ASKING_MS = 50 };
 enum { RETRY_MS = 1000, START_MS = 100, START_MAX_MS = 3000, DOUBT_MS = 60000, CLOSE_MS = 2000 };
 
 struct transfer {
@@ -41,7 +39,6 @@ struct amqp_feed {
     struct rt_timer pause, start, doubt;
     struct rt_task *closed;
     bool may_repeat;  // an earlier owner may have stored the next messages
-    bool rests;       // on standby, after it has made its subscription
     bool is_subscribed, has_logged, is_stopped;
 };
 
@@ -129,9 +126,7 @@ static bool other_region_moves(struct amqp_feed *self, const struct broker_messa
                      ? broker_backlog_check_sender(backlog, source->replicated_from, source->topic,
                                                    source->entry)
                      : RT_ENOTFOUND;
-    const enum broker_standby_role role = broker_backlog_role(backlog);
-    if (err == RT_ENOTFOUND && role != BROKER_STANDBY_ASKS && role != BROKER_STANDBY_FOLLOWS)
-        return false;
+    if (err == RT_ENOTFOUND) return false;
     if (err) {
         broker_subscriber_give_back(self->subscriber, &source->id);
         rt_timer_after(&self->pause, (err == RT_EBUSY ? ASKING_MS : RETRY_MS) * RT_NS_PER_MS);
@@ -163,18 +158,18 @@ static void message_move(struct amqp_feed *self, const struct broker_message *so
 
 // THE SUBSCRIBER
 
-static void subscriber_close(struct amqp_feed *self, uint64_t pause_ms) {
+static void subscriber_close(struct amqp_feed *self) {
     if (self->subscriber) broker_subscriber_close(self->subscriber, NULL);
     self->subscriber = NULL;
     self->is_subscribed = false;
-    rt_timer_after(&self->pause, pause_ms * RT_NS_PER_MS);
+    rt_timer_after(&self->pause, RETRY_MS * RT_NS_PER_MS);
 }
 
 static void on_ended(struct broker_subscriber_owner *owner,
                      const struct broker_handle_result *result) {
     struct amqp_feed *self = rt_container_of(owner, struct amqp_feed, owner);
     if (!self->is_stopped) trouble_log(self, result->why);
-    subscriber_close(self, RETRY_MS);
+    subscriber_close(self);
 }
 
 static void on_opened(struct broker_subscriber_owner *owner,
@@ -196,10 +191,6 @@ static void subscriber_open(struct amqp_feed *self) {
     const char *topic = (const char *)self->store->pulsar_topic.data;
     const struct broker_handle_user user = {
         .is_permitted = true, .is_broker = true, .client = "amqp"};
-    const struct proto_pulsar_property target = {.key = RT_BYTES_LITERAL(PROTO_PULSAR_MOVES_TO),
-                                                 .value = self->store->topic};
-    const bool fits = target.key.size + target.value.size <=
-                      (size_t)self->store->server->service->config->consumer_metadata_max;
     const struct broker_subscriber_options options = {.topics = &topic,
                                                       .topic_count = 1,
                                                       .subscription = self->name,
@@ -207,9 +198,7 @@ static void subscriber_open(struct amqp_feed *self) {
                                                       .start = BROKER_START_EARLIEST,
                                                       .name = "queue",
                                                       .awaits_partitions = true,
-                                                      .acks_within_batches = true,
-                                                      .properties = &target,
-                                                      .properties_count = fits ? 1 : 0};
+                                                      .acks_within_batches = true};
     self->subscriber =
         broker_subscriber_open(self->store->server->service, &user, &options, &self->owner);
 }
@@ -241,13 +230,7 @@ static void advance_run(struct rt_flush *flush) {
     bool is_paused = rt_timer_is_armed(&self->pause);
     if (self->closed && !(self->count && is_paused)) return feed_free(self);
     if (self->is_stopped || is_paused) return;
-    // A subscriber would keep messages that the active cluster has acknowledged since.
-    self->rests = (self->rests || self->is_subscribed) &&
-                  broker_backlog_feed_rests(self->store->backlog, self->store->pulsar_topic);
-    if (self->rests)
-        subscriber_close(self, REST_MS);
-    else if (!self->subscriber)
-        subscriber_open(self);
+    if (!self->subscriber) subscriber_open(self);
     while (self->is_subscribed && has_room(self) && !rt_timer_is_armed(&self->pause)) {
         const struct broker_message *message = broker_subscriber_pop(self->subscriber);
         if (!message) break;

@@ -204,20 +204,8 @@ static void topic_note(struct amqp_backlog *backlog, struct amqp_backlog_notes n
                                 (self->has_feed_doubts ? NOTE_FEED_HAS_DOUBTS : 0));
 }
 
-static enum broker_standby_role topic_role(struct amqp_backlog *backlog) {
-    return broker_backlog_role(inner_of(backlog));
-}
-
 static void topic_note_client(struct amqp_backlog *backlog) {
     broker_backlog_note_client(inner_of(backlog));
-}
-
-static void topic_note_move(struct amqp_backlog *backlog, struct rt_bytes topic) {
-    broker_backlog_note_move(inner_of(backlog), topic);
-}
-
-static bool topic_moves_have_arrived(struct amqp_backlog *backlog, bool asks) {
-    return broker_backlog_moves_have_arrived(inner_of(backlog), asks);
 }
 
 static bool topic_note_unused(struct amqp_backlog *backlog, bool is_unused, bool asks) {
@@ -436,10 +424,7 @@ static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .keep_deaths = topic_keep_deaths,
                                                     .visit_deaths = topic_visit_deaths,
                                                     .note = topic_note,
-                                                    .role = topic_role,
                                                     .note_client = topic_note_client,
-                                                    .note_move = topic_note_move,
-                                                    .moves_have_arrived = topic_moves_have_arrived,
                                                     .note_unused = topic_note_unused,
                                                     .set_terms = topic_set_terms,
                                                     .flush = topic_flush,

@@ -89,8 +89,6 @@ static void message_publish(struct amqp_call *call) {
     if (!amqp_exchange_find(call->scopes->vhost, publication.exchange))
         return amqp_call_refuse_missing(call, "exchange");
     if (members.fault) return amqp_call_refuse(call, 400, "%s", members.fault);
-    if (amqp_vhost_check_publishing(call->scopes->vhost, &error))
-        return amqp_call_refuse(call, 409, "%s", error.text);
     const struct amqp_message *message =
         amqp_message_publish(rt_loop_slabs(loop), &publication, &error);
     if (!message) return amqp_call_refuse_error(call, &error);

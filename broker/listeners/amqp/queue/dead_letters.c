@@ -97,8 +97,7 @@ static bool window_has_room(const struct amqp_dead_letters *letters) {
 
 // In the grace time the former owner may still claim a message whose copies it has sent.
 static bool letters_may_begin(const struct amqp_queue *queue) {
-    return !queue->grace.end_ns && !queue->server->queues->drain_end_ns &&
-           !amqp_queue_is_passive(queue);
+    return !queue->grace.end_ns && !queue->server->queues->drain_end_ns;
 }
 
 // DENIALS. A Deny on a topic of the queue holds for its dead letters.
@@ -327,11 +326,8 @@ static struct amqp_letter letter_describe(const struct letter *letter) {
 static void copy_publish(struct letter *letter, const struct amqp_message *message,
                          const struct amqp_route_target *target) {
     struct amqp_server *server = letter->letters->queue->server;
-    struct amqp_backlog *backlog = letter->letters->queue->backlog;
     const struct amqp_destination destination = amqp_destination_of(target->queue);
     if (amqp_message_would_cycle(message, destination.address.name)) return;
-    if (letter->taken && backlog->kind->note_move)
-        backlog->kind->note_move(backlog, destination.topic);
     if (letter->taken && copies_include(letter->taken->copies, destination.address.id)) return;
     if (letter->taken && !keeps_denials(letter->letters, target->queue)) {
         letter->has_failed = true;

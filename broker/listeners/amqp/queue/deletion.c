@@ -4,7 +4,6 @@
 #include "broker/listeners/amqp/topology/change.h"
 
 enum { DEAD_LETTERS_PATIENCE_MS = 5000, RETRY_MS = 1000 };
-enum { STANDBY_PATIENCE_MS = 1000, STANDBY_POLL_MS = 10 };
 
 struct waiter {
     struct rt_list link;
@@ -16,7 +15,7 @@ struct amqp_deletion {
     struct amqp_queue *queue;
     struct rt_list waiters;
     uint32_t messages;
-    uint64_t dead_total, patience_end_ns, standby_end_ns;
+    uint64_t dead_total, patience_end_ns;
     struct amqp_change change;
     bool is_removing_record;
     bool is_requested;  // Only then may dead letters be deleted with the queue.
@@ -63,7 +62,6 @@ static void deletion_begin(struct amqp_queue *queue) {
     deletion->messages = amqp_count_for_client(amqp_queue_counts(queue).ready);
     deletion->dead_total = queue->taken.unsent_total;
     deletion->patience_end_ns = amqp_queue_now_ns(queue) + DEAD_LETTERS_PATIENCE_MS * RT_NS_PER_MS;
-    deletion->standby_end_ns = amqp_queue_now_ns(queue) + STANDBY_PATIENCE_MS * RT_NS_PER_MS;
     deletion->change.done = on_record_removed;
     rt_list_init(&deletion->waiters);
 }
@@ -114,8 +112,7 @@ void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker ask
 }
 
 void amqp_deletion_follow_declare(struct amqp_queue *queue) {
-    if ((queue->postponed_total || queue->awaits_standby) && queue_is_abandoned(queue))
-        queue->consumers.has_had_one = false;
+    if (queue->postponed_total && queue_is_abandoned(queue)) queue->consumers.has_had_one = false;
 }
 
 // A queue that delays messages by a TTL often has an x-expires that is only a little longer.
@@ -125,30 +122,10 @@ static bool deletion_is_due(struct amqp_queue *queue, bool is_calm) {
     return !queue->taken.dead || amqp_dead_letters_have_reached(queue, queue->postponed_total);
 }
 
-static bool standby_has_letters(struct amqp_queue *queue, bool asks) {
-    struct amqp_backlog *backlog = queue->backlog;
-    return !backlog->kind->moves_have_arrived || backlog->kind->moves_have_arrived(backlog, asks);
-}
-
-// The queue asks while it pauses, or new dead letters could outdate every answer. If the answer is
-// late, the queue works until it comes.
-static void standby_await(struct amqp_queue *queue) {
-    if (!amqp_queue_await(queue, queue->deletion->standby_end_ns))
-        return amqp_queue_wake_after(queue, STANDBY_POLL_MS);
-    queue->awaits_standby = true;
-    deletion_give_up(queue);
-}
-
-static bool queue_is_spared(struct amqp_queue *queue) {
-    if (!amqp_queue_await(queue, queue->spared_until_ns)) return true;
-    queue->awaits_standby = queue->awaits_standby && !standby_has_letters(queue, false);
-    if (queue->awaits_standby) amqp_queue_wake_after(queue, RETRY_MS);
-    return queue->awaits_standby;
-}
-
 void amqp_deletion_check(struct amqp_queue *queue, bool is_calm) {
     if (!queue_is_abandoned(queue)) queue->postponed_total = 0;
-    const bool is_due = deletion_is_due(queue, is_calm) && !queue_is_spared(queue);
+    const bool is_due =
+        deletion_is_due(queue, is_calm) && amqp_queue_await(queue, queue->spared_until_ns);
     if (regions_agree(queue, is_due)) deletion_begin(queue);
 
     struct amqp_deletion *deletion = queue->deletion;
@@ -161,7 +138,6 @@ void amqp_deletion_check(struct amqp_queue *queue, bool is_calm) {
         queue->postponed_total = queue->taken.unsent_total;
         return deletion_give_up(queue);
     }
-    if (!deletion->is_requested && !standby_has_letters(queue, true)) return standby_await(queue);
     const struct amqp_change_request request = {.action = AMQP_DELETE_QUEUE,
                                                 .name = queue->definition->address.name,
                                                 .queue_id = queue->id};

@@ -1,6 +1,6 @@
 // Deleting a queue: on request, after its last consumer, or by x-expires. The queue pauses, lets
 // its dead letters leave, and removes its record. If that fails, it goes on as before.
-// Without a request, a queue is not deleted while it has dead letters, or a standby lacks them.
+// Without a request, a queue is not deleted while it has dead letters.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_DELETION_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_DELETION_H
 

@@ -41,8 +41,7 @@ static bool head_has_expired(const struct amqp_queue *queue, const struct amqp_h
 }
 
 static bool queue_may_drop(const struct amqp_queue *queue) {
-    return queue->terms->overflow == AMQP_OVERFLOW_DROP_HEAD && queue->taken.dead < DEAD_MAX &&
-           !amqp_queue_is_passive(queue);
+    return queue->terms->overflow == AMQP_OVERFLOW_DROP_HEAD && queue->taken.dead < DEAD_MAX;
 }
 
 // Unlike head_overflows, this counts entries that may turn out to be no ready messages.
@@ -169,7 +168,6 @@ static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
                                    ? NULL
                                    : rt_container_of(queue->gets.next, struct amqp_inquiry, link);
     bool is_wanted = get || queue->consumers.with_room;
-    if (!is_wanted && amqp_queue_is_passive(queue)) return STEP_CALM;
     if (queue->rest_end_ns && !is_wanted && queue_rests(queue)) return STEP_CALM;
     queue->rest_end_ns = 0;
     struct amqp_head head;
@@ -199,9 +197,7 @@ bool amqp_queue_dispatch(struct amqp_queue *queue) {
     queue->drops_after_read = false;
     // After an orderly move the claims, which change the counts, are only a moment away.
     if (queue->grace.end_ns) return queue->grace.missing > queue->grace.noted.holders;
-    // What is delivered during a planned switch might be acknowledged too late, and come again.
-    if (amqp_queue_is_paused(queue) || queue->role == BROKER_STANDBY_DRAINS)
-        return !queue->is_purging;
+    if (amqp_queue_is_paused(queue)) return !queue->is_purging;
     uint64_t now_ms = amqp_queue_wall_ms(queue);
     for (unsigned i = 0; i < STEPS_MAX; i++) {
         enum step step = dispatch_step(queue, now_ms);

@@ -13,7 +13,6 @@
 
 // Even with the shortest x-expires a queue lives until the declare that created it has arrived.
 enum { FIRST_REQUEST_MS = 100 };
-enum { ROLE_CHECK_MS = 200 };  // while a queue with consumers waits for a change of its role
 
 // ENDING
 
@@ -89,17 +88,7 @@ static void newcomers_welcome(struct amqp_queue *queue) {
     rt_list_splice(&queue->attachments, &queue->newcomers);
 }
 
-// x-expires counts from a promotion on. The walk wakes the queues that have timers.
-static void role_follow(struct amqp_queue *queue) {
-    struct amqp_backlog *backlog = queue->backlog;
-    if (amqp_queue_is_passive(queue)) queue->used_ns = amqp_queue_now_ns(queue);
-    if (backlog->kind->role) queue->role = backlog->kind->role(backlog);
-    if (amqp_queue_is_passive(queue) && (queue->consumers.count || !rt_list_is_empty(&queue->gets)))
-        amqp_queue_wake_after(queue, ROLE_CHECK_MS);
-}
-
 static void queue_work(struct amqp_queue *queue) {
-    role_follow(queue);
     if (queue->has_new_terms && queue->backlog->kind->set_terms)
         queue->backlog->kind->set_terms(queue->backlog, queue->terms);
     if (queue->has_new_terms) queue->rest_end_ns = 0;

@@ -119,7 +119,6 @@ struct amqp_queue {
 
     struct rt_list gets, inquiries;  // inquiries.h
     bool is_purging, has_had_client;
-    enum broker_standby_role role;  // of this cluster, as of the present turn
     bool drops_after_read;  // Messages above the length wait to be read, and are then dropped.
     struct amqp_dead_letters *dead_letters;  // NULL until the first one
     struct amqp_deletion *deletion;          // NULL unless the queue is being deleted
@@ -127,7 +126,6 @@ struct amqp_queue {
     uint64_t spared_until_ns;                // The queue does not delete itself before.
     // `taken.unsent_total` when dead letters last prevented an auto-delete; 0: none is postponed.
     uint64_t postponed_total;
-    bool awaits_standby;  // It has not deleted itself, since the standby lacked its dead letters.
 };
 
 static inline uint64_t amqp_queue_now_ns(const struct amqp_queue *queue) {
@@ -145,11 +143,6 @@ static inline void amqp_queue_wake(struct amqp_queue *queue) {
 // While it is paused, no message leaves the head of the queue.
 static inline bool amqp_queue_is_paused(const struct amqp_queue *queue) {
     return queue->grace.end_ns || queue->is_purging || queue->deletion;
-}
-
-// On standby a queue serves its clients, and does nothing by itself.
-static inline bool amqp_queue_is_passive(const struct amqp_queue *queue) {
-    return queue->role > BROKER_STANDBY_ACTIVE;
 }
 
 // Counts a published or delivered message as load of this broker. A topic counts its own.

@@ -111,13 +111,6 @@ bool amqp_channel_knows_vhost(struct amqp_channel *channel, amqp_step_fn *again)
     return !channel->sync_err;
 }
 
-bool amqp_channel_may_publish(struct amqp_channel *channel) {
-    struct proto_amqp_error error;
-    if (!amqp_vhost_check_publishing(channel->conn->hold.vhost, &error)) return true;
-    amqp_channel_refuse(channel, &error);
-    return false;
-}
-
 // QUEUES
 
 struct rt_bytes amqp_channel_queue_name(struct amqp_channel *channel,

@@ -31,7 +31,6 @@ void amqp_channel_sync(struct amqp_channel *channel, amqp_step_fn *next);
 bool amqp_channel_has_synced(struct amqp_channel *channel, amqp_step_fn *again);
 // Like amqp_channel_has_synced, and fails with 541 if the sync has failed.
 bool amqp_channel_knows_vhost(struct amqp_channel *channel, amqp_step_fn *again);
-bool amqp_channel_may_publish(struct amqp_channel *channel);  // false: it has refused, on standby
 
 // QUEUES
 

@@ -123,7 +123,6 @@ void amqp_do_publish(struct amqp_channel *channel, const struct proto_amqp_metho
             "geminga.maxEntrySize or maxMessageSize)",
             command->body_size, amqp_body_size_max(channel->conn->server));
     if (!amqp_permits_allow_publish(channel, method->exchange, amqp_do_publish)) return;
-    if (!amqp_channel_may_publish(channel)) return;
     if (channel->conn->sheds) return publish_shed(channel);
     const struct amqp_message *message = message_make(channel, method, &error);
     if (!message) return message_refuse(channel, method->exchange, &error);

@@ -249,7 +249,6 @@ static void commit_publish(struct amqp_channel *channel, const struct proto_amqp
 
 void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     if (!channel_has_transaction(channel)) return;
-    if (!rt_list_is_empty(&channel->uncommitted) && !amqp_channel_may_publish(channel)) return;
     rt_list_each (node, &channel->uncommitted) {
         const struct uncommitted *publish = rt_container_of(node, struct uncommitted, link);
         if (!publish_is_permitted(channel, publish)) return;

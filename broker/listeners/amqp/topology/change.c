@@ -5,7 +5,6 @@
 #include "runtime/machine.h"
 
 enum { TRUST_MS = 100 };  // too short for another broker to start and change something
-enum { ROLE_PAUSE_MS = 5 };
 
 static void job_post(struct amqp_job *job) {
     rt_task_init(&job->task, amqp_job_receive, "amqp.job");
@@ -39,36 +38,13 @@ static void syncs_send(struct amqp_vhost *vhost) {
     if (vhost->is_syncing || rt_list_is_empty(&vhost->next_syncs)) return;
     struct amqp_job *job = RT_NEW(struct amqp_job);
     job->is_sync = vhost->is_syncing = true;
-    vhost->syncing_since_ns = rt_loop_now(vhost->server->loop);
     rt_list_splice(&vhost->syncs, &vhost->next_syncs);
     job_send(job, vhost, on_synced);
-}
-
-static void sync_repeat(struct rt_timer *timer) {
-    struct amqp_job *job = rt_container_of(timer, struct amqp_job, progress.pause);
-    if (job->vhost->end) return on_synced(&job->task);
-    job_post(job);
-}
-
-// A new standby lacks queues, so a loop that has not read its role would find messages unroutable.
-// Returns whether the sync is repeated for that.
-static bool role_await(struct amqp_job *job) {
-    struct amqp_vhost *vhost = job->vhost;
-    if (vhost->end || job->err || !job->may_have_role || vhost->regions.region.role) return false;
-    if (amqp_wait_is_over(vhost->server, vhost->syncing_since_ns)) {
-        job->err = RT_EUNREACHABLE;
-        return false;
-    }
-    broker_region_watch_refresh(&vhost->regions);
-    rt_timer_init(&job->progress.pause, vhost->server->loop, sync_repeat, "amqp.sync_pause");
-    rt_timer_after(&job->progress.pause, ROLE_PAUSE_MS * RT_NS_PER_MS);
-    return true;
 }
 
 static void on_synced(struct rt_task *task) {
     struct amqp_job *job = rt_container_of(task, struct amqp_job, task);
     struct amqp_vhost *vhost = job->vhost;
-    if (role_await(job)) return;
     amqp_syncs_complete(&vhost->syncs, vhost->end ? RT_ECANCELED : job->err);
     vhost->is_syncing = false;
     syncs_send(vhost);

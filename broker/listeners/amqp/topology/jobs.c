@@ -325,7 +325,6 @@ void amqp_jobs_run(struct amqp_keeper *keeper) {
     rt_list_each_safe (node, &keeper->syncing) {
         struct amqp_job *job = job_of(node);
         if (job->progress.ticket > keeper->ticket_done) break;
-        job->may_have_role = broker_region_may_have_role(&keeper->vhost->regions);
         job_move(job, job->is_sync ? &keeper->finished : &keeper->runnable);
     }
     for (unsigned i = 0; i < PLANS_PER_TURN && keeper->write_count < WRITES_MAX; i++) {

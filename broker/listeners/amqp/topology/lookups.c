@@ -35,20 +35,6 @@ bool amqp_vhost_is_local(const struct amqp_vhost *vhost) {
     return region->is_known && (!region->replicates || region->sharing.keeps_queues_local);
 }
 
-// Until the role is known, the topics of stored queues refuse by themselves.
-enum proto_amqp_code amqp_vhost_check_publishing(const struct amqp_vhost *vhost,
-                                                 struct proto_amqp_error *error) {
-    const struct broker_region *region = &vhost->regions.region;
-    if (!broker_region_is_passive(region)) return PROTO_AMQP_OK;
-    if (region->role == BROKER_STANDBY_FOLLOWS)
-        return proto_amqp_error_set(error, PROTO_AMQP_CONNECTION_FORCED,
-                                    "vhost '%s' is on standby here; publish in cluster '%s'",
-                                    vhost->model.name, region->active);
-    return proto_amqp_error_set(error, PROTO_AMQP_CONNECTION_FORCED,
-                                "vhost '%s' may be getting another active cluster; try again",
-                                vhost->model.name);
-}
-
 struct amqp_vhost *amqp_vhost_next(const struct amqp_server *server,
                                    const struct amqp_vhost *after) {
     struct amqp_vhost *vhost = after ? after->hh.next : server->topology->vhosts;

@@ -40,7 +40,6 @@ struct amqp_vhost {
     struct rt_list opening, holds, told;  // holds: before `opened`, after it, and after `gone`
     struct rt_list next_syncs, syncs;     // before their job is sent, and afterwards
     bool is_syncing;
-    uint64_t syncing_since_ns;
     uint64_t trusted_until_ns;  // so long the copy answers repeated declares and binds by itself
     uint64_t letters_paid_ns;   // when the routing of dead letters so far is paid for
     size_t job_count;
@@ -65,7 +64,6 @@ struct amqp_job {
     bool has_changed;
     uint64_t queue_id;      // of the declared queue
     bool is_model_trusted;  // No other broker runs, or the metadata service cannot be asked.
-    bool may_have_role;     // broker_region_may_have_role on the first loop, behind the sync
 
     struct amqp_job_progress {
         struct amqp_keeper *keeper;
@@ -80,7 +78,7 @@ struct amqp_job {
         bool is_stream;     // of the new queue
         struct broker_partitions_query name_check;
         struct broker_remote_call topic_check;
-        struct rt_timer pause;  // before the check is repeated, or the caller repeats a sync
+        struct rt_timer pause;  // before the check is repeated
         struct amqp_plan plan;
         struct broker_folder_write write;
     } progress;

@@ -38,10 +38,6 @@ const char *amqp_vhost_queue_type(const struct amqp_vhost *vhost);    // its def
 struct rt_bytes amqp_vhost_metadata(const struct amqp_vhost *vhost);  // with description and tags
 bool amqp_vhost_is_local(
     const struct amqp_vhost *vhost);  // known to share nothing with other clusters
-// Refuses while this cluster is not the active one of a standby namespace. The error closes the
-// connection, so that clients with a list of addresses try the other region.
-enum proto_amqp_code amqp_vhost_check_publishing(const struct amqp_vhost *vhost,
-                                                 struct proto_amqp_error *error);
 // Walks through the vhosts of a loop, from NULL to NULL. The first loop has all that have records.
 struct amqp_vhost *amqp_vhost_next(const struct amqp_server *server,
                                    const struct amqp_vhost *after);

@@ -133,7 +133,7 @@ static void on_ready(void *context) {
     first_pause_end(&self->first_pause);
 }
 
-// Clients show the message of such an error, which names for example the active cluster.
+// Clients show the message of such an error.
 static void on_refused(void *context, const struct broker_refusal *refusal) {
     struct kafka_writer *self = context;
     while (refusal->reason == BROKER_REASON_NOT_ALLOWED && !rt_list_is_empty(&self->queue)) {

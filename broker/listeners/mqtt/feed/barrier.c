@@ -170,23 +170,14 @@ static void position_append(struct rt_buf *out, uint64_t source, struct mqtt_pos
     rt_write_be32(&w, position.index);
 }
 
-static void positions_encode(const struct mqtt_feed *feed, const struct rt_bytes *filters,
-                             size_t count, struct rt_buf *out) {
+void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes filter,
+                                struct rt_buf *out) {
     for (const struct mqtt_feed_topic *topic = feed->topics; topic; topic = topic->hh.next) {
-        const struct mqtt_tap *tap = can_match(topic, filters, count) ? topic->taps : NULL;
+        const struct mqtt_tap *tap = can_match(topic, &filter, 1) ? topic->taps : NULL;
         for (; tap; tap = tap->hh.next) {
             if (tap->has_position) position_append(out, tap->source, tap->position);
         }
     }
-}
-
-void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes filter,
-                                struct rt_buf *out) {
-    positions_encode(feed, &filter, 1, out);
-}
-
-void mqtt_feed_all_positions_encode(const struct mqtt_feed *feed, struct rt_buf *out) {
-    positions_encode(feed, NULL, 0, out);
 }
 
 static bool position_next(struct rt_reader *r, uint64_t *source, struct mqtt_position *position) {
@@ -243,36 +234,4 @@ void mqtt_positions_extend(struct rt_buf *positions, uint64_t source,
     if (!position.index) position.entry--;
     position.index = position.index ? position.index - 1 : UINT32_MAX;
     position_append(positions, source, position);
-}
-
-// THE GATE
-
-enum { DATE_SOURCE = 0 };  // stands for no partition, and has a time as its ledger
-
-void mqtt_positions_date(struct rt_buf *positions, uint64_t ms) {
-    position_append(positions, DATE_SOURCE, (struct mqtt_position){(int64_t)ms, 0, 0});
-}
-
-// Returns the position that all lists have passed in a partition.
-static struct mqtt_position lowest_of(const struct mqtt_feed *feed, uint64_t wanted,
-                                      const struct rt_buf *lists) {
-    struct rt_reader r = rt_reader_over(rt_buf_bytes(lists));
-    struct mqtt_position position, lowest = {-1, -1, 0};
-    uint32_t found = 0;
-    for (uint64_t source; position_next(&r, &source, &position);) {
-        if (source != wanted) continue;
-        if (!found++ || mqtt_position_compare(position, lowest) < 0) lowest = position;
-    }
-    return found == feed->gate_lists ? lowest : (struct mqtt_position){-1, -1, 0};
-}
-
-static struct mqtt_passed passed_of(const struct mqtt_tap *tap, const struct rt_buf *lists) {
-    return (struct mqtt_passed){lowest_of(tap->feed, tap->source, lists),
-                                lowest_of(tap->feed, DATE_SOURCE, lists).ledger};
-}
-
-void mqtt_tap_find_routed(struct mqtt_tap *tap) {
-    tap->routed = passed_of(tap, &tap->feed->gate_positions);
-    tap->mirrored = passed_of(tap, &tap->feed->mirrored_positions);
-    tap->gate_version = tap->feed->gate_version;
 }

@@ -45,7 +45,6 @@ struct mqtt_offer {
     struct broker_version version;  // of a message with RETAIN
     // An earlier owner of the shard may have been offered the message, so it is not sent at QoS 0.
     bool is_catching_up;
-    bool is_replicated;  // it came from another cluster
     // The receiver's own pointer for this namespace, which saves it a lookup. NULL at first.
     void **cache;
     size_t *work;  // the receiver adds its effort, in units of about one level of a filter
@@ -64,25 +63,6 @@ void mqtt_feed_resume(struct mqtt_shard *shard);
 void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable);  // false at first
 // The same for one namespace. Its messages wait in their data topics.
 void mqtt_feed_set_blocked(struct mqtt_feed *feed, bool is_blocked);
-
-// In a standby namespace, the sessions are offered no message that their copied inboxes have.
-enum mqtt_gate {
-    MQTT_GATE_OPEN,
-    MQTT_GATE_SKIPS,    // the other cluster's messages that it has routed
-    MQTT_GATE_FOLLOWS,  // the same, and this cluster's once there are positions; others wait
-    MQTT_GATE_MIRRORS,  // the same, and retained messages are not offered this cluster's either
-    MQTT_GATE_CLOSED    // all messages wait
-};
-// `positions` are those of `lists` shards of the other cluster, one after the other, and are
-// copied. A message counts as routed there if all of them have passed it.
-void mqtt_feed_set_gate(struct mqtt_feed *feed, enum mqtt_gate gate, struct rt_bytes positions,
-                        uint32_t lists);
-// Whether messages that wait at the gate may still be set aside as unsent. They are then fetched
-// again after each change of the gate.
-void mqtt_feed_expect_tails(struct mqtt_feed *feed, bool expects);
-// As many lists, of the other cluster's messages that the retained messages are not offered. Empty:
-// none.
-void mqtt_feed_set_mirrored(struct mqtt_feed *feed, struct rt_bytes positions);
 
 // WAITING. A wait has no time limit and does not fail: a partition that does not answer is asked
 // again.
@@ -107,9 +87,6 @@ void mqtt_feed_wait_abandon(struct mqtt_feed_wait *wait);
 // Appends the positions in all partitions that may have messages for `filter`.
 void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes filter,
                                 struct rt_buf *out);
-void mqtt_feed_all_positions_encode(const struct mqtt_feed *feed, struct rt_buf *out);
-// Appends the time at which the positions were taken, for the gate of the other cluster.
-void mqtt_positions_date(struct rt_buf *positions, uint64_t ms);
 // Completes when this shard was offered all that the other one was. The bytes may be invalid.
 void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions,
                                struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done);

@@ -75,11 +75,10 @@ static void version_add(struct mqtt_page *page, const struct broker_fetched_entr
         broker_version_of(&parts, rt_bytes_of(page->source->shards->service->config->cluster));
 }
 
-// Returns false, and sets the end of the page, if the rest of the batch does not fit. Sets
-// `is_local` if a message shows that the entry was published in this cluster.
+// Returns false, and sets the end of the page, if the rest of the batch does not fit.
 static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *decoder,
                          const struct broker_fetched_entry *entry, const struct mqtt_rules *rules,
-                         size_t bytes_max, bool *is_local) {
+                         size_t bytes_max) {
     const struct mqtt_position whole = mqtt_position_behind(entry->position);
     const struct broker_message_id id = {
         .ledger = whole.ledger, .entry = whole.entry, .batch_index = -1};
@@ -94,7 +93,6 @@ static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
     while (!err && (stored = broker_entry_next_message(decoder, &err)) != NULL) {
         struct mqtt_position position = whole;
         struct mqtt_message message;
-        *is_local = !stored->replicated_from.size;
         if (stored->id.batch_index >= 0) position.index = (uint32_t)stored->id.batch_index;
         if (mqtt_position_compare(position, page->after) <= 0) continue;
         if (page->bytes >= bytes_max) {
@@ -113,23 +111,6 @@ static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
     return true;
 }
 
-// A replicator that doubts its copies names the present as the date of a ledger.
-static void sources_add(struct mqtt_page *page, size_t first,
-                        const struct broker_fetched_entry *entry, bool is_local) {
-    struct proto_ml_position source = {-1, -1};
-    struct proto_pulsar_entry parts;
-    uint64_t ledger_ms = 0, stored_ms = 0;
-    if (!is_local && !proto_pulsar_entry_decode(rt_slice_bytes(entry->bytes), &parts)) {
-        source = broker_entry_source_of(entry->bytes, &ledger_ms);
-        stored_ms = broker_original_read(parts.metadata).time_us / 1000;
-    }
-    for (size_t i = first; i < page->count; i++) {
-        page->items[i].source = source;
-        page->items[i].source_ms = ledger_ms < stored_ms ? ledger_ms : stored_ms;
-        page->items[i].is_adopted = page->fetch.fetched.has_adopted;
-    }
-}
-
 // The first reader decodes a page, since the rules may have changed while its fetch waited.
 static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules) {
     struct mqtt_shards *shards = page->source->shards;
@@ -144,10 +125,7 @@ static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules) 
     broker_entry_decoder_refuse_chunks(decoder);
     while (done < fetched->count && page->bytes < bytes_max) {
         const struct broker_fetched_entry *entry = &fetched->entries[done++];
-        const size_t first = page->count;
-        bool is_local = false;
-        is_whole = entry_decode(page, decoder, entry, rules, 2 * bytes_max, &is_local);
-        sources_add(page, first, entry, is_local);
+        is_whole = entry_decode(page, decoder, entry, rules, 2 * bytes_max);
     }
     if (is_whole && done < fetched->count)
         page->last = mqtt_position_behind(fetched->entries[done - 1].position);
@@ -218,7 +196,6 @@ static struct mqtt_page *page_find(const struct mqtt_page_reader *reader,
     for (struct rt_list *node = pages->prev; node != pages; node = node->prev) {
         struct mqtt_page *page = rt_container_of(node, struct mqtt_page, link);
         int order = mqtt_position_compare(page->after, reader->after);
-        if (page->is_outdated) continue;
         page_decode(page, rules);
         if (page->is_fetched ? order <= 0 && mqtt_position_compare(reader->after, page->last) < 0
                              : order == 0)
@@ -253,13 +230,8 @@ static void pages_trim(struct mqtt_source *source) {
         bool fits = count-- <= CACHED_PAGES_MAX && source->memory.bytes <= CACHED_BYTES_MAX &&
                     !rt_budget_is_scarce(source->memory.budget);
         bool is_wanted = page->count && mqtt_position_compare(slowest, page->last) < 0;
-        if (!page->readers && (page->is_outdated || !fits || !is_wanted)) page_free(page);
+        if (!page->readers && (!fits || !is_wanted)) page_free(page);
     }
-}
-
-void mqtt_page_outdate(struct mqtt_page_reader *reader) {
-    rt_list_each (node, &reader->source->pages)
-        rt_container_of(node, struct mqtt_page, link)->is_outdated = true;
 }
 
 void mqtt_page_release(struct mqtt_page_reader *reader) {

@@ -19,9 +19,6 @@ enum mqtt_item_kind {
 
 struct mqtt_item {
     struct mqtt_position position;
-    struct proto_ml_position source;  // of its entry in the cluster that it came from; -1: none
-    uint64_t source_ms;               // that ledger was not created earlier
-    bool is_adopted;                  // that cluster has lost the original
     enum mqtt_item_kind kind;
     struct broker_version version;  // of a chunk, and of a message with RETAIN
     union {
@@ -45,7 +42,7 @@ struct mqtt_page {
     struct rt_arena arena;
     size_t capacity, bytes;
     unsigned readers;
-    bool is_fetched, is_decoded, is_outdated;
+    bool is_fetched, is_decoded;
 };
 
 struct mqtt_page_reader {
@@ -69,8 +66,6 @@ struct broker_fetch_place *mqtt_page_reader_place(const struct mqtt_page_reader 
 // does not wait for new entries.
 const struct mqtt_page *mqtt_page_get(struct mqtt_page_reader *reader,
                                       const struct mqtt_rules *rules, bool hurries);
-// No further reader gets any present page of the partition, so messages are fetched again.
-void mqtt_page_outdate(struct mqtt_page_reader *reader);
 void mqtt_page_release(struct mqtt_page_reader *reader);
 // Pages that begin from now on have at least this serial number.
 uint64_t mqtt_page_next_serial(const struct mqtt_page_reader *reader);

@@ -102,26 +102,6 @@ void mqtt_feed_set_blocked(struct mqtt_feed *feed, bool is_blocked) {
     if (!is_blocked) mqtt_feeds_wake_stalled(feed->feeds);
 }
 
-void mqtt_feed_expect_tails(struct mqtt_feed *feed, bool expects) {
-    feed->expects_tails = expects;
-}
-
-void mqtt_feed_set_gate(struct mqtt_feed *feed, enum mqtt_gate gate, struct rt_bytes positions,
-                        uint32_t lists) {
-    feed->gate = gate;
-    feed->gate_lists = lists;
-    feed->gate_version++;
-    rt_buf_clear(&feed->gate_positions);
-    rt_buf_append(&feed->gate_positions, positions);
-    mqtt_feeds_wake_stalled(feed->feeds);
-}
-
-void mqtt_feed_set_mirrored(struct mqtt_feed *feed, struct rt_bytes positions) {
-    feed->gate_version++;
-    rt_buf_clear(&feed->mirrored_positions);
-    rt_buf_append(&feed->mirrored_positions, positions);
-}
-
 void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable) {
     feed->is_pausable = is_pausable;
 }

@@ -40,11 +40,6 @@ struct mqtt_feed {
     unsigned behind_count;  // of taps
     void *caches[MQTT_FEED_RECEIVERS];
     struct rt_flush *observers[MQTT_FEED_OBSERVERS];
-    enum mqtt_gate gate;
-    struct rt_buf gate_positions, mirrored_positions;
-    uint32_t gate_lists;
-    bool expects_tails;
-    uint64_t gate_version;
 
     mqtt_dependents_fn *list_dependents;  // NULL: the shard lists none
     void *dependents_context;
@@ -100,12 +95,6 @@ struct mqtt_tap_goal {
     uint64_t stored_round;  // in which it was found; 0: it is unknown
 };
 
-// What all shards of the other cluster had passed at a time of its clock.
-struct mqtt_passed {
-    struct mqtt_position position;
-    int64_t ms;  // -1: they have named none
-};
-
 struct mqtt_tap {
     UT_hash_handle hh, sourced;
     struct mqtt_feed *feed;
@@ -134,12 +123,6 @@ struct mqtt_tap {
     uint64_t chunks_since_ns;             // when the oldest incomplete message became the oldest
     struct mqtt_position inherited;       // an earlier owner may have been offered all up to here
     bool lacks_inherited;
-    // In the other cluster's log, as of this version of the gate.
-    struct mqtt_passed routed, mirrored;
-    uint64_t gate_version;
-    uint64_t held_version;   // of the gate when it held the next item; 0: it has not
-    uint64_t held_since_ns;  // 0: the gate has held none since the last offer
-    uint64_t renewal_ns;     // from then on, a page that stays held may be fetched again
     struct mqtt_tap_goal goal;
     uint64_t round;            // the last one whose goal it has reached
     uint64_t behind_since_ns;  // 0: it was at the end
@@ -188,7 +171,6 @@ void mqtt_barriers_init(struct mqtt_feed *feed);
 void mqtt_barriers_fini(struct mqtt_feed *feed);
 void mqtt_barriers_begin_early(struct mqtt_feed *feed);
 void mqtt_topic_advance_rounds(struct mqtt_feed_topic *topic);
-void mqtt_tap_find_routed(struct mqtt_tap *tap);
 
 // topics.c
 // Returns NULL for an invalid name.

@@ -13,9 +13,6 @@ enum {
     MEMORY_WAIT_MS = 10,
     MEMORY_WAITS_MAX = 100,
     BEHIND_MS = 1000,
-    SKEW_MS = 1000,          // between the brokers of a cluster
-    HELD_MS = 2000,          // several rounds of a leader
-    RENEWAL_MS = 10000,      // between the fetches of a page that stays held
     MISSES_MAX = 6,          // a former owner of the partition also finds a position behind its end
     CHUNKS_PATIENCE_S = 300  // for the rest of a message whose producer may have died
 };
@@ -36,46 +33,6 @@ static void skipped_count(const struct mqtt_tap *tap) {
     if (shard->index == 0) mqtt_count(shard->shards->server, MQTT_STATISTIC_SKIPPED, 1);
 }
 
-static struct mqtt_position original_of(const struct mqtt_item *item) {
-    return (struct mqtt_position){item->source.ledger, item->source.entry, item->position.index};
-}
-
-// The original of an adopted copy has no position in the other cluster's present log. Like a
-// message of this cluster, it was sent there in an earlier epoch, or is unsent.
-static bool counts_as_own(const struct mqtt_feed *feed, const struct mqtt_item *item) {
-    return item->source.ledger < 0 || (item->is_adopted && feed->expects_tails);
-}
-
-// A restored cluster uses ledger ids again, so a position covers no ledger that is younger than it.
-// A switch waits for the messages of earlier epochs, which a wrong clock must not hold up.
-static bool has_passed(const struct mqtt_feed *feed, struct mqtt_passed passed,
-                       const struct mqtt_item *item) {
-    if (!feed->expects_tails && passed.ms >= 0 && item->source_ms > (uint64_t)passed.ms + SKEW_MS)
-        return false;
-    return !is_after(original_of(item), passed.position);
-}
-
-// Whether the other cluster of a standby namespace has given the message to its sessions.
-static bool was_routed(struct mqtt_tap *tap, const struct mqtt_item *item) {
-    const struct mqtt_feed *feed = tap->feed;
-    if (!feed->gate_lists) return false;
-    if (counts_as_own(feed, item))
-        return feed->gate == MQTT_GATE_FOLLOWS || feed->gate == MQTT_GATE_MIRRORS;
-    if (tap->gate_version != feed->gate_version) mqtt_tap_find_routed(tap);
-    return has_passed(feed, tap->routed, item);
-}
-
-// Whether the retained messages were copied from that cluster after it had passed the message.
-static bool is_mirrored(struct mqtt_tap *tap, const struct mqtt_item *item) {
-    if (counts_as_own(tap->feed, item)) return tap->feed->gate == MQTT_GATE_MIRRORS;
-    return was_routed(tap, item) && has_passed(tap->feed, tap->mirrored, item);
-}
-
-static bool gate_holds(struct mqtt_tap *tap, const struct mqtt_item *item) {
-    return tap->feed->gate >= MQTT_GATE_FOLLOWS && is_after(item->position, tap->position) &&
-           !was_routed(tap, item);
-}
-
 static void message_offer(struct mqtt_tap *tap, const struct mqtt_item *item,
                           const struct mqtt_message *message) {
     struct mqtt_feed *feed = tap->feed;
@@ -85,13 +42,10 @@ static void message_offer(struct mqtt_tap *tap, const struct mqtt_item *item,
                                .position = tap->position,
                                .version = item->version,
                                .work = &feed->work,
-                               .is_replicated = item->source.ledger >= 0,
                                .is_catching_up = !is_after(tap->position, tap->inherited)};
     feed->work += message->payload.size / BYTES_PER_WORK;
-    size_t first =
-        message->retain && !is_mirrored(tap, item) ? MQTT_FEED_RETAINED : MQTT_FEED_SESSIONS;
-    size_t end = was_routed(tap, item) ? MQTT_FEED_SESSIONS : MQTT_FEED_RECEIVERS;
-    for (size_t i = first; i < end; i++) {
+    const size_t first = message->retain ? MQTT_FEED_RETAINED : MQTT_FEED_SESSIONS;
+    for (size_t i = first; i < MQTT_FEED_RECEIVERS; i++) {
         offer.cache = &feed->caches[i];
         if (feed->feeds->receivers[i]) feed->feeds->receivers[i](feed->shard, &offer);
     }
@@ -123,7 +77,6 @@ static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool 
 static void item_take(struct mqtt_tap *tap, const struct mqtt_item *item) {
     bool is_new = is_after(item->position, tap->position);
     if (is_new) tap->position = item->position;
-    if (is_new) tap->held_since_ns = 0;
     if (item->kind == MQTT_ITEM_MESSAGE && is_new) return message_offer(tap, item, &item->message);
     if (item->kind == MQTT_ITEM_SKIPPED && is_new) return skipped_count(tap);
     if (item->kind == MQTT_ITEM_CHUNK && is_after(item->position, tap->reader.after))
@@ -178,10 +131,7 @@ static void turn_await(struct mqtt_tap *tap) {
 // Returns whether the page is finished. Otherwise the tap goes on later.
 static bool items_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
     for (size_t taken = 0; tap->next_item < page->count; taken++) {
-        const bool is_held = gate_holds(tap, &page->items[tap->next_item]);
-        if (is_held && !tap->held_since_ns) tap->held_since_ns = now_ns(tap);
-        tap->held_version = is_held ? tap->feed->gate_version : 0;
-        if (is_held || is_stalled(tap->feed)) {
+        if (is_stalled(tap->feed)) {
             stall(tap, taken > 0);
             return false;
         }
@@ -232,7 +182,7 @@ static void reading_stop(struct mqtt_tap *tap) {
     broker_fetch_abandon(&tap->goal.probe);
     mqtt_page_reader_close(&tap->reader);
     tap->goal = (struct mqtt_tap_goal){.reached_end = {-1, -1, 0}};
-    tap->next_item = tap->held_version = 0;
+    tap->next_item = 0;
     chunks_drop(tap);
     lag_note(tap, true);
 }
@@ -339,29 +289,8 @@ static const struct mqtt_page *page_of(struct mqtt_tap *tap) {
                          tap->goal.is_set || tap->behind_since_ns);
 }
 
-// The other cluster lacks a message of an unsent tail, and may use its position again. So the gate
-// would hold it for ever, or let it pass as another one. The goal stays.
-static void page_renew(struct mqtt_tap *tap) {
-    mqtt_page_outdate(&tap->reader);
-    mqtt_page_release(&tap->reader);
-    tap->reader.after = tap->floor;
-    tap->renewal_ns = now_ns(tap) + RENEWAL_MS * RT_NS_PER_MS;
-    tap->next_item = tap->held_version = 0;
-    chunks_drop(tap);
-    mqtt_tap_step_later(tap);
-}
-
-// A restored cluster can go on in the same epoch, so a tail may also come unexpected.
-static bool page_may_be_stale(struct mqtt_tap *tap, const struct mqtt_page *page) {
-    if (!tap->held_version || tap->held_version == tap->feed->gate_version) return false;
-    if (tap->feed->expects_tails) return true;
-    return now_ns(tap) - tap->held_since_ns > HELD_MS * RT_NS_PER_MS &&
-           (now_ns(tap) >= tap->renewal_ns || !gate_holds(tap, &page->items[tap->next_item]));
-}
-
 static void page_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
     const struct mqtt_position position = tap->position, floor = tap->floor;
-    if (page_may_be_stale(tap, page)) return page_renew(tap);
     bool is_finished = items_take(tap, page);
     if (is_finished) page_finish(tap, page);
     if (is_after(tap->position, position) || is_after(tap->floor, floor)) mqtt_tap_note_move(tap);

@@ -178,8 +178,6 @@ void mqtt_feed_free(struct mqtt_feed *feed) {
     HASH_DEL(feed->feeds->by_space, feed);
     rt_account_drop(feed->account);
     rt_buf_fini(&feed->hold_name);
-    rt_buf_fini(&feed->gate_positions);
-    rt_buf_fini(&feed->mirrored_positions);
     rt_free(feed);
 }
 

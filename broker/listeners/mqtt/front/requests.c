@@ -120,7 +120,6 @@ void mqtt_requests_publish(struct mqtt_conn *conn, const struct proto_mqtt_packe
     struct mqtt_request request = {
         .type = MQTT_REQUEST_PUBLISH,
         .packet_id = packet->id,
-        .is_first_attempt = content.qos == 2 && !packet->dup,
         .message = mqtt_message_of(&content, packet->properties, &front->scratch)};
     request.message.published_ms = mqtt_front_wall_ms(front);
     request.code = mqtt_publish_refusal(conn, mqtt_channel_device(conn->channel), &request.message);

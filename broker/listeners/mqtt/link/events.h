@@ -79,7 +79,6 @@ struct mqtt_request {
     // reach the shard, and is answered with this code in its turn.
     uint8_t code;
     struct mqtt_message message;  // PUBLISH; the link sets `client` and `role`
-    bool is_first_attempt;  // PUBLISH of QoS 2: it has no DUP. A front of release 0.3 does not say.
     const struct mqtt_filter_request *filters;  // SUBSCRIBE and UNSUBSCRIBE
     size_t filter_count;
     uint32_t identifier;  // SUBSCRIBE; 0: none

@@ -220,7 +220,6 @@ void mqtt_link_request_write(struct rt_writer *w, const struct mqtt_request *req
     rt_write_be16(w, request->packet_id);
     if (request->type == MQTT_REQUEST_PUBLISH) {
         mqtt_message_write(w, &request->message);
-        if (request->is_first_attempt) rt_write_u8(w, 1);  // release 0.3 does not read this far
         return;
     }
     if (has_filters(request)) return filters_write(w, request);
@@ -236,7 +235,6 @@ void mqtt_link_request_read(struct rt_reader *r, struct rt_buf *scratch,
     request->packet_id = rt_read_be16(r);
     if (request->type == MQTT_REQUEST_PUBLISH) {
         checked_message_read(r, &request->message);
-        request->is_first_attempt = rt_reader_left(r) && flag_read(r);
         return require(r, request->packet_id || !request->message.qos);
     }
     require(r, request->packet_id);

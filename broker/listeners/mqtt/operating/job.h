@@ -83,8 +83,6 @@ void mqtt_job_end_session(struct mqtt_job *job);
 void mqtt_job_list_retained(struct mqtt_job *job);
 void mqtt_job_get_retained(struct mqtt_job *job);
 void mqtt_job_delete_retained(struct mqtt_job *job);
-// handover.c
-void mqtt_job_check_handover(struct mqtt_job *job);
 // decision.c
 void mqtt_job_decide(struct mqtt_job *job);
 // diagnosis.c

@@ -14,7 +14,6 @@ static const struct {
     mqtt_job_fn *run;
 } operations[] = {
     {"GET/shards", mqtt_job_list_shards},
-    {"GET/handover", mqtt_job_check_handover},
     {"GET/stats", mqtt_job_get_stats},
     {"GET/why", mqtt_job_explain},
     {"GET/can", mqtt_job_decide},

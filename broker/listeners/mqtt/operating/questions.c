@@ -282,21 +282,6 @@ static json_t *shard_describe(const struct question *question) {
     return answer;
 }
 
-// A PLANNED SWITCH
-
-static json_t *handover_check(const struct question *question) {
-    const json_t *members = question->members;
-    if (!broker_namespace_is_valid(question->space)) return NULL;
-    const struct mqtt_handover view = mqtt_shard_handover(
-        question->shard, question->space,
-        (struct mqtt_handover_question){json_object_get(members, "follows") != NULL,
-                                        json_object_get(members, "final") != NULL,
-                                        json_object_get(members, "introduces") != NULL});
-    return json_pack("{s:s*,s:b,s:b,s:I,s:I}", "objection", view.objection, "takesPart",
-                     view.takes_part, "hasSessions", view.has_sessions, "series",
-                     (json_int_t)view.series, "period", (json_int_t)view.period);
-}
-
 static const struct kind {
     const char *name;
     json_t *(*answer)(const struct question *question);  // NULL: the question is invalid
@@ -308,7 +293,6 @@ static const struct kind {
     {"retained", retained_list, false},
     {"deleteRetained", retained_delete, true},
     {"totals", totals_get, false},
-    {"handover", handover_check, true},
     {"shard", shard_describe, true},  // A shard that cannot store must not look healthy.
 };
 

@@ -110,12 +110,6 @@ static void writer_close(struct mqtt_line *line) {
     list_prepend(&line->numbered, &line->sent);
 }
 
-void mqtt_line_empty(struct mqtt_line *line, struct rt_list *into) {
-    writer_close(line);
-    rt_list_splice(into, &line->numbered);
-    rt_list_splice(into, &line->waiting);
-}
-
 // The messages of a partition that was deleted get another partition and new sequence ids.
 static void failure_handle(struct mqtt_line *line) {
     enum broker_handle_status status = line->failure;

@@ -203,10 +203,6 @@ void mqtt_outgoings_finish(struct rt_list *list, uint8_t code) {
         mqtt_outgoing_finish(rt_container_of(node, struct mqtt_outgoing, link), code);
 }
 
-bool mqtt_publisher_is_idle(const struct mqtt_publisher *publisher) {
-    return !publisher->messages.bytes;
-}
-
 bool mqtt_publisher_is_full(struct mqtt_publisher *publisher) {
     bool is_full =
         pressing_bytes(publisher) > publisher->bytes_max || mqtt_feed_is_behind(publisher->feed);

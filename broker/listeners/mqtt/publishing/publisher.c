@@ -228,19 +228,6 @@ uint8_t mqtt_publish_once(struct mqtt_publisher *publisher, const struct mqtt_me
     return message_take(publisher, message, &packet_id, publish, done);
 }
 
-void mqtt_publisher_refuse_all(struct mqtt_publisher *publisher, uint8_t code) {
-    struct rt_list all;
-    rt_list_init(&all);
-    rt_list_splice(&all, &publisher->forwarded);
-    for (struct mqtt_outlet *outlet = publisher->outlets; outlet; outlet = outlet->hh.next) {
-        for (struct mqtt_line *line = outlet->lines; line; line = line->hh.next)
-            mqtt_line_empty(line, &all);
-        rt_list_splice(&all, &outlet->waiting);
-    }
-    rt_list_splice(&all, &publisher->unrouted);
-    mqtt_outgoings_finish(&all, code);
-}
-
 // PUBLISHERS
 
 // The feed or a mapping has changed, or results have come that the publisher waits for.

@@ -51,12 +51,9 @@ void mqtt_publisher_on_refusal(struct mqtt_publisher *publisher, mqtt_intent_ref
 // none; `done` is not called then.
 bool mqtt_publish_await_intents(struct mqtt_publisher *publisher, struct rt_bytes client,
                                 struct mqtt_publish *publish, mqtt_published_fn *done);
-bool mqtt_publisher_is_idle(const struct mqtt_publisher *publisher);  // all have their results
 // `done` is not called, and the struct may be freed. The message is stored nevertheless. Harmless
 // if nothing is under way.
 void mqtt_publish_abandon(struct mqtt_publish *publish);
-// Refuses all messages that have no result. Their callbacks run within this call.
-void mqtt_publisher_refuse_all(struct mqtt_publisher *publisher, uint8_t code);
 
 // PRESSURE. A full publisher still takes messages, and the caller stops taking them from devices.
 

@@ -192,7 +192,6 @@ void mqtt_binding_write(struct rt_writer *w, const struct mqtt_outgoing *outgoin
 // line.c
 struct mqtt_line *mqtt_line_of(struct mqtt_outlet *outlet, int32_t partition);
 void mqtt_line_free(struct mqtt_line *line);
-void mqtt_line_empty(struct mqtt_line *line, struct rt_list *into);  // and closes its writer
 bool mqtt_line_is_idle(const struct mqtt_line *line);
 void mqtt_line_step_later(struct mqtt_line *line);
 

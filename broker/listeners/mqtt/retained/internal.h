@@ -30,7 +30,6 @@ struct mqtt_retained_space {
     struct mqtt_usage topics;   // state
     struct mqtt_usage pages;    // in flight: pages that are being answered or fetched
     size_t answer_count;        // that have selected their messages, and are not sent yet
-    uint64_t replicated_count;  // messages of other clusters that it has taken; not stored
     struct mqtt_rules_watch watch;
     uint64_t deletions_kept_ms;  // how long those with a version stay; 0: there is room for all
 

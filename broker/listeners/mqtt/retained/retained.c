@@ -59,7 +59,6 @@ static void on_offer(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
     const struct mqtt_retained_topic *held = mqtt_retained_find(&space->index, message->topic);
     const struct broker_version version = version_offered(offer, version_of(held));
     if (is_outdated(held, offer, version)) return;
-    space->replicated_count += offer->is_replicated;
     uint64_t now_ms = mqtt_retained_now_ms(self);
     // A producer whose clock is ahead must not keep others from replacing its message.
     struct mqtt_retained_value value = {

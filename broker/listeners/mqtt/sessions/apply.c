@@ -64,11 +64,6 @@ static bool will_is_valid(struct rt_bytes will) {
     return mqtt_message_decode(will, &message) && proto_mqtt_name_is_valid(message.topic);
 }
 
-static void mark_ids_earlier(struct mqtt_received_ids *received) {
-    for (uint32_t i = 0; received && i < received->count; i++)
-        received->ids[i] &= ~((uint64_t)MQTT_DIGEST_CURRENT << 16);
-}
-
 // Removes the number behind the last newline, and a list that only repeats the role. Returns the
 // number, or 0.
 static uint64_t owner_since_take(struct rt_bytes role, struct rt_bytes *list) {
@@ -84,7 +79,6 @@ static uint64_t owner_since_take(struct rt_bytes role, struct rt_bytes *list) {
 
 static void apply_connect(struct record *record) {
     struct mqtt_session *session = record->session;
-    const struct mqtt_connection_id former = session->connection;
     session->connection.front = rt_read_be64(&record->r);
     session->connection.number = rt_read_varint(&record->r);
     session->connected_ms = rt_read_varint(&record->r);
@@ -95,8 +89,6 @@ static void apply_connect(struct record *record) {
     struct rt_bytes will = broker_sized_read(&record->r);
     uint32_t will_delay_s = will.size ? read_number(record, UINT32_MAX) : 0;
     if (!require(record, !will.size || will_is_valid(will))) return;
-    if (former.front != session->connection.front || former.number != session->connection.number)
-        mark_ids_earlier(session->received);
     session->owner_since_ms = owner_since_take(role, &role_list);
     mqtt_session_set_roles(session, role, role_list);
     mqtt_session_set_will(session, will, will_delay_s);
@@ -198,6 +190,7 @@ static void apply_begin(struct record *record) {
     if (require(record, begun <= inbox->count)) mqtt_inbox_set_begun(inbox, begun);
 }
 
+// Only release 0.4 has written this record.
 static void apply_ids(struct record *record) {
     struct rt_reader checked = record->r;
     if (require(record, mqtt_inbox_ids_check(&record->session->inbox, &checked)))
@@ -240,10 +233,12 @@ static void apply_broadcast(struct record *record) {
     sessions->broadcast = next;
 }
 
+// Release 0.4 may have stored a digest of 32 bits above the packet id.
 static void apply_add_id(struct record *record) {
-    const uint64_t id = rt_read_varint(&record->r);
-    if (require(record, id <= MQTT_RECEIVED_ID_MAX &&
-                            !mqtt_session_has_received(record->session, (uint16_t)id)))
+    const uint64_t stored = rt_read_varint(&record->r);
+    const uint16_t id = (uint16_t)stored;
+    if (require(record,
+                stored >> 16 <= UINT32_MAX && !mqtt_session_has_received(record->session, id)))
         mqtt_session_add_id(record->session, id);
 }
 

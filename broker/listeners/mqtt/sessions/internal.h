@@ -68,7 +68,7 @@ struct mqtt_inbox_item *mqtt_session_push_item(struct mqtt_sessions *sessions,
                                                struct mqtt_identifiers identifiers);
 void mqtt_session_remove_item(struct mqtt_sessions *sessions, struct mqtt_session *session,
                               uint32_t index);
-void mqtt_session_add_id(struct mqtt_session *session, uint64_t id);
+void mqtt_session_add_id(struct mqtt_session *session, uint16_t id);
 void mqtt_session_remove_id(struct mqtt_session *session, uint16_t packet_id);
 
 #endif

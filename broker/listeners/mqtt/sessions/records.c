@@ -18,17 +18,6 @@ static void record_end(struct mqtt_sessions *sessions) {
     sessions->host->end_record(sessions->shard);
 }
 
-static void change_tell(const struct mqtt_session *session, enum mqtt_session_change change,
-                        uint32_t index) {
-    struct mqtt_space_observer *observer = session->space->observer;
-    if (observer) observer->changes(observer, session, change, index);
-}
-
-static void state_record_end(struct mqtt_sessions *sessions, const struct mqtt_session *session) {
-    record_end(sessions);
-    change_tell(session, MQTT_CHANGE_STATE, 0);
-}
-
 static void record_number(struct mqtt_sessions *sessions, enum mqtt_session_record type,
                           const struct mqtt_session *session, uint64_t number) {
     rt_write_varint(record_begin(sessions, type, session->slot), number);
@@ -117,14 +106,13 @@ struct mqtt_session *mqtt_record_create(struct mqtt_sessions *sessions, struct m
     broker_sized_write(w, space->name);
     broker_sized_write(w, client);
     record_end(sessions);
-    change_tell(sessions->slots[slot], MQTT_CHANGE_CREATION, 0);
     return sessions->slots[slot];
 }
 
 void mqtt_record_connect(struct mqtt_sessions *sessions, struct mqtt_session *session,
                          const struct mqtt_session_connect *connect) {
     write_connect(record_begin(sessions, MQTT_SESSION_CONNECT, session->slot), connect);
-    state_record_end(sessions, session);
+    record_end(sessions);
 }
 
 void mqtt_record_presence(struct mqtt_sessions *sessions, struct mqtt_session *session) {
@@ -138,16 +126,15 @@ void mqtt_record_disconnect(struct mqtt_sessions *sessions, struct mqtt_session 
     struct rt_writer *w = record_begin(sessions, MQTT_SESSION_DISCONNECT, session->slot);
     rt_write_varint(w, time_ms);
     rt_write_varint(w, expiry_s);
-    state_record_end(sessions, session);
+    record_end(sessions);
 }
 
 void mqtt_record_clear_will(struct mqtt_sessions *sessions, struct mqtt_session *session) {
     record_begin(sessions, MQTT_SESSION_CLEAR_WILL, session->slot);
-    state_record_end(sessions, session);
+    record_end(sessions);
 }
 
 void mqtt_record_discard(struct mqtt_sessions *sessions, struct mqtt_session *session) {
-    change_tell(session, MQTT_CHANGE_END, 0);
     record_begin(sessions, MQTT_SESSION_END, session->slot);
     record_end(sessions);
 }
@@ -156,13 +143,13 @@ void mqtt_record_subscribe(struct mqtt_sessions *sessions, struct mqtt_session *
                            struct rt_bytes filter, uint8_t options, uint32_t identifier) {
     struct rt_writer *w = record_begin(sessions, MQTT_SESSION_SUBSCRIBE, session->slot);
     write_subscription(w, filter, options, identifier);
-    state_record_end(sessions, session);
+    record_end(sessions);
 }
 
 void mqtt_record_unsubscribe(struct mqtt_sessions *sessions, struct mqtt_session *session,
                              struct rt_bytes filter) {
     broker_sized_write(record_begin(sessions, MQTT_SESSION_UNSUBSCRIBE, session->slot), filter);
-    state_record_end(sessions, session);
+    record_end(sessions);
 }
 
 void mqtt_record_scan(struct mqtt_sessions *sessions, struct mqtt_session *session,
@@ -180,7 +167,6 @@ void mqtt_record_deliver(struct mqtt_sessions *sessions, const struct mqtt_paylo
         if (!recipients[i].qos) continue;
         rt_write_varint(w, recipients[i].session->slot);
         write_item(w, &recipients[i], false);
-        change_tell(recipients[i].session, MQTT_CHANGE_ITEM, 0);
     }
     record_end(sessions);
 }
@@ -197,22 +183,13 @@ void mqtt_record_release(struct mqtt_sessions *sessions, struct mqtt_session *se
 
 void mqtt_record_remove(struct mqtt_sessions *sessions, struct mqtt_session *session,
                         uint32_t index) {
-    change_tell(session, MQTT_CHANGE_REMOVAL, index);
     record_number(sessions, MQTT_SESSION_REMOVE, session, index);
-}
-
-void mqtt_record_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
-                     struct rt_bytes ids) {
-    rt_write_bytes(record_begin(sessions, MQTT_SESSION_IDS, session->slot), ids);
-    record_end(sessions);
 }
 
 void mqtt_record_doubtful_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
                               struct mqtt_doubtful_ids ids) {
-    const bool is_change = !ids.count != !session->doubtful.count;
     write_doubtful_ids(record_begin(sessions, MQTT_SESSION_DOUBTFUL_IDS, session->slot), ids);
     record_end(sessions);
-    if (is_change) change_tell(session, MQTT_CHANGE_STATE, 0);
 }
 
 void mqtt_record_broadcast(struct mqtt_sessions *sessions, struct mqtt_broadcast broadcast) {
@@ -222,7 +199,7 @@ void mqtt_record_broadcast(struct mqtt_sessions *sessions, struct mqtt_broadcast
     record_end(sessions);
 }
 
-void mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session, uint64_t id) {
+void mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session, uint16_t id) {
     record_number(sessions, MQTT_SESSION_ADD_ID, session, id);
 }
 
@@ -234,7 +211,7 @@ void mqtt_record_remove_id(struct mqtt_sessions *sessions, struct mqtt_session *
 void mqtt_record_remove_all_ids(struct mqtt_sessions *sessions, struct mqtt_session *session) {
     while (session->received && session->received->count)
         mqtt_record_remove_id(sessions, session,
-                              (uint16_t)session->received->ids[session->received->count - 1]);
+                              session->received->ids[session->received->count - 1]);
 }
 
 // IMAGES

@@ -62,16 +62,13 @@ void mqtt_record_release(struct mqtt_sessions *sessions, struct mqtt_session *se
                          uint32_t index);
 void mqtt_record_remove(struct mqtt_sessions *sessions, struct mqtt_session *session,
                         uint32_t index);
-// Replaces the packet ids of the inbox. mqtt_inbox_ids_check has accepted `ids`.
-void mqtt_record_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
-                     struct rt_bytes ids);
 void mqtt_record_doubtful_ids(struct mqtt_sessions *sessions, struct mqtt_session *session,
                               struct mqtt_doubtful_ids ids);
 void mqtt_record_broadcast(struct mqtt_sessions *sessions, struct mqtt_broadcast broadcast);
 
 // MESSAGES OF QOS 2 FROM THE DEVICE
 
-void mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session, uint64_t id);
+void mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session, uint16_t id);
 void mqtt_record_remove_id(struct mqtt_sessions *sessions, struct mqtt_session *session,
                            uint16_t packet_id);
 void mqtt_record_remove_all_ids(struct mqtt_sessions *sessions, struct mqtt_session *session);

@@ -234,7 +234,7 @@ static uint32_t id_index(const struct mqtt_received_ids *received, uint16_t pack
     uint32_t low = 0, high = received->count;
     while (low < high) {
         uint32_t middle = (low + high) / 2;
-        if ((uint16_t)received->ids[middle] < packet_id)
+        if (received->ids[middle] < packet_id)
             low = middle + 1;
         else
             high = middle;
@@ -245,15 +245,10 @@ static uint32_t id_index(const struct mqtt_received_ids *received, uint16_t pack
 bool mqtt_session_has_received(const struct mqtt_session *session, uint16_t packet_id) {
     if (!session->received) return false;
     uint32_t index = id_index(session->received, packet_id);
-    return index < session->received->count && (uint16_t)session->received->ids[index] == packet_id;
+    return index < session->received->count && session->received->ids[index] == packet_id;
 }
 
-uint32_t mqtt_session_received_digest(const struct mqtt_session *session, uint16_t packet_id) {
-    if (!mqtt_session_has_received(session, packet_id)) return 0;
-    return (uint32_t)(session->received->ids[id_index(session->received, packet_id)] >> 16);
-}
-
-void mqtt_session_add_id(struct mqtt_session *session, uint64_t id) {
+void mqtt_session_add_id(struct mqtt_session *session, uint16_t id) {
     struct mqtt_received_ids *received = session->received;
     uint32_t count = received ? received->count : 0;
     if (!received || count == received->capacity) {
@@ -265,7 +260,7 @@ void mqtt_session_add_id(struct mqtt_session *session, uint64_t id) {
         session->received = received;
         session->space->memory_bytes += received_bytes(received);
     }
-    uint32_t index = id_index(received, (uint16_t)id);
+    uint32_t index = id_index(received, id);
     memmove(received->ids + index + 1, received->ids + index, (count - index) * sizeof(id));
     received->ids[index] = id;
     received->count++;
@@ -275,7 +270,7 @@ void mqtt_session_remove_id(struct mqtt_session *session, uint16_t packet_id) {
     assert(mqtt_session_has_received(session, packet_id));
     struct mqtt_received_ids *received = session->received;
     uint32_t index = id_index(received, packet_id), count = --received->count;
-    memmove(received->ids + index, received->ids + index + 1, (count - index) * sizeof(uint64_t));
+    memmove(received->ids + index, received->ids + index + 1, (count - index) * sizeof(packet_id));
     if (count) return;
     session->space->memory_bytes -= received_bytes(received);
     rt_free(received);

@@ -16,22 +16,6 @@ struct mqtt_session_counts {
     uint64_t sessions, connected, subscriptions, items;
 };
 
-struct mqtt_session;
-
-enum mqtt_session_change {
-    MQTT_CHANGE_CREATION,
-    MQTT_CHANGE_STATE,    // of its connection, will or subscriptions, or whether ids are doubtful
-    MQTT_CHANGE_ITEM,     // its inbox has a new one
-    MQTT_CHANGE_REMOVAL,  // the item with `index` is about to leave its inbox
-    MQTT_CHANGE_END       // it is about to be freed
-};
-
-// Hears of the records that records.h adds, but for those of scans and single packet ids.
-struct mqtt_space_observer {
-    void (*changes)(struct mqtt_space_observer *observer, const struct mqtt_session *session,
-                    enum mqtt_session_change change, uint32_t index);
-};
-
 // A namespace. It stays until the shard closes.
 struct mqtt_space {
     struct rt_bytes name;
@@ -42,9 +26,7 @@ struct mqtt_space {
     size_t memory_bytes;                   // of its sessions, without the tries and inboxes
     size_t inbox_bytes;                    // the memory of the inboxes and their payloads
     uint64_t stored_bytes;                 // the size of these payloads in the log
-    struct mqtt_served_space *served;      // not stored, like the next
-    struct mqtt_space_observer *observer;  // NULL: none
-    struct mqtt_role *role;                // NULL: the namespace was never in standby mode
+    struct mqtt_served_space *served;      // not stored
     UT_hash_handle hh;
 };
 
@@ -75,13 +57,10 @@ struct mqtt_will {
     uint8_t message[];  // encoded
 };
 
-// A received id is the packet id of a device's message of QoS 2 whose PUBREL has not come. In a
-// standby namespace a digest of the message, which is not 0, stands above its 16 bits.
-#define MQTT_RECEIVED_ID_MAX ((UINT64_C(1) << 48) - 1)
-enum { MQTT_DIGEST_CURRENT = 1 };  // this bit: the message came on the session's latest connection
+// A received id is the packet id of a device's message of QoS 2 whose PUBREL has not come.
 struct mqtt_received_ids {
     uint32_t count, capacity;
-    uint64_t ids[];  // by their packet ids
+    uint16_t ids[];  // sorted
 };
 
 struct mqtt_session_roles {
@@ -98,7 +77,7 @@ enum mqtt_drop {
     MQTT_DROP_REASONS
 };
 
-// After a recovery or a forced promotion the device may wait for the PUBREL of any packet id, and
+// After a recovery the device may wait for the PUBREL of any packet id, and
 // would take a new message with that id for a duplicate. These ids are not known to be released.
 struct mqtt_doubtful_ids {
     uint16_t first;  // 0: not chosen yet, since the session has no use for QoS 2
@@ -134,7 +113,7 @@ struct mqtt_session {
     struct mqtt_doubtful_ids doubtful;
     uint16_t shared_count;  // of its subscriptions
     bool is_connected : 1;
-    // What CONNACK has told the latest connection. In a standby namespace a PUBLISH sets it, too.
+    // What CONNACK has told the latest connection. After a recovery a PUBLISH sets it, too.
     bool was_present : 1;
     bool is_orphan : 1;  // not stored: its namespace or its user is gone, and it ends soon
     uint16_t client_size;
@@ -205,8 +184,6 @@ static inline struct rt_bytes mqtt_session_client(const struct mqtt_session *ses
 struct mqtt_actor mqtt_session_actor(const struct mqtt_session *session);
 struct mqtt_message mqtt_will_message(const struct mqtt_will *will);
 bool mqtt_session_has_received(const struct mqtt_session *session, uint16_t packet_id);
-// Returns 0 if the session lacks the packet id, or has it without a digest.
-uint32_t mqtt_session_received_digest(const struct mqtt_session *session, uint16_t packet_id);
 
 // `filter` is valid, and is written as in SUBSCRIBE.
 static inline bool mqtt_filter_is_shared(struct rt_bytes filter) {

@@ -130,9 +130,7 @@ void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_i
                           struct rt_bytes client, struct mqtt_stamp stamp) {
     struct mqtt_session *session =
         mqtt_sessions_find(&conn->engine->sessions, conn->served->space, client);
-    if (conn->served->access == MQTT_ACCESS_REFUSED)
-        mqtt_attachment_close(conn, PROTO_MQTT_USE_ANOTHER_SERVER);
-    else if (session && was_rolled_back(conn->engine, session, stamp))
+    if (session && was_rolled_back(conn->engine, session, stamp))
         end_rolled_back(conn, session);
     else if (awaits_connection(session, id))
         attach(conn, session, MQTT_PHASE_OPEN);
@@ -242,9 +240,8 @@ static bool take_over(struct mqtt_attachment *conn, struct mqtt_session *session
 // A recovery may have lost the device's session, and the device may have missed the CONNACK that
 // said so. So an unused session is new again, as if it were discarded (MQTT 3.1.1, section 4.1).
 static bool is_still_new(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
-    return (conn->engine->shard->was_recovered || conn->served->regions.region.was_promoted) &&
-           !session->was_present && !session->subscriptions && !session->inbox.count &&
-           !(session->received && session->received->count);
+    return conn->engine->shard->was_recovered && !session->was_present && !session->subscriptions &&
+           !session->inbox.count && !(session->received && session->received->count);
 }
 
 static void admit(struct mqtt_attachment *conn, struct mqtt_session *session) {
@@ -279,7 +276,6 @@ static uint8_t permission_refusal(struct mqtt_attachment *conn) {
                                      .role = admission->connect.role,
                                      .role_list = admission->connect.role_list};
     if (!mqtt_rules_space_exists(conn->served->watch.rules)) return PROTO_MQTT_SERVER_UNAVAILABLE;
-    if (conn->served->access == MQTT_ACCESS_REFUSED) return PROTO_MQTT_USE_ANOTHER_SERVER;
     struct rt_reader r = rt_reader_over(admission->connect.will);
     struct mqtt_message will = {0};
     if (admission->connect.will.size) mqtt_message_read(&r, &will);

@@ -96,7 +96,7 @@ static void login_review(struct mqtt_attachment *conn) {
 }
 
 static void advance(struct mqtt_attachment *conn) {
-    if (!mqtt_space_has_rules(conn->served) || conn->served->access == MQTT_ACCESS_WAITS) {
+    if (!mqtt_space_has_rules(conn->served)) {
         mqtt_attachment_await_space(conn);
         return;
     }
@@ -153,7 +153,7 @@ struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mq
     mqtt_space_storage_open(served);
     mqtt_space_quota_open(served);
     mqtt_space_follow(served);
-    mqtt_role_watch(served);
+    broker_region_watch_start(&served->regions, engine->server->service, space->name);
     return served;
 }
 

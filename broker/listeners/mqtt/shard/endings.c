@@ -111,21 +111,10 @@ void mqtt_session_schedule(struct mqtt_engine *engine, struct mqtt_session *sess
         rt_timer_after(&session->timer, (mqtt_greater(due_ms, now_ms) - now_ms) * RT_NS_PER_MS);
 }
 
-// The active cluster publishes the will and ends the session, if it has a copy of it.
-static bool session_rest(struct mqtt_engine *engine, struct mqtt_session *session) {
-    rt_timer_cancel(&session->timer);
-    session->space->served->has_stopped_timers = true;
-    if (session->expiry_s) return true;
-    mqtt_record_discard(&engine->sessions, session);
-    return false;
-}
-
 bool mqtt_session_disconnect(struct mqtt_engine *engine, struct mqtt_session *session,
                              uint8_t code) {
     uint64_t now_ms = mqtt_engine_wall_ms(engine);
     if (session->is_connected) connection_end(engine, session, code);
-    if (session->space->served->access == MQTT_ACCESS_REFUSED && !session->is_orphan)
-        return session_rest(engine, session);
     if (session->is_orphan || end_time_ms(session) <= now_ms) {
         if (session->expiry_s && !session->is_orphan)
             mqtt_count(engine->server, MQTT_STATISTIC_EXPIRED_SESSIONS, 1);
@@ -154,10 +143,6 @@ static bool timer_must_wait(struct mqtt_engine *engine, struct mqtt_session *ses
 static void timer_fire(struct rt_timer *timer) {
     struct mqtt_session *session = rt_container_of(timer, struct mqtt_session, timer);
     struct mqtt_engine *engine = session->space->served->engine;
-    if (session->space->served->access != MQTT_ACCESS_OPEN && !session->is_orphan) {
-        session->space->served->has_stopped_timers = true;
-        return;
-    }
     if (timer_must_wait(engine, session)) {
         uint64_t earliest_ns = rt_loop_now(timer->loop) + POSTPONE_MS * RT_NS_PER_MS;
         engine->postponed_until_ns =

@@ -65,7 +65,7 @@ static void session_orphan(struct mqtt_session *session) {
 }
 
 // The times of a name's removals only grow, so they serve as serial numbers. A session without
-// one, which release 0.4 or a standby's copy has stored, is judged by the time of its connection.
+// one, which release 0.4 has stored, is judged by the time of its connection.
 void mqtt_session_review_owner(struct mqtt_session *session) {
     const struct mqtt_server *server = session->space->served->engine->server;
     struct broker_removal removal;

@@ -89,23 +89,4 @@ struct mqtt_session_totals {
 struct mqtt_session_totals mqtt_shard_session_totals(struct mqtt_shard *shard,
                                                      struct rt_bytes space);
 
-// A PLANNED SWITCH of a standby namespace asks all shards of both clusters
-
-struct mqtt_handover_question {
-    bool follows;     // this cluster is the standby
-    bool is_final;    // producers are stopped, and only final rounds count
-    bool introduces;  // a shard that does not know the namespace begins to take part
-};
-struct mqtt_handover {
-    const char *objection;  // static; NULL: the shard is ready
-    bool takes_part;        // it knows the namespace
-    bool has_sessions;      // of a leader: some are copied
-    // The series of a leader, or the exclusive or of the series that a follower has.
-    uint64_t series;
-    uint32_t period;  // of a follower: shards at this distance have the same sources
-};
-// `name` is a valid namespace. The caller waits for the log before it answers.
-struct mqtt_handover mqtt_shard_handover(struct mqtt_shard *shard, struct rt_bytes name,
-                                         struct mqtt_handover_question question);
-
 #endif

@@ -49,17 +49,8 @@ struct mqtt_engine {
     struct mqtt_overflow overflows[MQTT_OVERFLOWS_MAX];  // the latest, for operators
     unsigned next_overflow;
 
-    struct rt_list roles;  // of standby namespaces
-    struct rt_buf copies;  // for their leaders
+    struct rt_list standings;  // of migration.c
     struct broker_gap_source gaps;
-};
-
-// What follows for devices from the role of this cluster. Unless it is open, no will is published
-// and no session expires.
-enum mqtt_access {
-    MQTT_ACCESS_OPEN,
-    MQTT_ACCESS_WAITS,   // the role is not known, or the sessions are being taken over
-    MQTT_ACCESS_REFUSED  // another cluster is active, or about to be
 };
 
 // What the devices of a namespace have done since the shard came to this broker.
@@ -77,8 +68,6 @@ struct mqtt_served_space {
     struct broker_tables_watch tables;
     bool allows_all;
     struct broker_region_watch regions;
-    enum mqtt_access access;
-    bool has_stopped_timers;  // of sessions, because the access was not open
     struct rt_list attachments;
     // Attachments that wait for rules, for room in the publisher, for memory, or for the
     // end of a broadcast.
@@ -265,11 +254,10 @@ void mqtt_transients_clear(struct mqtt_attachment *conn);
 
 static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) {
     return conn->phase == MQTT_PHASE_OPEN && !conn->subacks && !conn->awaits_rules &&
-           conn->served->watch.rules && conn->served->access == MQTT_ACCESS_OPEN;
+           conn->served->watch.rules;
 }
 
 // releasing.c: PUBRELs for doubtful packet ids
-void mqtt_session_doubt_ids(struct mqtt_engine *engine, struct mqtt_session *session);  // all ids
 // After a recovery: forgets the received ids, and doubts all sent ones.
 void mqtt_session_recover_ids(struct mqtt_engine *engine, struct mqtt_session *session);
 void mqtt_releasing_begin(struct mqtt_attachment *conn);  // before deliveries; may be repeated
@@ -347,7 +335,6 @@ void mqtt_pipeline_start(struct mqtt_attachment *conn);
 void mqtt_pipeline_answer(struct mqtt_attachment *conn);
 // The connection ends: its messages that wait behind a SUBSCRIBE are published nevertheless.
 void mqtt_pipeline_flush(struct mqtt_attachment *conn);
-bool mqtt_pipeline_owes_receipts(const struct mqtt_attachment *conn);  // for started publishes
 void mqtt_pipeline_close(struct mqtt_attachment *conn);
 
 // endings.c: the ends of connections and sessions, and wills
@@ -367,12 +354,16 @@ void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, 
 // quota.c: ends full sessions
 void mqtt_space_quota_open(struct mqtt_served_space *served);
 
-// roles.c: standby namespaces
-void mqtt_role_watch(struct mqtt_served_space *served);
-rt_err mqtt_roles_apply(struct mqtt_engine *engine, struct rt_bytes body);
-void mqtt_roles_write_images(struct mqtt_engine *engine);
-void mqtt_roles_start(struct mqtt_engine *engine);
-void mqtt_roles_close(struct mqtt_engine *engine);
+// migration.c: standby namespaces of release 0.4
+enum { MQTT_STANDING_RECORD = 64 };
+rt_err mqtt_migration_apply(struct mqtt_engine *engine, struct rt_bytes body);
+void mqtt_migration_start(struct mqtt_engine *engine);  // before the timers of sessions start
+void mqtt_migration_write_images(struct mqtt_engine *engine);
+void mqtt_migration_close(struct mqtt_engine *engine);
+
+// gaps.c
+void mqtt_gaps_start(struct mqtt_engine *engine);
+void mqtt_gaps_close(struct mqtt_engine *engine);
 
 // admission.c: CONNECT and claims
 void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id id,

@@ -3,7 +3,6 @@
 #include "broker/listeners/mqtt/groups/groups.h"
 #include "broker/listeners/mqtt/retained/retained.h"
 #include "broker/listeners/mqtt/shard/internal.h"
-#include "broker/listeners/mqtt/standby/introductions.h"
 
 static const struct mqtt_part_kind *const parts[MQTT_PART_COUNT] = {
     [MQTT_PART_FEED] = &mqtt_part_feed,         [MQTT_PART_PUBLISHING] = &mqtt_part_publishing,
@@ -31,11 +30,9 @@ void mqtt_shard_module_open(struct mqtt_server *server) {
     struct broker_remote_handler figures = {
         .name = MQTT_SYS_HANDLER, .machines = shards->machines, .run = mqtt_sys_serve};
     broker_remote_handler_add(server->service, &figures);
-    mqtt_introductions_open(shards);
 }
 
 void mqtt_shard_module_close(struct mqtt_server *server, struct rt_task *closed) {
-    mqtt_introductions_close(server->shards);
     mqtt_shards_close(server->shards, closed);
 }
 

@@ -1,7 +1,6 @@
 // The sessions as a part of their shard: replay, start, checkpoints and close.
 #include "broker/listeners/mqtt/groups/groups.h"
 #include "broker/listeners/mqtt/shard/internal.h"
-#include "broker/listeners/mqtt/standby/standing.h"
 #include "runtime/machine.h"
 
 enum { LOG_LINES_PER_S = 2 };
@@ -53,13 +52,13 @@ static void *part_open(struct mqtt_shard *shard) {
     rt_machine_entropy(rt_loop_machine(shard->loop), &engine->sessions.seed,
                        sizeof(engine->sessions.seed));
     rt_list_init(&engine->storing);
-    rt_list_init(&engine->roles);
+    rt_list_init(&engine->standings);
     return engine;
 }
 
 static rt_err part_apply(void *state, uint8_t type, struct rt_bytes body) {
     struct mqtt_engine *engine = state;
-    if (type == MQTT_STANDING_RECORD) return mqtt_roles_apply(engine, body);
+    if (type == MQTT_STANDING_RECORD) return mqtt_migration_apply(engine, body);
     return mqtt_sessions_apply(&engine->sessions, type, body);
 }
 
@@ -73,6 +72,7 @@ static void part_start(void *state) {
     struct mqtt_engine *engine = state;
     struct mqtt_sessions *sessions = &engine->sessions;
     engine->loaded.life_ms = mqtt_engine_wall_ms(engine);
+    mqtt_migration_start(engine);
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
         struct mqtt_session *session = sessions->slots[slot];
         if (!session) continue;
@@ -85,10 +85,7 @@ static void part_start(void *state) {
         if (!engine->settings->drops_when_full) mqtt_delivering_watch(engine, session);
     }
     if (sessions->broadcast.space) mqtt_space_serve(engine, sessions->broadcast.space);
-    for (struct mqtt_space *space = sessions->spaces; space; space = space->hh.next) {
-        if (space->role) mqtt_space_serve(engine, space);
-    }
-    mqtt_roles_start(engine);
+    mqtt_gaps_start(engine);
     mqtt_attachments_start(engine);
     mqtt_routing_start(engine);
     gauges_update(engine);
@@ -101,7 +98,7 @@ static bool part_write_images(void *state, bool is_first_step) {
         engine->image_slot = 0;
         engine->image_end = sessions->slot_count;
         mqtt_image_of_broadcast(sessions);
-        mqtt_roles_write_images(engine);
+        mqtt_migration_write_images(engine);
     }
     while (engine->image_slot < engine->image_end && !mqtt_shard_step_is_full(engine->shard)) {
         const struct mqtt_session *session = sessions->slots[engine->image_slot++];
@@ -118,20 +115,9 @@ static void part_stored(void *state) {
     gauges_update(engine);
 }
 
-// A call names a standby namespace (../standby/introductions.h).
-static void part_serve(void *state, struct broker_remote_request *request) {
-    static const struct broker_refusal invalid = {BROKER_REASON_NOT_ALLOWED,
-                                                  "This is no namespace"};
-    struct mqtt_engine *engine = state;
-    if (!broker_namespace_is_valid(request->bytes))
-        return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
-    struct mqtt_space *space = mqtt_sessions_space(&engine->sessions, request->bytes);
-    broker_region_watch_refresh(&mqtt_space_serve(engine, space)->regions);
-    broker_remote_answer(request, NULL, RT_BYTES(NULL, 0));
-}
-
 static void engine_stop(struct mqtt_engine *engine) {
     const struct mqtt_sessions *sessions = &engine->sessions;
+    mqtt_gaps_close(engine);
     mqtt_routing_close(engine);
     mqtt_attachments_close(engine);
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
@@ -144,7 +130,7 @@ static void engine_stop(struct mqtt_engine *engine) {
 
 static void part_close(void *state) {
     struct mqtt_engine *engine = state;
-    mqtt_roles_close(engine);
+    mqtt_migration_close(engine);
     if (engine->links) engine_stop(engine);
     gauges_set(engine, (struct mqtt_session_counts){0});
     mqtt_sessions_fini(&engine->sessions);
@@ -157,5 +143,4 @@ const struct mqtt_part_kind mqtt_sessions_part = {.open = part_open,
                                                   .start = part_start,
                                                   .write_images = part_write_images,
                                                   .stored = part_stored,
-                                                  .serve = part_serve,
                                                   .close = part_close};

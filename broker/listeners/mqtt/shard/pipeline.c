@@ -3,7 +3,6 @@
 // Acknowledgements are never held, since deliveries must go on meanwhile.
 #include "broker/listeners/mqtt/retained/retained.h"
 #include "broker/listeners/mqtt/shard/internal.h"
-#include "runtime/digest/crc32c.h"
 
 struct request {
     struct rt_list link;
@@ -18,7 +17,7 @@ struct request {
     uint32_t message_size;
     uint16_t packet_id;
     uint8_t code;
-    bool is_publishing, needs_release, has_asked, is_first_attempt;
+    bool is_publishing, needs_release, has_asked;
     uint8_t message[];  // of a PUBLISH that is held
 };
 
@@ -29,8 +28,7 @@ static struct request *request_new(struct mqtt_attachment *conn, const struct mq
                                 .number = event->number,
                                 .type = event->type,
                                 .packet_id = event->packet_id,
-                                .message_size = (uint32_t)message_size,
-                                .is_first_attempt = event->is_first_attempt};
+                                .message_size = (uint32_t)message_size};
     mqtt_usage_add(&conn->served->requests, sizeof(*request) + message_size);
     return request;
 }
@@ -65,27 +63,6 @@ static void first_copy_published(struct mqtt_publish *publish, uint8_t code) {
     published(publish, is_stored ? PROTO_MQTT_SUCCESS : code);
 }
 
-static uint32_t digest_of(const struct mqtt_message *message) {
-    const uint32_t checksum = rt_crc32c(rt_crc32c(0, message->topic), message->payload);
-    return (uint32_t)mqtt_greater(checksum, 2) | MQTT_DIGEST_CURRENT;  // not 0 without that bit
-}
-
-static uint64_t received_id_of(const struct request *request, const struct mqtt_message *message) {
-    const uint64_t digest = request->conn->served->regions.region.role ? digest_of(message) : 0;
-    return digest << 16 | request->packet_id;
-}
-
-// After a forced promotion both clusters may serve a device, and neither need know that. So the
-// other one may have got the PUBREL for an id from an earlier connection.
-static void stale_id_remove(struct mqtt_attachment *conn, const struct mqtt_message *message,
-                            uint16_t packet_id, bool is_first) {
-    if (message->qos != 2) return;
-    const uint32_t held = mqtt_session_received_digest(conn->session, packet_id);
-    if (!held || held & MQTT_DIGEST_CURRENT) return;
-    if (is_first || (held | MQTT_DIGEST_CURRENT) != digest_of(message))
-        mqtt_record_remove_id(&conn->engine->sessions, conn->session, packet_id);
-}
-
 static void publish_exactly_once(struct request *request, const struct mqtt_message *message) {
     struct mqtt_attachment *conn = request->conn;
     struct mqtt_publisher *publisher = conn->served->publisher;
@@ -97,8 +74,7 @@ static void publish_exactly_once(struct request *request, const struct mqtt_mess
             mqtt_publish_once(publisher, message, request->packet_id, &request->publish, published);
         request->is_publishing = !request->code;
         if (request->is_publishing)
-            mqtt_record_add_id(&conn->engine->sessions, conn->session,
-                               received_id_of(request, message));
+            mqtt_record_add_id(&conn->engine->sessions, conn->session, request->packet_id);
     }
     request->mark = mqtt_shard_mark(conn->engine->shard);
 }
@@ -144,9 +120,7 @@ static void publish_start(struct request *request, const struct mqtt_message *me
     conn->publishes += request->is_publishing;
 }
 
-// During a switch the device keeps its further messages for the other cluster.
 static bool publisher_has_room(struct mqtt_attachment *conn) {
-    if (conn->served->access == MQTT_ACCESS_REFUSED) return false;
     if (!mqtt_publisher_is_full(conn->served->publisher)) return true;
     mqtt_attachment_await_space(conn);
     return false;
@@ -185,7 +159,6 @@ static bool publish_start_held(struct request *request) {
     struct rt_reader r = rt_reader_over(RT_BYTES(request->message, request->message_size));
     struct mqtt_message message;
     mqtt_message_read(&r, &message);
-    stale_id_remove(conn, &message, request->packet_id, request->is_first_attempt);
     request->code = permission_refusal(conn, &message, request->packet_id);
     if (request->code) return true;
     if (!request->has_asked && !use_retained_allowance(conn, &message, request->packet_id)) {
@@ -248,12 +221,12 @@ void mqtt_pipeline_flush(struct mqtt_attachment *conn) {
 // Whether the device relies on its new session, so that admission.c must not call that absent. A
 // subscription shows this as long as it lasts. A DISCONNECT with a code may be the front's own.
 static bool shows_use(const struct mqtt_attachment *conn, const struct mqtt_request *request) {
-    const bool was_recovered = conn->engine->shard->was_recovered;
+    if (!conn->engine->shard->was_recovered) return false;
     switch (request->type) {
-    case MQTT_REQUEST_PUBLISH: return was_recovered || conn->served->regions.region.role;
-    case MQTT_REQUEST_UNSUBSCRIBE: return was_recovered;
+    case MQTT_REQUEST_PUBLISH:
+    case MQTT_REQUEST_UNSUBSCRIBE: return true;
     case MQTT_REQUEST_DISCONNECT:
-        return was_recovered && request->disconnect.cancels_will && !request->disconnect.code;
+        return request->disconnect.cancels_will && !request->disconnect.code;
     default: return false;
     }
 }
@@ -264,7 +237,6 @@ static void add_publish(struct mqtt_attachment *conn, const struct mqtt_request 
     conn->served->traffic.received_bytes += event->message.payload.size;
     const bool is_next =
         rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_room(conn);
-    if (is_next) stale_id_remove(conn, &event->message, event->packet_id, event->is_first_attempt);
     const uint8_t refusal =
         is_next ? permission_refusal(conn, &event->message, event->packet_id) : 0;
     if (is_next && (refusal || use_retained_allowance(conn, &event->message, event->packet_id))) {
@@ -358,13 +330,6 @@ void mqtt_pipeline_answer(struct mqtt_attachment *conn) {
         request_free(request);
     }
     if (unconfirmed) mqtt_peer_confirm(conn->peer, unconfirmed);
-}
-
-bool mqtt_pipeline_owes_receipts(const struct mqtt_attachment *conn) {
-    rt_list_each (node, &conn->started) {
-        if (rt_container_of(node, struct request, link)->type == MQTT_REQUEST_PUBLISH) return true;
-    }
-    return false;
 }
 
 // OPENING AND CLOSING

@@ -33,7 +33,7 @@ static void quota_check(struct rt_timer *timer) {
     struct mqtt_served_space *served =
         rt_container_of(timer, struct mqtt_served_space, quota_timer);
     rt_timer_after(timer, MQTT_QUOTA_CHECK_MS * RT_NS_PER_MS);
-    if (served->access != MQTT_ACCESS_OPEN || !mqtt_space_has_rules(served)) return;
+    if (!mqtt_space_has_rules(served)) return;
     mqtt_space_charge(served);
     if (!served->inboxes_are_full && !served->has_exceeded_quota) return;
     struct mqtt_session *session = victim_find(served);

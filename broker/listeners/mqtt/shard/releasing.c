@@ -1,15 +1,13 @@
-// After a recovery or a forced promotion a device may wait for the PUBREL of packet ids that this
-// cluster has never heard of. So each doubtful id gets a PUBREL before its first use. A device
-// answers that with PUBCOMP also if it does not know the id, and no delivery waits for the answer.
+// After a recovery a device may wait for the PUBREL of packet ids that this cluster has never heard
+// of. So each doubtful id gets a PUBREL before its first use. A device answers that with PUBCOMP
+// also if it does not know the id, and no delivery waits for the answer.
 //
 //   doubtful.first ...... + conn->releases ...... + doubtful.count
 //      released on this connection     not released yet
-#include "broker/listeners/mqtt/sessions/copying.h"
 #include "broker/listeners/mqtt/shard/internal.h"
 
 enum {
-    // The ids that the device has most likely got from the lost cluster are released at once.
-    RECENT_IDS = 3 * MQTT_COPY_SECTOR_IDS,
+    ITEMS_SEARCHED = 192,  // of an inbox, for one of QoS 2
     // Releases run this far ahead of the window. So one is confirmed before its id is used, and the
     // next connection does not repeat it for a message in flight.
     SPARE_IDS = 16
@@ -19,7 +17,7 @@ static bool uses_qos_2(const struct mqtt_session *session) {
     for (const struct mqtt_subscription *at = session->subscriptions; at; at = at->next) {
         if (!at->group && (at->options & PROTO_MQTT_OPTION_QOS) == 2) return true;
     }
-    for (uint32_t i = 0; i < session->inbox.count && i < RECENT_IDS; i++) {
+    for (uint32_t i = 0; i < session->inbox.count && i < ITEMS_SEARCHED; i++) {
         if (mqtt_inbox_at(&session->inbox, i)->qos == 2) return true;
     }
     return false;
@@ -37,10 +35,6 @@ static void ids_doubt(struct mqtt_engine *engine, struct mqtt_session *session) 
     if (session->attachment) session->attachment->releases = 0;
 }
 
-void mqtt_session_doubt_ids(struct mqtt_engine *engine, struct mqtt_session *session) {
-    if (session->expiry_s) ids_doubt(engine, session);
-}
-
 // The lost history may have got the PUBREL for a received id, and the next message with that id
 // would be dropped as a duplicate. A session without expiry goes on if its front has survived.
 void mqtt_session_recover_ids(struct mqtt_engine *engine, struct mqtt_session *session) {
@@ -56,8 +50,6 @@ static void release_send(const struct mqtt_attachment *conn, uint32_t distance) 
 void mqtt_releasing_begin(struct mqtt_attachment *conn) {
     const struct mqtt_doubtful_ids *ids = &conn->session->doubtful;
     if (ids->count < MQTT_INBOX_ID_MAX || !ids->first || conn->releases) return;
-    for (uint32_t i = 0; conn->session->space->role && i < RECENT_IDS; i++)
-        release_send(conn, MQTT_INBOX_ID_MAX - MQTT_COPY_IDS_AHEAD + i);
     release_send(conn, conn->releases++);
 }
 

@@ -6,7 +6,7 @@
 #include "broker/listeners/rocketmq/read/sheet.h"
 
 enum { MS_PER_S = 1000 };
-// More offsets of one queue in a period are taken for a leap (broker/parts/offsets/leap.h).
+// More offsets of one queue in a period are taken for the leap after a restore.
 #define COUNT_MAX INT32_MAX
 enum question { MINUTE, HOUR, DAY, PERIODS, LAST_TIME = PERIODS };
 static const struct {

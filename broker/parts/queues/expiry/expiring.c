@@ -3,7 +3,6 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/expiry/deadline.h"
 #include "broker/parts/queues/shared/queue_settings.h"
-#include "broker/parts/replication/replication.h"
 #include "broker/topic/events.h"
 
 enum {
@@ -51,8 +50,6 @@ static bool entry_expire(struct expiring *self, uint64_t ordinal) {
     broker_stats_expired(subscription, 1);
     BROKER_HAPPENED(subscription->topic, BROKER_EVENT_EXPIRED, ordinal, ordinal,
                     .subscription = subscription);
-    // A standby lets nothing expire.
-    if (subscription->topic->settings.standby) broker_subscription_note_consumed(subscription);
     if (!self->makes_letters || !ordinal) return true;
     if (!self->letters) self->letters = queue_dead_letters_new(subscription, &self->lettering);
     queue_dead_letters_add(self->letters, ordinal);
@@ -205,7 +202,6 @@ static bool sweep_removes(struct queue_sweeper_owner *owner, const struct manage
         return false;
     expiring_look_far(self);
     if (self->makes_letters && facts->is_replicated &&
-        !self->subscription->topic->settings.standby &&
         deadline_ms < EXPIRY_NEVER - ORIGIN_FIRST_MS &&
         broker_subscription_is_replicated(self->subscription))
         deadline_ms += ORIGIN_FIRST_MS;

@@ -58,9 +58,7 @@ static void subscription_configure(const struct expiry *self,
         return;
     if (!expiring) expiring = expiring_new(subscription);
     if (self->has_mortals) expiring_look_far(expiring);
-    // On standby the active cluster's acknowledgements remove what has expired.
-    expiring_configure(expiring,
-                       self->is_on && !broker_settings_are_passive(&self->part.topic->settings));
+    expiring_configure(expiring, self->is_on);
 }
 
 static void expiry_configure(struct broker_topic *topic) {

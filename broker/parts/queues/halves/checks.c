@@ -5,7 +5,6 @@
 #include "broker/half_names.h"
 #include "broker/parts/queues/halves/companion.h"
 #include "broker/storage/log/scattered_read.h"
-#include "broker/topic/entry_properties.h"
 
 enum {
     PICKS_MAX = 200,   // messages that are read at once
@@ -55,31 +54,12 @@ static uint64_t parking_ms(const struct broker_halves *self, const struct half_i
 
 // COPYING
 
-// A copy is a record of this cluster, wherever the message was prepared. With the origin of the
-// message, the replicator would skip both the copy and the record that it replaces.
-static rt_err origin_remove(struct broker_entry_facts *facts, struct rt_buf *out) {
-    const struct rt_bytes source = RT_BYTES_LITERAL(BROKER_SOURCE_PROPERTY);
-    struct rt_buf fields = {0};
-    queue_entry_address_origin(facts, &fields);
-    const struct broker_entry_edit edit = {.fields = rt_buf_bytes(&fields),
-                                           .removed = &source,
-                                           .removed_count = 1,
-                                           .dropped_fields =
-                                               BROKER_METADATA_BIT(PROTO_METADATA_REPLICATED_FROM)};
-    rt_err err = broker_entry_edit(&facts->parts, &edit, out);
-    rt_buf_fini(&fields);
-    return err ? err : broker_entry_facts(rt_buf_bytes(out), facts);
-}
-
 static rt_err copy_append(struct broker_halves *self, const struct broker_entry_facts *facts,
                           const struct half_record *record, const char *fault) {
     const struct half_append wanted = {.record = *record, .is_copy = !fault};
-    struct broker_entry_facts own = *facts;
-    struct rt_buf local = {0}, entry = {0};
-    rt_err err = own.is_replicated ? origin_remove(&own, &local) : RT_OK;
-    if (!err) err = half_record_stamp(&own, record, fault, &entry);
+    struct rt_buf entry = {0};
+    rt_err err = half_record_stamp(facts, record, fault, &entry);
     if (!err) err = companion_append(self, &wanted, rt_buf_bytes(&entry));
-    rt_buf_fini(&local);
     rt_buf_fini(&entry);
     return err;
 }
@@ -246,9 +226,7 @@ void companion_carry_forward(struct broker_halves *self) {
 // THE TIMER
 
 static bool may_pick(const struct broker_halves *self) {
-    bool may_act = !broker_settings_are_passive(&self->part.topic->settings) ||
-                   (self->is_sharing && !companion_follows(self));
-    return may_act && !self->copying && self->copies + PICKS_MAX <= COPIES_MAX;
+    return !self->copying && self->copies + PICKS_MAX <= COPIES_MAX;
 }
 
 static uint64_t resend_end_ms(const struct broker_halves *self) {

@@ -57,9 +57,6 @@ struct broker_halves {
     uint64_t carry_next, carry_last;  // open messages with these ordinals are copied to the end
     uint64_t loaded_ms;
 
-    bool is_sharing;  // open messages are copied for the standby cluster (sharing.c)
-    bool is_noting;   // that this is done
-    struct managed_op sharing_note;
     struct broker_gap_source gaps;
 
     struct {
@@ -71,14 +68,6 @@ struct broker_halves {
 
 static inline uint64_t companion_now_ms(const struct broker_halves *self) {
     return broker_stats_now_ms(self->part.topic->topics);
-}
-// Whether the other cluster of a standby namespace checks and moves the messages, or may do so.
-static inline bool companion_follows(const struct broker_halves *self) {
-    enum broker_standby_role role = self->part.topic->settings.standby;
-    return role == BROKER_STANDBY_FOLLOWS || role == BROKER_STANDBY_ASKS;
-}
-static inline bool companion_has_own_work(const struct broker_halves *self) {
-    return self->commits.count || self->copies || self->copying;
 }
 static inline void companion_changed(struct broker_halves *self) {
     rt_flush_later(self->part.topic->loop, &self->flush);
@@ -92,7 +81,7 @@ struct half_append {
     struct broker_halves *companion;
     struct half_record record;
     bool is_copy;
-    bool keeps_entry;                // it is of another cluster, or a marker, and gets no stamp
+    bool keeps_entry;                // it is a marker, and gets no stamp
     const char *fault;               // of a dead letter
     struct broker_publish *publish;  // of a client; NULL: the broker writes it with `add`
     struct broker_half_verdict *verdict;  // of an operator; NULL: none
@@ -138,18 +127,6 @@ void companion_checks_plan(struct broker_halves *self);  // sets the timer
 // Begins to copy old open messages to the end of the log, so that the log can be trimmed.
 void companion_carry_forward(struct broker_halves *self);
 unsigned companion_checkers(const struct broker_halves *self);
-
-// STANDBY NAMESPACES (sharing.c)
-// Returns false if the marker or replicated entry is to be judged like a request.
-bool companion_takes_replicated(struct broker_halves *self, struct broker_publish *publish,
-                                enum broker_turn *turn);
-enum broker_sight companion_replicator_sees(const struct broker_halves *self,
-                                            const struct broker_subscription *cursor,
-                                            const struct managed_entry *entry,
-                                            const struct broker_entry_facts *facts);
-const char *companion_drains(struct broker_part *part);
-void companion_gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report);
-void companion_sharing_run(struct broker_halves *self);
 
 // LOADING (replay.c) holds the topic. `is_serving` is true if it has succeeded.
 void companion_load(struct broker_halves *self);

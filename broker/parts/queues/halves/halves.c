@@ -7,7 +7,6 @@
 #include "broker/parts/queues/shared/companions.h"
 #include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
-#include "broker/parts/replication/replication.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/blocked_reason.h"
 
@@ -84,8 +83,6 @@ static void flush_run(struct rt_flush *flush) {
         return broker_topic_close(topic);
     }
     if (!self->is_serving || topic->state != BROKER_TOPIC_READY) return;
-    // Arriving records would change the items that its moves and copies refer to.
-    if (companion_follows(self) && companion_has_own_work(self)) return broker_topic_close(topic);
     bool resumes = self->has_waiters && self->is_resume_due;
     self->is_resume_due = false;
     if (resumes) {
@@ -93,9 +90,17 @@ static void flush_run(struct rt_flush *flush) {
         companion_verdicts_resume(self);
         broker_topic_resume(topic);
     }
-    companion_sharing_run(self);
-    if (!companion_follows(self)) companion_moves_run(self);
+    companion_moves_run(self);
     companion_checks_plan(self);
+}
+
+static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
+    const struct broker_halves *self = rt_container_of(source, struct broker_halves, gaps);
+    const struct broker_topic *topic = self->part.topic;
+    const struct broker_gap gap = {BROKER_GAP_HALF_MESSAGE, broker_name_namespace(&topic->name),
+                                   topic->name.full, half_table_unfinished(&self->table),
+                                   !self->is_serving};
+    if (gap.count) report->add(report, &gap);
 }
 
 static void halves_load(struct broker_topic *topic, bool has_cursor) {
@@ -108,7 +113,7 @@ static void halves_load(struct broker_topic *topic, bool has_cursor) {
     rt_list_init(&self->appends);
     rt_list_init(&self->verdicts);
     rt_flush_init(&self->flush, flush_run, "broker.halves");
-    self->gaps.tell = companion_gaps_tell;
+    self->gaps.tell = gaps_tell;
     rt_list_push_back(&topic->topics->gap_sources, &self->gaps.link);
     companion_moves_init(self);
     companion_checks_init(self);
@@ -176,7 +181,7 @@ static void halves_look_after(struct broker_part *part) {
     for (struct broker_subscription *subscription = part->topic->subscriptions; subscription;
          subscription = subscription->hh.next)
         (void)broker_subscription_pass(subscription, managed_cursor_acks(self->cursor)->done);
-    if (!self->is_sharing) companion_carry_forward(self);
+    companion_carry_forward(self);
 }
 
 struct truncation_refusal {
@@ -210,10 +215,8 @@ static bool halves_refuses(const struct broker_topic *topic, const struct broker
     const char *why = NULL;
     if (role == BROKER_HALF_INVALID)
         why = BROKER_HALF_NAME_RULE;
-    else if (producer->is_replicator && topic->settings.standby)
-        why = NULL;
     else if (role == BROKER_HALF_COMPANION && producer->is_replicator)
-        why = "Half messages are replicated only in standby namespaces";
+        why = "Half messages are not replicated";
     else if (role == BROKER_HALF_LETTERS &&
              !rt_bytes_starts_with(producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX)))
         why = "Only the broker writes the dead letters of half messages";
@@ -233,10 +236,8 @@ static enum broker_sight halves_sees(struct broker_subscription *subscription,
     struct half_record record;
     if (!self) return BROKER_SIGHT_SENT;
     if (!self->is_serving) return BROKER_SIGHT_WAITS;
-    if (broker_replication_cluster(subscription))
-        return companion_replicator_sees(self, subscription, entry, facts);
-    if (companion_follows(self) || strcmp(subscription->name, BROKER_HALF_CHECKS) != 0 ||
-        !half_record_read(facts, &record) || record.kind != HALF_RECORD_CHECK)
+    if (strcmp(subscription->name, BROKER_HALF_CHECKS) != 0 || !half_record_read(facts, &record) ||
+        record.kind != HALF_RECORD_CHECK)
         return BROKER_SIGHT_SKIPPED;
     const struct half_item *item = half_items_find(&self->table.items, record.key);
     if (item && item->stores_copy && entry->ordinal > item->message) return BROKER_SIGHT_WAITS;
@@ -290,7 +291,6 @@ const struct broker_part_kind broker_part_halves = {
     .close = halves_close,
     .end = halves_end,
     .uses = halves_uses,
-    .drains = companion_drains,
     .look_after = halves_look_after,
     .trims = halves_trims,
     .saves = halves_saves,

@@ -125,21 +125,20 @@ static bool commit_prepare(struct queue_mover_owner *owner, struct queue_move *c
     struct broker_entry_facts facts;
     struct half_message message = {0};
     uint64_t partition = 0;
-    const struct broker_topic *topic = route_of(owner)->companion->part.topic;
+    (void)owner;
     (void)arena;
     edit->removed = removed;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) return true;
     core->ignores_key = half_partition_read(&facts, &partition);
     if (core->ignores_key) core->number = partition;
-    if (move->id.size || !(move->item->has_early_commit || topic->settings.standby)) return true;
+    if (move->id.size || !move->item->has_early_commit) return true;
     half_message_read(&facts, &message);
     if (!message.fault) rt_buf_append(&move->id, message.id);
     return true;
 }
 
 // After a reload an early commit would look as if it still waited for its message, and a message
-// that is sent again would be delivered again. So another record takes its place. The same
-// record tells a standby cluster of each move.
+// that is sent again would be delivered again. So another record takes its place.
 static bool early_commit_replace(struct broker_halves *self, const struct half_move *move) {
     const struct half_append wanted = {.record = {.kind = HALF_RECORD_MOVED,
                                                   .key = move->item->key,

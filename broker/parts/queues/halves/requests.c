@@ -56,16 +56,6 @@ static void faults_report(struct broker_halves *self, const struct half_message 
                     (const char *)producer.data);
 }
 
-// A copy from here may have opened the message again in the cluster that sends this rollback. So
-// the verdict becomes a record of this cluster, which is replicated. It lies before the sender's
-// entry, so that a crash cannot keep only that one. A log that refuses it refuses that larger entry
-// too.
-static void rollback_adopt(struct broker_halves *self, struct rt_bytes id,
-                           struct half_record *record) {
-    const struct half_append own = {.record = *record};
-    if (!verdict_append(self, id, &own)) record->kind = HALF_RECORD_REPEAT;
-}
-
 enum broker_turn companion_publish(struct broker_part *part, struct broker_publish *publish,
                                    struct rt_bytes entry) {
     struct broker_halves *self = companion_of_part(part);
@@ -74,20 +64,15 @@ enum broker_turn companion_publish(struct broker_part *part, struct broker_publi
     (void)entry;
     if (is_refused(publish)) return BROKER_TURN_REFUSED;
     if (!self->is_serving) return BROKER_TURN_WAITS;  // until the topic closes
-    enum broker_turn turn = BROKER_TURN_GOES_ON;
-    if ((publish->producer->is_replicator || publish->facts->is_marker) &&
-        companion_takes_replicated(self, publish, &turn))
-        return turn;
+    if (publish->facts->is_marker) {
+        wanted.record.kind = HALF_RECORD_REPEAT;
+        wanted.keeps_entry = true;
+        (void)companion_append_begin(self, &wanted);
+        return BROKER_TURN_GOES_ON;
+    }
     half_message_read(publish->facts, &message);
     enum half_judgement judgement =
         companion_judge(self, &message, companion_now_ms(self), &wanted.record);
-    // A replicator stops if an entry that it sends for the first time is called a duplicate.
-    if (publish->producer->is_replicator &&
-        (judgement == HALF_DUPLICATE || judgement == HALF_LOSES)) {
-        if (judgement == HALF_LOSES) conflict_report(self, &message, publish->producer->name);
-        wanted.record.kind = HALF_RECORD_REPEAT;
-        judgement = HALF_STORE;
-    }
     switch (judgement) {
     case HALF_STORE: break;
     case HALF_DUPLICATE: self->counts.duplicates++; return BROKER_TURN_DUPLICATE;
@@ -97,8 +82,6 @@ enum broker_turn companion_publish(struct broker_part *part, struct broker_publi
     case HALF_WAITS:
     case HALF_FULL: self->has_waiters = true; return BROKER_TURN_WAITS;
     }
-    if (publish->producer->is_replicator && wanted.record.kind == HALF_RECORD_ROLLBACK)
-        rollback_adopt(self, message.id, &wanted.record);
     faults_report(self, &message, publish->producer->name);
     wanted.fault = message.fault;
     (void)companion_append_begin(self, &wanted);
@@ -142,8 +125,6 @@ void broker_halves_decide(struct broker_halves *self, struct broker_half_verdict
                                          .request = verdict->commits ? HALF_COMMIT : HALF_ROLLBACK};
     struct half_append wanted = {.verdict = verdict};
     if (!self->is_serving) return companion_verdict_finish(self, verdict, RT_EAGAIN);
-    if (broker_settings_are_passive(&self->part.topic->settings))
-        return companion_verdict_finish(self, verdict, RT_EREADONLY);
     enum half_judgement judgement =
         companion_judge(self, &message, companion_now_ms(self), &wanted.record);
     if (judgement == HALF_WAITS) {

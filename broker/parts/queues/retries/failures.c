@@ -103,13 +103,6 @@ static void letter_ended(struct queue_dead_letters_owner *owner, uint64_t ordina
     entry_forget(rt_container_of(owner, struct retrying, letters_owner), ordinal);
 }
 
-// The count has come from the other cluster of a standby namespace, which makes no letter any more.
-static bool is_left_over(const struct retrying *self, const struct retry_item *item) {
-    return !item->is_dead && item->failures > self->settings.limit &&
-           self->subscription->topic->settings.standby == BROKER_STANDBY_ACTIVE &&
-           !broker_pending_of(self->subscription, item->ordinal);
-}
-
 static void on_settled(struct retry_store *store, struct retry_item *item) {
     struct retrying *self = rt_container_of(store, struct retrying, store);
     uint64_t ordinal = item->ordinal;
@@ -117,7 +110,6 @@ static void on_settled(struct retry_store *store, struct retry_item *item) {
     replication_note_retry(self->subscription, ordinal);
     if (item->is_suspect && item->cause != RETRY_CRASHED)
         (void)broker_ordinal_set_add(&self->suspects.unproven, ordinal);
-    if (is_left_over(self, item)) item->is_dead = true;
     if (!item->is_dead) {
         bool is_kept = broker_ordinal_set_has(&self->table.kept, ordinal);
         if (!is_kept && item->due_ms <= now_ms_of(self)) return;  // replayed, and due already
@@ -128,13 +120,6 @@ static void on_settled(struct retry_store *store, struct retry_item *item) {
         self->letters = queue_dead_letters_new(self->subscription, &self->letters_owner);
     (void)broker_ordinal_set_add(&self->table.kept, ordinal);
     queue_dead_letters_add(self->letters, ordinal);
-}
-
-void retry_take_over(struct retrying *self) {
-    for (uint64_t at = 0; (at = broker_ordinal_set_next(&self->table.known, at + 1));) {
-        struct retry_item *item = retry_table_find(&self->table, at);
-        if (!item->is_unstored && is_left_over(self, item)) on_settled(&self->store, item);
-    }
 }
 
 // FAILING

@@ -76,8 +76,6 @@ static void subscription_configure(struct broker_subscription *subscription) {
     if (!self) self = retrying_new(subscription);
     self->settings = settings;
     queue_dead_letters_configure(self->letters);
-    if (topic->settings.standby == BROKER_STANDBY_ACTIVE && self->store.is_ready)
-        retry_take_over(self);
     rt_timer_cancel(&self->ack_timeout);
     retry_ack_timeout_arm(self);
 }
@@ -290,8 +288,7 @@ uint64_t broker_retries_next(const struct broker_subscription *subscription, uin
     return self ? broker_ordinal_set_next(&self->table.known, from) : 0;
 }
 
-// Only the cluster in which an entry has failed last makes its dead letter, or the active one of a
-// standby namespace.
+// Only the cluster in which an entry has failed last makes its dead letter.
 bool broker_retries_adopt(struct broker_subscription *subscription, uint64_t ordinal,
                           const struct broker_retry_status *status) {
     struct retrying *self = retrying_of(subscription);

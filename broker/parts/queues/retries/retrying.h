@@ -64,8 +64,6 @@ void retry_suspects_look(struct retrying *self);
 void retry_failures_init(struct retrying *self);
 // `releases`: the subscription goes on without retries, and gets all entries that were kept back.
 void retry_failures_fini(struct retrying *self, bool releases);
-// In the active cluster of a standby namespace, entries beyond the limit become dead letters.
-void retry_take_over(struct retrying *self);
 // The entry is no longer pending.
 void retry_fail(struct retrying *self, uint64_t ordinal, enum retry_cause cause);
 // The subscription has new items, which are removed some time after they are acknowledged.

@@ -11,9 +11,7 @@ static bool is_replicator_of(const struct broker_subscription *cursor, struct rt
     if (!broker_subscription_is_reserved(cursor->topic->topics, rt_bytes_of(cursor->name)))
         return false;
     const struct broker_subscription *addressee = broker_topic_subscription(cursor->topic, name);
-    // In a standby namespace a new subscription begins to travel a moment later.
-    return addressee &&
-           (cursor->topic->settings.standby || replication_position_travels(addressee));
+    return addressee && replication_position_travels(addressee);
 }
 
 // A shadow topic shows the entries of its source, and none of its subscriptions has given them up.

@@ -71,7 +71,6 @@ uint64_t broker_scheduled_count(const struct broker_topic *topic) {
 }
 
 static const char *trouble_of(const struct scheduled *self) {
-    if (self->part.topic->settings.standby == BROKER_STANDBY_FOLLOWS) return "";
     if (self->binding.state == BINDING_MISSING) return "the topic does not exist";
     const char *trouble = self->transfer ? queue_transfer_trouble(self->transfer) : "";
     if (*trouble || !(self->unread || managed_ledger_absence(self->part.topic->log)))
@@ -121,11 +120,11 @@ static void unread_retry(struct scheduled *self) {
 
 // MOVING
 
-// During a switch only the round under way is completed. Each round stores the acknowledgements
-// behind the oldest waiting message, so rounds are rarer if those are many.
+// Each round stores the acknowledgements behind the oldest waiting message, so rounds are rarer if
+// those are many.
 static uint64_t move_next(struct queue_transfer_owner *owner) {
     const struct scheduled *self = rt_container_of(owner, struct scheduled, moving);
-    if (self->scan_end || broker_settings_are_passive(&self->part.topic->settings)) return 0;
+    if (self->scan_end) return 0;
     const uint64_t tick_ms =
         1 + broker_subscription_acks(subscription_of(self))->behind / ACKS_PER_TICK_MS;
     return broker_delaying_pop(self->delaying, tick_ms < TICK_MAX_MS ? tick_ms : TICK_MAX_MS);
@@ -193,15 +192,13 @@ static void companion_delete(struct scheduled *self, const char *why) {
     broker_topic_end(topic, &deletion->ending, true);
 }
 
-// A standby may get the target later than its companion. If a promoted or restored cluster lacks
-// it, nothing shows that it was deleted, so its messages stay.
+// If a restored cluster lacks the target, nothing shows that it was deleted, so its messages stay.
 static bool is_missing_for_good(struct scheduled *self) {
     const struct broker_topic *topic = self->part.topic;
     const uint64_t now_ns = rt_loop_now(topic->loop);
     const bool has_messages =
         subscription_of(self) ? broker_scheduled_count(topic) : last_of(topic);
-    if (self->binding.state != BINDING_MISSING || has_messages ||
-        broker_settings_are_passive(&topic->settings)) {
+    if (self->binding.state != BINDING_MISSING || has_messages) {
         self->missing_since_ns = 0;
         return false;
     }
@@ -221,22 +218,14 @@ static void on_subscribed(struct broker_wait *wait, rt_err err) {
     }
 }
 
-// A standby gets the subscription from the active cluster. Its own one would not follow that.
 static void subscription_create(struct scheduled *self) {
     struct broker_topic *topic = self->part.topic;
-    if (self->is_subscribing || broker_settings_are_passive(&topic->settings)) return;
+    if (self->is_subscribing) return;
     self->is_subscribing = true;
     self->subscribing = (struct broker_wait){.done = on_subscribed};
     broker_topic_subscribe(topic, RT_BYTES_LITERAL(BROKER_DELAYS_CURSOR),
                            broker_ledger_list_first(managed_ledger_spans(topic->log)),
                            &self->subscribing);
-}
-
-// The index of a standby would keep entries that the active cluster has moved, or has set aside.
-static void follow(struct scheduled *self) {
-    const struct broker_delays *index = &self->delaying->index;
-    moving_end(self);
-    if (index->count || index->run_count) broker_delaying_again(self->delaying);
 }
 
 static void flush_run(struct rt_flush *flush) {
@@ -246,7 +235,6 @@ static void flush_run(struct rt_flush *flush) {
     if (self->is_abandoned) return companion_delete(self, "their subscription is");
     if (is_missing_for_good(self) || self->binding.state == BINDING_GONE)
         return companion_delete(self, "their topic is");
-    if (self->part.topic->settings.standby == BROKER_STANDBY_FOLLOWS) return follow(self);
     if (!subscription) return subscription_create(self);
     if (self->binding.state != BINDING_BOUND) return;
     if (!self->transfer) moving_begin(self, subscription);
@@ -335,7 +323,7 @@ static void scheduled_closes(struct broker_subscription *subscription, bool dele
     struct scheduled *self = scheduled_behind(subscription);
     if (!self) return;
     moving_end(self);
-    self->is_abandoned = deletes && !broker_settings_are_passive(&subscription->topic->settings);
+    self->is_abandoned = deletes;
     run_later(self);
 }
 
@@ -379,17 +367,6 @@ static bool scheduled_trims(struct broker_part *part, uint64_t *consumed) {
     return true;
 }
 
-// The next active cluster would move the messages of an unfinished round again.
-static const char *scheduled_drains(struct broker_part *part) {
-    const struct scheduled *self = scheduled_of_part(part);
-    if (part->topic->settings.standby != BROKER_STANDBY_DRAINS || !subscription_of(self) ||
-        self->binding.state == BINDING_MISSING)
-        return NULL;
-    return self->transfer && !queue_transfer_is_busy(self->transfer)
-               ? NULL
-               : "due messages are being stored in their topic";
-}
-
 static bool scheduled_explains(const struct broker_part *part,
                                const struct broker_subscription *subscription,
                                struct broker_blocked_reason *why) {
@@ -420,7 +397,6 @@ const struct broker_part_kind broker_part_scheduled = {
     .moved = scheduled_moved,
     .close = scheduled_close,
     .end = scheduled_end,
-    .drains = scheduled_drains,
     .trims = scheduled_trims,
     .admits = scheduled_admits,
     .woken = scheduled_woken,

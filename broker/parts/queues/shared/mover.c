@@ -87,16 +87,6 @@ static bool has_moves(const struct queue_mover *self) {
     return !rt_list_is_empty(&self->waiting) || !rt_list_is_empty(&self->window);
 }
 
-static bool is_of_unsent(const struct queue_mover *self) {
-    return rt_bytes_starts_with(rt_bytes_of(self->link.purpose),
-                                RT_BYTES_LITERAL(QUEUE_MOVER_OF_UNSENT "."));
-}
-
-static bool is_on_standby(const struct queue_mover *self) {
-    enum broker_standby_role role = self->link.topic->settings.standby;
-    return (role == BROKER_STANDBY_FOLLOWS || role == BROKER_STANDBY_ASKS) && !is_of_unsent(self);
-}
-
 // THE WINDOW
 
 // Takes the first waiting move into the window. `entry` NULL: it is gone.
@@ -321,7 +311,7 @@ bool queue_origins_note(const struct broker_topic *topic, struct rt_bytes target
 }
 
 static bool target_needs_denials(const struct queue_mover *self) {
-    return strcmp(self->link.purpose, QUEUE_MOVER_OF_LETTERS) == 0 || is_of_unsent(self);
+    return strcmp(self->link.purpose, QUEUE_MOVER_OF_LETTERS) == 0;
 }
 
 // Returns whether each Deny of Read on the topic, also a later one, holds for the target.
@@ -444,11 +434,9 @@ static void flush_run(struct rt_flush *flush) {
     struct queue_mover *self = rt_container_of(flush, struct queue_mover, flush);
     if (!self->owner) return maybe_free(self);
     if (self->link.topic->state == BROKER_TOPIC_CLOSING) return;
-    if (!self->is_rerouting && !is_on_standby(self)) send_more(self);
+    if (!self->is_rerouting) send_more(self);
     complete_in_order(self);
     if (!self->owner) return;
-    if (has_moves(self) && is_on_standby(self))
-        return rt_timer_after(&self->read_again, READ_AGAIN_MS * RT_NS_PER_MS);
     self->is_visiting &= !has_moves(self);
     if (has_moves(self)) return read_more(self);
     if (self->is_visiting && self->link.state == MOVER_OPEN) mover_link_close(&self->link);
@@ -512,7 +500,7 @@ void queue_mover_add(struct queue_mover *mover, struct queue_move *move) {
 }
 
 void queue_mover_visit(struct queue_mover *mover) {
-    if (has_moves(mover) || mover->link.state != MOVER_CLOSED || is_on_standby(mover)) return;
+    if (has_moves(mover) || mover->link.state != MOVER_CLOSED) return;
     mover->is_visiting = true;
     mover_link_open(&mover->link, mover->link.series);
 }
@@ -536,7 +524,6 @@ const char *queue_mover_target(const struct queue_mover *mover) {
 const char *queue_mover_trouble(const struct queue_mover *mover) {
     const struct mover_link *link = &mover->link;
     if (!has_moves(mover)) return "";
-    if (is_on_standby(mover)) return "this cluster is on standby";
     if (link->trouble[0]) return link->trouble;
     if (mover->read_err) return "the next entry cannot be read from storage";
     if (rt_loop_now(mover->loop) - mover->progress_ns < PATIENCE_S * RT_NS_PER_S) return "";

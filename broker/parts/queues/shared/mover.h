@@ -5,7 +5,6 @@
 // Moves are sent and completed in the order in which they were added. A move never fails because of
 // the target: while the target is away or refuses, all moves wait, the mover tries again at least
 // every 5 s, and queue_mover_trouble says why. At most 1,000 entries and about 8 MiB are in memory.
-// On standby only an unsent tail is moved; the active cluster moves everything else.
 // The mover has a producer only while there are moves, and for a minute after the last one.
 //
 // A copy keeps payload, keys, event time, properties and encryption. It gets the version that its
@@ -26,7 +25,6 @@
 #define QUEUE_MOVER_OF_LETTERS "dead-letters"  // the purpose of movers of dead letters
 #define QUEUE_MOVER_OF_HALVES "half"           // of committed half messages
 #define QUEUE_MOVER_OF_DELAYS "delayed"        // of due messages
-#define QUEUE_MOVER_OF_UNSENT "unsent"         // of an unsent tail; a dot and its start follow
 #define QUEUE_MOVER_HOLDER "subscription"  // property of the producer: its subscription (holders.h)
 // Property of the producer: its target had partitions, and is not to be created without them.
 #define QUEUE_MOVER_PARTITIONED "geminga.partitionedTarget"

@@ -1,7 +1,6 @@
 #include "broker/parts/queues/shared/mover_transfer.h"
 
 #include "broker/parts/queues/shared/mover_plan.h"
-#include "broker/parts/replication/positions/moves.h"
 #include "broker/topic/events.h"
 #include "broker/topic/topic.h"
 
@@ -62,8 +61,6 @@ static bool is_open(const struct queue_transfer *self, uint64_t ordinal) {
 static void entry_end(struct queue_transfer *self, uint64_t ordinal, const struct client_id *id) {
     struct broker_subscription *subscription = subscription_of(self);
     (void)broker_ordinal_set_remove(&self->waiting, ordinal);
-    if (subscription && id)
-        replication_move_note(subscription, rt_bytes_of(queue_mover_target(self->mover)));
     if (subscription && id)
         BROKER_HAPPENED(self->topic, BROKER_EVENT_MOVED, ordinal, ordinal,
                         .subscription = subscription, .text = queue_mover_target(self->mover),
@@ -280,10 +277,6 @@ void queue_transfer_close(struct queue_transfer *transfer) {
 
 uint64_t queue_transfer_count(const struct queue_transfer *transfer) {
     return transfer->waiting.count + (transfer->round ? transfer->round->open : 0);
-}
-
-bool queue_transfer_is_busy(const struct queue_transfer *transfer) {
-    return transfer->round || rt_timer_is_armed(&transfer->feed);
 }
 
 const struct queue_mover *queue_transfer_mover(const struct queue_transfer *transfer) {

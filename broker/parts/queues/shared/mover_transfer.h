@@ -49,8 +49,6 @@ void queue_transfer_close(struct queue_transfer *transfer);
 
 uint64_t queue_transfer_count(
     const struct queue_transfer *transfer);  // entries that have not ended
-// Whether a round is under way or about to begin.
-bool queue_transfer_is_busy(const struct queue_transfer *transfer);
 const struct queue_mover *queue_transfer_mover(const struct queue_transfer *transfer);
 // As queue_mover_trouble.
 const char *queue_transfer_trouble(const struct queue_transfer *transfer);

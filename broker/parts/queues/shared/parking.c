@@ -7,7 +7,6 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
-#include "broker/parts/replication/positions/moves.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/queue_topic.h"
@@ -115,7 +114,6 @@ static void on_moved(struct queue_mover_owner *events, struct queue_move *move, 
     if (id) {
         self->stored++;
         broker_subscription_note_consumed(self->subscription);
-        replication_move_note(self->subscription, rt_bytes_of(queue_mover_target(self->mover)));
     }
     park_end(self, park, RT_OK);
 }

@@ -1,5 +1,4 @@
 // The row `split`: replaces published batches by their pieces.
-#include "broker/forms/version.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
@@ -166,21 +165,13 @@ static struct broker_pieces *batch_new(struct splitting *self,
     return &batch->pieces;
 }
 
-// A standby stores the entries as the active cluster has them. Pieces would get other offsets, and
-// positions could not name them.
-static bool is_standby_copy(const struct broker_topic *topic, struct rt_slice batch) {
-    struct proto_pulsar_entry entry;
-    return topic->settings.standby && !proto_pulsar_entry_decode(rt_slice_bytes(batch), &entry) &&
-           broker_original_read(entry.metadata).cluster.data;
-}
-
 static enum broker_turn split_splits(struct broker_part *part, struct rt_slice batch,
                                      struct broker_pieces **pieces) {
     struct splitting *self = rt_container_of(part, struct splitting, trusted.part);
     struct broker_split_batch split;
     self->checked = NULL;
     bool is_needed = self->is_on || (splits_by_key(self) && has_several_keys(self, batch));
-    if (!is_needed || is_standby_copy(part->topic, batch)) return BROKER_TURN_GOES_ON;
+    if (!is_needed) return BROKER_TURN_GOES_ON;
     self->has_waiting |= self->bytes >= WINDOW_BYTES;
     if (self->has_waiting) return BROKER_TURN_WAITS;
     if (broker_split_batch_make(&split, rt_slice_bytes(batch),

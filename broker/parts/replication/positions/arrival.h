@@ -10,16 +10,11 @@ struct arrival {
     struct report_item head;  // REPORT_SUBSCRIPTION
     uint64_t deleted_ms;      // 0: the group was not deleted
     uint64_t heard_ms;        // with a deletion: the last move here that the sender knew of
-    int64_t offset;           // that the group has committed in the sender; 0: not told
-    bool has_leaped;          // that offset is from after the sender's promotion
-    bool has_items;           // false: the section only names the subscription
     bool is_complete;
     bool has_moved;  // it has acknowledged a message that was not acknowledged before
 };
 
 bool arrival_may_create(const struct arrival *self, const struct broker_topic *topic);
-void arrival_note_deletion(const struct arrival *self, struct broker_topic *topic);
-void arrival_take_tombstone(struct broker_topic *topic, const struct report_item *item);
 const char *arrival_mark(const struct arrival *self);  // for struct broker_wait
 void arrival_created(const struct arrival *self, struct broker_subscription *subscription);
 // Completes a copy whose creation was interrupted.

@@ -11,7 +11,6 @@
 #define MOVED "geminga.group.moved"
 #define HEARD "geminga.group.heard"
 #define ARRIVED "geminga.group.arrived"
-#define KEPT_OFFSET "geminga.group.keptOffset"
 #define TRUSTED "geminga.group.trusted"
 #define IS_WATCHED "geminga.group.isWatched"  // TRUSTED counts
 
@@ -35,10 +34,9 @@ bool replication_is_group(const struct broker_subscription *subscription) {
 
 struct replication_group replication_group_load(const struct broker_subscription *subscription) {
     const struct managed_cursor *cursor = subscription->cursor;
-    return (struct replication_group){
-        number_of(cursor, FLAGS, 0),    number_of(cursor, EPOCH, 0),
-        number_of(cursor, MOVED, 0),    number_of(cursor, HEARD, 0),
-        number_of(cursor, ARRIVED, -1), number_of(cursor, KEPT_OFFSET, 0)};
+    return (struct replication_group){number_of(cursor, FLAGS, 0), number_of(cursor, EPOCH, 0),
+                                      number_of(cursor, MOVED, 0), number_of(cursor, HEARD, 0),
+                                      number_of(cursor, ARRIVED, -1)};
 }
 
 void replication_group_store(struct broker_subscription *subscription,
@@ -49,7 +47,6 @@ void replication_group_store(struct broker_subscription *subscription,
     number_set(cursor, MOVED, group->moved_ms, 0);
     number_set(cursor, HEARD, group->heard_ms, 0);
     number_set(cursor, ARRIVED, group->arrived, -1);
-    number_set(cursor, KEPT_OFFSET, group->kept_offset, 0);
 }
 
 void replication_group_flag(struct broker_subscription *subscription, int64_t flags, bool is_set) {
@@ -68,10 +65,6 @@ void replication_group_note_creation(struct broker_subscription *subscription, i
         return;
     replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON, true);
     replication_cursor_flush(subscription->cursor);  // no later move would set the flag again
-}
-
-void replication_group_note_copy(struct broker_subscription *subscription) {
-    number_set(subscription->cursor, EPOCH, 0, 0);
 }
 
 bool replication_group_is_tentative(const struct broker_subscription *subscription) {

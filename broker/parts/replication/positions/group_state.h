@@ -1,7 +1,6 @@
 // What the cursor of a group's subscription stores for geo-replication. A group is a mirror
 // (broker/topic/mirror.h) or a share group of Kafka. Its position travels without being asked for,
-// only to Geminga 0.4, and with its resets and its deletion. In a standby namespace a
-// subscription that is not replicated counts as a share group, and a replicated one has an epoch.
+// only to Geminga 0.4, and with its resets and its deletion.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_GROUP_STATE_H
@@ -36,11 +35,7 @@ enum replication_group_flag {
     // Of any subscription: another cluster has reported one of its name that it has made
     // itself. They do not share settings.
     REPLICATION_GROUP_IS_SEPARATE = 1 << 12,
-    // It was created at the start of the log, in the active cluster of a standby namespace. Two
-    // such of one name are one.
-    REPLICATION_GROUP_IS_OF_ACTIVE = 1 << 13,
-    // Of a mirror: this cluster was on standby when a client last moved it here.
-    REPLICATION_GROUP_WAS_MOVED_ON_STANDBY = 1 << 14,
+    // Stored flags may have the bits 13 and 14, which mean nothing.
 };
 
 struct replication_group {
@@ -49,7 +44,6 @@ struct replication_group {
     int64_t moved_ms;     // when a client of this cluster last moved it
     int64_t heard_ms;     // `moved_ms` of the cluster that has reported last, by its clock
     int64_t arrived;      // the offset that is committed for another cluster, until its move; or -1
-    int64_t kept_offset;  // the epoch of a promotion takes a mirror no further back; or 0
 };
 
 bool replication_is_group(const struct broker_subscription *subscription);
@@ -61,9 +55,6 @@ void replication_group_flag(struct broker_subscription *subscription, int64_t fl
 
 // A group of this cluster, which was born at this time, has created the subscription.
 void replication_group_note_creation(struct broker_subscription *subscription, int64_t born_ms);
-// Another cluster has created it. It takes the epoch of that one, also below the floor of the
-// tombstones here.
-void replication_group_note_copy(struct broker_subscription *subscription);
 // A group of this cluster uses it. Returns true if the group is old and has taken a tentative
 // subscription for itself; the caller then moves it to the group's own position.
 bool replication_group_claim(struct broker_subscription *subscription, int64_t born_ms);

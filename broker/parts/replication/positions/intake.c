@@ -7,14 +7,10 @@
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/positions/arrival.h"
 #include "broker/parts/replication/positions/lacks.h"
-#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/restore_hold.h"
-#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/mirror.h"
 #include "runtime/log.h"
-
-#define START_SEEN "geminga.start.seen"  // the id of the last start that was applied
 
 enum {
     QUEUE_BYTES = 16 << 20,
@@ -37,18 +33,10 @@ struct horizon {
 
 struct section {
     struct arrival arrival;
-    struct rt_buf items, horizons;       // ACKED, PARTIAL and RETRY, or START, by origin
+    struct rt_buf items, horizons;       // ACKED, PARTIAL and RETRY, by origin
     uint64_t position;                   // the subscription has consumed up to this ordinal
-    struct entry_origin floors[FLOORS];  // `floor_count` of them are left to be applied
-    size_t floor_count;
-    int64_t floor_start;  // the id of the start that says what the sender never had; 0: none
-    uint64_t floored, floor_passed;  // the last message that they cover; how far that is known
     uint64_t at;                     // the search has looked at the entries in front of this one
-    int64_t start;                   // the id, if the section tells a start
-    int64_t kept_from;               // with `keeps`: see broker_offsets_kept_from
-    bool keeps;
     unsigned waits;
-    bool is_admitted;
 };
 
 struct intake {
@@ -57,11 +45,7 @@ struct intake {
     size_t bytes;
     struct report_reader reader;
     bool is_open, has_section;
-    bool lacks_subscription;  // one that this report names could not be created
-    struct {
-        struct rt_bytes name;
-        int64_t id;
-    } unborn;  // the last start in this report whose subscription did not exist
+    bool tells_only_names;  // the rest of the report, behind a REPORT_START
     struct section section;
     struct broker_wait creation;
     struct rt_timer timer;
@@ -150,55 +134,33 @@ static void item_take(struct intake *self, const struct report_item *item) {
     const struct entry_origin *origin = &item->origin;
     switch (item->kind) {
     case REPORT_POSITION:
-        if (rt_bytes_equal(origin->cluster, rt_bytes_of(topic_of(self)->topics->spaces.cluster)))
+        if (!self->tells_only_names &&
+            rt_bytes_equal(origin->cluster, rt_bytes_of(topic_of(self)->topics->spaces.cluster)))
             section->position = replicated_subscriptions_own_ordinal(
                 self->positions->snapshots, origin->position, origin->ledger_ms);
         return;
     case REPORT_COMPLETE: section->arrival.is_complete = true; return;
-    case REPORT_OFFSET:
-        section->arrival.offset = (int64_t)item->commit.offset;
-        section->arrival.has_leaped = item->commit.has_leaped != 0;
-        return;
     case REPORT_DELETED:
         section->arrival.deleted_ms = item->deletion.time_ms;
         section->arrival.heard_ms = item->deletion.heard_ms;
         return;
-    case REPORT_KEEPS:
-        section->kept_from = (int64_t)item->offset;
-        section->keeps = true;
-        return;
-    case REPORT_FLOOR:
-        if (section->floor_count < FLOORS) section->floors[section->floor_count++] = *origin;
-        section->floor_start = (int64_t)item->id;
-        return;
-    case REPORT_START: section->start = (int64_t)item->id; return item_keep(self, item);
-    default: return item_keep(self, item);
+    case REPORT_ACKED:
+    case REPORT_PARTIAL:
+    case REPORT_RETRY: return item_keep(self, item);
+    case REPORT_START: self->tells_only_names = true; return;
+    default: return;
     }
-}
-
-static bool is_of_section(enum report_kind kind) {
-    return kind != REPORT_SUBSCRIPTION && kind != REPORT_REQUEST && kind != REPORT_CONFIRMATION &&
-           kind != REPORT_ABSENT && kind != REPORT_COUNT && kind != REPORT_COUNTED &&
-           kind != REPORT_PURGED && kind != REPORT_ROLL_CALL && kind != REPORT_ROLL;
 }
 
 static void section_read(struct intake *self, const struct report_item *head) {
     struct section *section = &self->section;
     struct report_reader ahead = self->reader;
     struct report_item item;
-    const bool is_held = refill_wait_holds(topic_of(self), head);
     section->arrival = (struct arrival){.cluster = first_of(self)->cluster, .head = *head};
-    for (; !report_next(&ahead, &item) && is_of_section(item.kind); self->reader = ahead) {
-        if (is_held && item.kind != REPORT_START && item.kind != REPORT_DELETED) {
-            self->positions->has_dropped = true;
-            continue;
-        }
+    for (; !report_next(&ahead, &item) && item.kind != REPORT_SUBSCRIPTION; self->reader = ahead)
         item_take(self, &item);
-        section->arrival.has_items = true;
-    }
     if (section->items.size)
         qsort(section->items.data, section->items.size / sizeof(item), sizeof(item), item_compare);
-    if (section->arrival.deleted_ms) arrival_note_deletion(&section->arrival, topic_of(self));
     self->has_section = true;
 }
 
@@ -227,7 +189,6 @@ static bool has_time(struct intake *self) {
 static bool pause_begin(struct intake *self) {
     bool waits = self->section.waits++ < WAITS_MAX;
     if (waits) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
-    self->positions->has_dropped |= !waits;
     return waits;
 }
 
@@ -278,7 +239,7 @@ static bool position_apply(struct intake *self, uint64_t position) {
     struct arrival *arrival = &self->section.arrival;
     struct broker_subscription *subscription = self->subscription;
     uint64_t *sifted = &self->traveller->sifted;
-    if (position <= self->acks->done || self->traveller->lacks_start) return true;
+    if (position <= self->acks->done) return true;
     uint64_t doubtful = replication_lacks_until(subscription, arrival->cluster, RT_BYTES(NULL, 0));
     const struct broker_taken gap = replication_lacks_gap(subscription);
     if (gap.last > doubtful) doubtful = gap.last;
@@ -297,43 +258,6 @@ static bool position_apply(struct intake *self, uint64_t position) {
         *sifted = run.last;
     }
     return true;
-}
-
-static bool start_is_seen(const struct broker_subscription *subscription, int64_t id) {
-    int64_t seen = 0;
-    return managed_cursor_number(subscription->cursor, START_SEEN, &seen) && seen == id;
-}
-
-// Returns the last entry of the run that a floor covers, or 0.
-static uint64_t run_floored(const struct section *section, const struct origin_run *run) {
-    for (size_t i = 0; run->kind == ORIGIN_NAMED && i < section->floor_count; i++) {
-        const struct proto_ml_position floor = section->floors[i].position;
-        if (!floor_covers(&section->floors[i], &run->origin)) continue;
-        if (floor.ledger != run->origin.position.ledger) return run->last;
-        const uint64_t more = (uint64_t)(floor.entry - run->origin.position.entry - 1);
-        return more < run->last - run->first ? run->first + more : run->last;
-    }
-    return 0;
-}
-
-// Both logs have the same order, so the search ends at the first open message that is not covered.
-static bool floors_apply(struct intake *self) {
-    struct section *section = &self->section;
-    const uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic_of(self)->log));
-    struct origin_run run;
-    if (!section->floor_count || topic_of(self)->settings.standby != BROKER_STANDBY_FOLLOWS ||
-        (section->floor_start && !start_is_seen(self->subscription, section->floor_start)))
-        return position_apply(self, section->floored);
-    for (uint64_t at; (at = broker_acks_next_open(self->acks, section->floor_passed + 1)) <= last;
-         section->floor_passed = run.last) {
-        if (!run_find(self, at, &run)) return false;
-        if (run.kind == ORIGIN_VOID) continue;
-        const uint64_t floored = run_floored(section, &run);
-        if (floored) section->floored = floored;
-        if (floored < run.last) break;
-    }
-    section->floor_count = 0;
-    return position_apply(self, section->floored);
 }
 
 // The copy of a batch lacks the messages that were compacted or deleted, and has other indexes
@@ -440,87 +364,14 @@ static bool voids_pass(struct intake *self) {
     return true;
 }
 
-// A compacted message is sent without a date once its ledger is trimmed, so that a missing date
-// does not make it older than the start.
-static void missed_match(struct intake *self, const struct origin_run *run) {
-    const struct report_item *items = (const void *)self->section.items.data;
-    for (size_t i = 0; i < self->section.items.size / sizeof(*items); i++) {
-        const struct entry_origin *start = &items[i].origin;
-        struct entry_origin origin = run->origin;
-        if (!origin.ledger_ms) origin.ledger_ms = start->ledger_ms;
-        int order = entry_origin_compare_ledgers(&origin, start);
-        int64_t count = order ? INT64_MAX : start->position.entry - run->origin.position.entry;
-        if (!rt_bytes_equal(run->origin.cluster, start->cluster) || order > 0 || count <= 0)
-            continue;
-        replication_lacks_note_missed(self->subscription, (uint64_t)count > run->last - run->first
-                                                              ? run->last
-                                                              : run->first + (uint64_t)count - 1);
-    }
-}
-
-// Finds the unacknowledged messages that the sender's copy never had. A start creates no
-// subscription, and counts in any epoch.
-static bool start_apply(struct intake *self) {
-    struct section *section = &self->section;
-    struct broker_subscription *subscription = self->subscription;
-    uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic_of(self)->log));
-    struct origin_run run;
-    if (!subscription) {
-        self->unborn.name = section->arrival.head.bytes;
-        self->unborn.id = section->start;
-    }
-    if (!subscription || !subscription->cursor) return true;
-    if (start_is_seen(subscription, section->start)) return true;
-    // One that was made in an active cluster may begin to travel with the next section. If another
-    // one does, it takes positions only behind the next start.
-    if (!(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_OF_ACTIVE) &&
-        (!replication_position_travels(subscription) ||
-         positions_class_of(subscription) != section->arrival.head.subscription.class)) {
-        traveller_get(subscription)->lacks_start = true;
-        return true;
-    }
-    // The cache may have entries from the time when their transaction was open, and it was aborted.
-    if (!section->at) origins_forget(&self->positions->origins);
-    const struct broker_acks *acks = broker_subscription_acks(subscription);
-    for (; (section->at = broker_acks_next_open(acks, section->at ? section->at : 1)) <= last &&
-           !is_searched(section, section->at);
-         section->at = run.last + 1) {
-        if (!run_find(self, section->at, &run)) return false;
-        if (run.kind != ORIGIN_NAMED) continue;
-        missed_match(self, &run);
-        horizon_pass(section, &run);
-    }
-    if (traveller_find(subscription)) traveller_find(subscription)->lacks_start = false;
-    managed_cursor_set_number(subscription->cursor, START_SEEN, &section->start);
-    replication_cursor_flush(subscription->cursor);
-    return true;
-}
-
-// The entries cannot be read, so the sender may lack any of them.
-static void start_drop(struct intake *self) {
-    struct broker_subscription *subscription =
-        broker_topic_subscription(topic_of(self), self->section.arrival.head.bytes);
-    if (subscription && subscription->cursor) traveller_get(subscription)->lacks_start = true;
-}
-
-// A copy that is made behind its start is owed no earlier messages, also when that is repeated.
-static void start_waive(const struct intake *self, struct broker_subscription *copy) {
-    if (copy->cursor && rt_bytes_equal(self->unborn.name, rt_bytes_of(copy->name)) &&
-        positions_class_of(copy) == self->section.arrival.head.subscription.class)
-        managed_cursor_set_number(copy->cursor, START_SEEN, &self->unborn.id);
-}
-
 static void intake_run(struct intake *self);
 
 static void on_created(struct broker_wait *wait, rt_err err) {
     struct intake *self = rt_container_of(wait, struct intake, creation);
     struct broker_topic *topic = topic_of(self);
     if (topic->state == BROKER_TOPIC_READY) {
-        if (!err) start_waive(self, wait->subscription);
         if (!err) arrival_created(&self->section.arrival, wait->subscription);
         if (err) section_end(self);
-        self->positions->has_dropped |= err != RT_OK;
-        self->lacks_subscription |= err != RT_OK;
         intake_run(self);
     }
     broker_topic_drop(topic);
@@ -538,41 +389,20 @@ static bool subscription_create(struct intake *self) {
     return false;
 }
 
-// The epoch of a promotion may put the subscription back to the start of the log, and the items
-// bring it forward again. So neither comes without the other, even if this cluster is promoted
-// meanwhile.
-static bool section_admit(struct intake *self) {
-    struct section *section = &self->section;
-    const uint64_t told = section->arrival.head.subscription.epoch;
-    if (self->subscription->cursor) {
-        const int64_t least = positions_epoch_min(topic_of(self));
-        const int64_t own = replication_group_load(self->subscription).epoch;
-        if (!section->arrival.has_items && told == (uint64_t)least && own < least) return false;
-        if (section->is_admitted && told < (uint64_t)least && own <= least) return true;
-    }
-    section->is_admitted = arrival_admit(&section->arrival, self->subscription);
-    if (section->is_admitted) replication_twin_note(self->subscription, &section->arrival.head);
-    return section->is_admitted;
-}
-
 static bool section_apply(struct intake *self) {
     struct arrival *arrival = &self->section.arrival;
     self->subscription = broker_topic_subscription(topic_of(self), arrival->head.bytes);
-    if (self->section.start) return start_apply(self);
     if (!self->subscription) return subscription_create(self);
     if (self->subscription->is_fenced) return !pause_begin(self);
-    if (traveller_find(self->subscription))
-        traveller_find(self->subscription)->may_be_deleted = false;
     arrival_resume(arrival, self->subscription);
-    if (!section_admit(self)) return true;
+    if (!arrival_admit(arrival, self->subscription)) return true;
     self->traveller = traveller_get(self->subscription);
     traveller_look(self->traveller);
     self->acks = broker_subscription_acks(self->subscription);
     withheld_release(self);
-    if (self->section.keeps) log_start_take(self->subscription, self->section.kept_from);
     replication_hold_release(self->subscription, self->section.position);
-    bool is_done = position_apply(self, self->section.position) && floors_apply(self) &&
-                   items_apply(self) && voids_pass(self);
+    bool is_done =
+        position_apply(self, self->section.position) && items_apply(self) && voids_pass(self);
     arrival_applied(arrival, self->subscription, is_done);
     return is_done;
 }
@@ -582,34 +412,23 @@ static bool section_apply(struct intake *self) {
 static void report_end(struct intake *self) {
     struct queued *first = first_of(self);
     self->bytes -= first->report.size;
-    self->is_open = self->lacks_subscription = false;
-    self->unborn.name = RT_BYTES(NULL, 0);
+    self->is_open = self->tells_only_names = false;
     rt_list_remove(&first->link);
     rt_free(first);
 }
 
 static void item_next(struct intake *self) {
-    struct positions *positions = self->positions;
     const struct queued *first = first_of(self);
     struct report_item item;
     rt_err err = self->is_open ? RT_OK : report_open(&self->reader, first->report);
     self->is_open = true;
     if (!err) err = report_next(&self->reader, &item);
-    if (err && err != RT_ENOTFOUND) {
-        positions->has_dropped = true;
+    if (err && err != RT_ENOTFOUND)
         rt_log_warn("broker", "a report of positions cannot be read topic=%s cluster=%.*s err=%s",
                     topic_of(self)->full, (int)first->cluster.size,
                     (const char *)first->cluster.data, rt_err_name(err));
-    }
     if (err) return report_end(self);
     if (item.kind == REPORT_SUBSCRIPTION) section_read(self, &item);
-    if (item.kind == REPORT_ABSENT) arrival_take_tombstone(topic_of(self), &item);
-    if (item.kind == REPORT_COUNT || item.kind == REPORT_COUNTED) tally_take(positions, &item);
-    if (item.kind == REPORT_PURGED) positions->purged = item.offset;
-    if (item.kind == REPORT_ROLL_CALL) roll_call_answer(positions, item.id);
-    if (item.kind == REPORT_ROLL && !self->lacks_subscription) roll_call_end(positions, item.id);
-    if (item.kind == REPORT_REQUEST) handover_confirm(positions, item.id);
-    if (item.kind == REPORT_CONFIRMATION) handover_take_answer(positions, first->cluster, item.id);
 }
 
 static void intake_run(struct intake *self) {
@@ -637,10 +456,7 @@ void intake_add(struct positions *positions, struct rt_bytes cluster, struct rt_
         rt_timer_init(&self->timer, topic_of(self)->loop, timer_fire, "broker.positions_intake");
         rt_timer_after(&self->timer, 0);
     }
-    if (self->bytes > QUEUE_BYTES) {
-        positions->has_dropped = true;
-        return;
-    }
+    if (self->bytes > QUEUE_BYTES) return;
     struct queued *queued = rt_alloc_zero(1, sizeof(*queued) + cluster.size + report.size);
     uint8_t *bytes = (uint8_t *)(queued + 1);
     struct rt_writer w = rt_writer_over(bytes, cluster.size + report.size);
@@ -658,7 +474,6 @@ void intake_read_ended(struct positions *positions, rt_err err) {
     if (err && positions->origins.read.first == self->wanted) {
         self->wanted = 0;
         if (pause_begin(self)) return;
-        if (self->section.start) start_drop(self);
         section_end(self);
     }
     intake_run(self);

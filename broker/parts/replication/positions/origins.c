@@ -4,7 +4,6 @@
 
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/markers.h"
-#include "broker/parts/replication/refill.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/pieces.h"
@@ -138,29 +137,14 @@ void origins_fini(struct origins *self) {
 
 // READING
 
-// Whether the entry is aborted, or in the unsent tail of a standby. Any cursor will do for asking.
-static bool is_hidden(struct broker_topic *topic, const struct managed_entry *entry,
-                      const struct broker_entry_facts *facts) {
-    if (facts->has_txn && broker_txn_sight(topic, entry, facts) == BROKER_SIGHT_SKIPPED)
-        return true;
-    return topic->cursors &&
-           broker_part_standby.sees(topic->cursors, entry, facts) == BROKER_SIGHT_SKIPPED;
-}
-
-void origins_forget(struct origins *self) {
-    recent_keep(self, 0);
-}
-
-static void entry_take(struct origins *self, const struct managed_entry *entry,
-                       const struct replication_refill *refill, const char *standby) {
+static void entry_take(struct origins *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     struct origin_run run = {.kind = ORIGIN_UNKNOWN};
     if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) {
         run = origins_of_entry(self, &facts);
-        if (run.kind == ORIGIN_NAMED && replication_refill_adopts(refill, standby, entry, &facts))
-            run.origin = (struct entry_origin){0};
         if (entry->ordinal == self->counted) self->messages = facts.messages;
-        if (is_hidden(self->topic, entry, &facts)) run = (struct origin_run){.kind = ORIGIN_VOID};
+        if (facts.has_txn && broker_txn_sight(self->topic, entry, &facts) == BROKER_SIGHT_SKIPPED)
+            run = (struct origin_run){.kind = ORIGIN_VOID};
     }
     origins_add(self, run, entry->ordinal, entry->position);
 }
@@ -170,13 +154,11 @@ static void on_read(struct managed_read *read, rt_err err) {
     struct broker_topic *topic = self->topic;
     uint64_t gone = err == RT_ENOTFOUND ? read->gone : err == RT_ECORRUPT ? read->first : 0;
     bool is_ready = topic->state == BROKER_TOPIC_READY;
-    const char *standby;
-    const struct replication_refill refill = replication_refill_find(topic, &standby);
     self->is_reading = false;
     self->counted = !err || gone >= read->first ? read->first : 0;
     self->messages = 0;
     for (unsigned i = 0; is_ready && !err && i < read->count; i++)
-        entry_take(self, &read->entries[i], &refill, standby);
+        entry_take(self, &read->entries[i]);
     if (gone >= read->first)
         run_add(self, (struct origin_run){read->first, gone, .kind = ORIGIN_UNKNOWN});
     managed_read_fini(read);

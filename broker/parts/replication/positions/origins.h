@@ -51,7 +51,6 @@ bool origins_find(struct origins *self, uint64_t ordinal, struct origin_run *run
 // way. It holds the topic.
 void origins_read(struct origins *self, uint64_t ordinal);
 void origins_sweep(struct origins *self);   // forgets what was not used since the last call
-void origins_forget(struct origins *self);  // all
 void origins_fini(struct origins *self);
 
 #endif

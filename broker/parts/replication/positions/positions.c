@@ -7,20 +7,13 @@
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
-#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
-#include "broker/parts/replication/positions/terminated.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/mirror.h"
-#include "broker/topic/queue_topic.h"
-#include "broker/topic/standby_record.h"
-#include "broker/topic/termination.h"
 #include "runtime/log.h"
 
-static_assert((int)BROKER_REPORT_MARKER == REPLICATION_REPORT, "one marker has both names");
-
-enum { CONFIRMING_TICK_MS = 50, MS_PER_S = 1000 };
+enum { MS_PER_S = 1000 };
 
 // An entry that is being stored.
 struct append {
@@ -43,7 +36,6 @@ static void positions_frees(struct broker_part *part, struct broker_subscription
     struct traveller *self = traveller_find(subscription);
     (void)part;
     if (!self) return;
-    held_drop(self);
     broker_note_remove(&subscription->notes, &self->note);
     broker_acks_fini(&self->told);
     broker_ordinal_set_clear(&self->retries);
@@ -51,28 +43,9 @@ static void positions_frees(struct broker_part *part, struct broker_subscription
     rt_free(self);
 }
 
-// Whether the other cluster may have subscriptions that have not arrived or were lost here, and
-// messages for them that were trimmed here.
-static bool may_lack_namesakes(const struct broker_topic *topic) {
-    const struct broker_standby *record = broker_topic_standby(topic);
-    return replication_partner_cursor(topic) &&
-           (record->forced_epoch == record->epoch || record->stale_epoch || record->is_restored);
-}
-
 static void positions_opened(struct broker_subscription *subscription) {
     struct positions *self = positions_of(subscription->topic);
-    if (!self) return;
-    // Only new subscriptions count: a topic that is loading does not lead yet.
-    if (positions_lead(subscription->topic)) tombstones_note_creation(subscription);
-    // The feed that a standby makes is a copy (feeds.h).
-    const bool is_copy = subscription->cursor && broker_subscription_feeds_queue(subscription) &&
-                         subscription->topic->state == BROKER_TOPIC_READY &&
-                         self->role == BROKER_STANDBY_FOLLOWS;
-    if ((positions_note_creation(subscription) && may_lack_namesakes(subscription->topic)) ||
-        is_copy)
-        replication_start_note(subscription);
-    if (is_copy) feed_note_copy(subscription);
-    positions_tick_later(self);
+    if (self) positions_tick_later(self);
 }
 
 static void move_note(struct broker_subscription *subscription, bool goes_back) {
@@ -81,9 +54,7 @@ static void move_note(struct broker_subscription *subscription, bool goes_back) 
     int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
     // A share group is moved by each acknowledgement, which must not change this number each time.
     group.moved_ms = subscription->is_mirror ? now_ms : now_ms - now_ms % MS_PER_S;
-    group.flags &= ~(REPLICATION_GROUP_IS_COPY | REPLICATION_GROUP_WAS_MOVED_ON_STANDBY);
-    if (subscription->is_mirror && subscription->topic->settings.standby == BROKER_STANDBY_FOLLOWS)
-        group.flags |= REPLICATION_GROUP_WAS_MOVED_ON_STANDBY;
+    group.flags &= ~REPLICATION_GROUP_IS_COPY;
     if (goes_back) group.epoch = now_ms > group.epoch ? now_ms : group.epoch + 1;
     replication_group_store(subscription, &group);
     if (goes_back) {
@@ -97,9 +68,7 @@ static void deletion_tell(struct broker_subscription *subscription) {
     struct positions *self = ready_of(subscription);
     if (!self) return;
     traveller_look(traveller_get(subscription));
-    held_drop(traveller_get(subscription));
     const struct report_item head = reporter_head(subscription);
-    if (positions_lead(subscription->topic)) tombstone_note(subscription->topic, &head);
     report_add(&self->report, &head);
     struct report_item item = {.kind = REPORT_DELETED};
     item.deletion.time_ms = broker_stats_now_ms(subscription->topic->topics);
@@ -108,57 +77,19 @@ static void deletion_tell(struct broker_subscription *subscription) {
     reporter_send(self);
 }
 
-bool replication_moves_have_arrived(struct broker_subscription *source, bool asks) {
-    if (!source->topic->settings.standby || !source->cursor || source->is_mirror) return true;
-    if (source->topic->state != BROKER_TOPIC_READY) return false;
-    if (!positions_lead(source->topic) || !ready_of(source)) return true;
-    struct traveller *traveller = traveller_get(source);
-    if (asks) moves_ask_for_deletion(traveller);
-    return !traveller->deletion.wait.job;
-}
-
 static void positions_moved(struct broker_subscription *subscription) {
     struct traveller *self = traveller_find(subscription);
     if (self) traveller_moved(self);
-    replication_late_forget(subscription);
-    const struct positions *positions = ready_of(subscription);
-    if (!positions || !positions->is_resetting) log_start_forget(subscription);
-    if (positions && !positions->is_resetting && !subscription->is_mirror &&
-        positions_lead(subscription->topic))
-        move_note(subscription, true);
-}
-
-static void positions_closes(struct broker_subscription *subscription, bool deletes) {
-    if (deletes && !subscription->is_mirror && positions_lead(subscription->topic))
-        deletion_tell(subscription);
 }
 
 void broker_subscription_note_consumed(struct broker_subscription *subscription) {
     struct positions *self = ready_of(subscription);
     if (!self) return;
     struct traveller *traveller = traveller_get(subscription);
-    traveller->is_noted = traveller->has_changed = true;
+    traveller->is_noted = true;
     if (subscription->is_mirror) traveller_note_news(traveller);
     positions_tick_later(self);
 }
-
-// A consumer may come and go between two ticks, and pass only markers. The standby needs that
-// position: it may have entries that this cluster had consumed and trimmed while it was cut off.
-static void positions_departs(struct broker_part *part, struct broker_consumer *consumer) {
-    struct traveller *traveller = traveller_find(consumer->subscription);
-    if (traveller) traveller->deletion.is_asked = false;
-    if (positions_lead(part->topic)) broker_subscription_note_consumed(consumer->subscription);
-}
-
-// NOLINTBEGIN(readability-non-const-parameter): the table of parts gives the type
-static void positions_attempts(struct broker_part *part, struct broker_consumer *consumer,
-                               uint64_t ordinal, uint32_t *count) {
-    (void)part;
-    (void)ordinal;
-    if (!consumer->times.acked) replication_move_note_delivery(consumer);
-    if (*count) moves_note_redeliveries(consumer->subscription);
-}
-// NOLINTEND(readability-non-const-parameter)
 
 void replication_note_swept(struct broker_subscription *subscription, uint64_t done) {
     struct traveller *traveller = traveller_find(subscription);
@@ -171,13 +102,12 @@ void replication_note_retry(struct broker_subscription *subscription, uint64_t o
     if (traveller) traveller_look(traveller);
     if (!traveller || !traveller->is_active) return;
     (void)broker_ordinal_set_add(&traveller->retries, ordinal);
-    traveller->has_news = traveller->has_changed = true;
+    traveller->has_news = true;
 }
 
 void replication_note_conflict(struct broker_subscription *subscription) {
     struct traveller *traveller =
         positions_of(subscription->topic) ? traveller_get(subscription) : NULL;
-    if (traveller) traveller->is_joined = false;
     if (!traveller || traveller->is_in_conflict) return;
     rt_log_warn("broker",
                 "another cluster has another subscription of this name, whose position is "
@@ -194,12 +124,8 @@ void replication_group_moved(struct broker_subscription *subscription, bool goes
 }
 
 void replication_group_replicate(struct broker_subscription *subscription, bool is_wanted) {
-    if (is_wanted && !subscription->is_mirror &&
-        !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COMMON))
-        replication_start_ensure(subscription);
     replication_group_flag(subscription, REPLICATION_GROUP_IS_KEPT, !is_wanted);
     if (is_wanted) replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON, true);
-    if (is_wanted) replication_since_now(subscription, 0);
     if (is_wanted)
         replication_group_flag(
             subscription, REPLICATION_GROUP_IS_TENTATIVE | REPLICATION_GROUP_IS_SEPARATE, false);
@@ -213,14 +139,6 @@ void replication_group_deleted(struct broker_subscription *subscription) {
     if (replication_is_group(subscription)) deletion_tell(subscription);
 }
 
-void replication_serve_settings(struct broker_topics *topics, replication_travels_fn *note,
-                                void *context) {
-    struct positions_common *self = positions_common_of(topics);
-    if (!self) return;
-    self->note = note;
-    self->note_context = context;
-}
-
 void replication_serve_mirrors(struct broker_topics *topics, replication_commit_fn *commit,
                                void *context) {
     struct positions_common *self = positions_common_of(topics);
@@ -232,10 +150,8 @@ void replication_serve_mirrors(struct broker_topics *topics, replication_commit_
 void replication_mirror_committed(struct broker_subscription *mirror, bool is_done) {
     struct traveller *traveller = traveller_find(mirror);
     if (!traveller) return;
-    struct positions *self = positions_of(mirror->topic);
     if (!is_done) traveller_commit_later(traveller, traveller->commit);
     traveller->is_committing = false;
-    if (self->confirming) rt_timer_after(&self->tick, CONFIRMING_TICK_MS * RT_NS_PER_MS);
 }
 
 void replication_mirror_commit_later(struct broker_subscription *mirror) {
@@ -248,26 +164,15 @@ static void tick_fire(struct rt_timer *timer) {
     struct positions *self = rt_container_of(timer, struct positions, tick);
     struct broker_topic *topic = self->part.topic;
     if (topic->state != BROKER_TOPIC_READY) return positions_tick_later(self);
-    if (self->holds_report) {
-        self->holds_report = false;
-        broker_topic_resume(topic);
-    }
     self->has_travellers = false;
-    positions_replicate_all(topic);
-    floors_note_copies(self);
-    refill_wait_retell(self);
-    handover_retell_terminated(self);
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (!ready_of(at)) continue;
         self->has_travellers = true;
         traveller_look(traveller_get(at));
     }
     if (self->has_travellers && positions_have_partner(self)) (void)reporter_run(self);
-    starts_find(self);
     reporter_send(self);
-    roll_call_run(self);
     bool is_committing = positions_commit(self);
-    handover_confirm_if_stored(self);
     if (self->has_travellers || is_committing) positions_tick_later(self);
 }
 
@@ -280,26 +185,12 @@ static void on_read(struct origins *origins, rt_err err) {
     if (reports_first) (void)reporter_run(self);
     intake_read_ended(self, err);
     if (reports && !reports_first) (void)reporter_run(self);
-    if (!err) starts_find(self);
-    if (!err) tally_run(self);
-    if (self->seeks_lack && !err) (void)replication_lacks_backlog(self->part.topic);
-}
-
-static void on_released(struct positions *self, bool was_full) {
-    // It looks at all subscriptions. If later reports keep waiting, the next poll calls it.
-    if (!self->held_waits) handover_request_if_told(self);
-    if (was_full && positions_have_partner(self)) (void)reporter_run(self);
 }
 
 void replication_positions_searched(struct broker_topic *topic) {
     struct positions *self = positions_of(topic);
     if (self && topic->state == BROKER_TOPIC_READY && positions_have_partner(self))
         (void)reporter_run(self);
-}
-
-void broker_replication_note_hidden(struct broker_topic *topic) {
-    struct positions *self = positions_of(topic);
-    if (self) origins_forget(&self->origins);
 }
 
 void replication_positions_repeat(struct broker_topic *topic) {
@@ -312,7 +203,7 @@ void replication_positions_repeat(struct broker_topic *topic) {
 }
 
 void replication_positions_note_lost(struct broker_topic *topic) {
-    if (!positions_of(topic) || replication_is_terminated_here(topic)) return;
+    if (!positions_of(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (traveller_find(at)) traveller_find(at)->told_ns = rt_loop_now(topic->loop);
     }
@@ -326,27 +217,7 @@ void replication_positions_repeat_lost(struct broker_topic *topic) {
         if (traveller && traveller->repeats && traveller->repeat_from <= traveller->told.done)
             broker_acks_reset(&traveller->told, traveller->repeat_from);
     }
-    replication_positions_interrupt(topic);
     replication_positions_repeat(topic);
-}
-
-void replication_positions_call_roll(struct broker_topic *topic) {
-    struct positions *self = positions_of(topic);
-    if (self) roll_call_begin(self);
-}
-
-void replication_positions_start_over(struct broker_topic *topic) {
-    struct positions *self = positions_of(topic);
-    if (!self) return;
-    origins_forget(&self->origins);
-    self->handover = HANDOVER_NONE;
-    self->purged = 0;
-    moves_forget(self);
-    positions_replicate_all(topic);
-    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (ready_of(at)) traveller_start_over(traveller_get(at));
-    }
-    positions_tick_later(self);
 }
 
 bool replication_positions_need_snapshots(const struct broker_topic *topic) {
@@ -365,27 +236,6 @@ static struct rt_bytes partner_of(const struct broker_publish *publish) {
             return rt_bytes_of(cluster);
     }
     return RT_BYTES(NULL, 0);
-}
-
-// A terminated topic applies a report without storing it. Until the termination is stored, entries
-// in front of the report may still be on their way to the log.
-static enum broker_turn positions_publish(struct broker_part *part, struct broker_publish *publish,
-                                          struct rt_bytes entry) {
-    struct positions *self = rt_container_of(part, struct positions, part);
-    const struct broker_entry_facts *facts = publish->facts;
-    (void)entry;
-    if (!facts->is_marker || facts->marker != REPLICATION_REPORT ||
-        !replication_is_terminated_here(part->topic))
-        return BROKER_TURN_GOES_ON;
-    const struct rt_bytes partner = partner_of(publish);
-    if (!partner.size || part->topic->state != BROKER_TOPIC_READY) return BROKER_TURN_GOES_ON;
-    positions_tick_later(self);
-    if (!managed_ledger_stored(part->topic->log)->has_terminated) {
-        self->holds_report = true;
-        return BROKER_TURN_WAITS;
-    }
-    intake_add(self, partner, facts->parts.payload);
-    return BROKER_TURN_DUPLICATE;
 }
 
 // Whether an entry of a transaction is void is known only later, so it is read then.
@@ -459,19 +309,13 @@ static void on_loss_stored(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-void replication_positions_store_loss(struct broker_subscription *cursor) {
-    struct positions *self = positions_of(cursor->topic);
-    if (!self) return replication_cursor_flush(cursor->cursor);
+// Replicators of other clusters are admitted only afterwards.
+static void loss_store(struct positions *self, struct broker_subscription *cursor) {
     struct loss_flush *flush = RT_NEW(struct loss_flush);
     flush->positions = self;
     self->loss_flushes++;
     broker_topic_hold(cursor->topic);
     managed_cursor_flush(cursor->cursor, &flush->op, on_loss_stored);
-}
-
-static void positions_joined(struct broker_part *part, struct broker_producer *producer) {
-    (void)part;
-    if (producer->is_replicator) replication_lacks_note_producer(producer);
 }
 
 // The next message of a restored cluster would hide what it has lost.
@@ -480,26 +324,20 @@ bool broker_replication_admits(const struct broker_producer *producer,
     struct positions *self = positions_of(producer->topic);
     if (!self) return true;
     struct broker_subscription *cursor = replication_lacks_note_loss(producer, last, latest_ms);
-    if (cursor) replication_positions_store_loss(cursor);
+    if (cursor) loss_store(self, cursor);
     return !self->loss_flushes;
 }
 
 // GAPS
 
 static void topic_gaps_tell(const struct broker_topic *topic, struct broker_gap_report *report) {
-    struct broker_gap gap = {.kind = BROKER_GAP_OFFSETS,
-                             .space = broker_name_namespace(&topic->name),
-                             .subject = topic->name.full,
-                             .count = 1};
-    if (replication_lacks_offsets(topic)) report->add(report, &gap);
+    struct broker_gap gap = {
+        .kind = BROKER_GAP_CONFLICT, .space = broker_name_namespace(&topic->name), .count = 1};
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         const struct traveller *traveller = traveller_find(at);
-        if (!traveller || !(traveller->is_in_conflict || traveller->may_be_deleted)) continue;
+        if (!traveller || !traveller->is_in_conflict) continue;
         struct rt_buf subject = {0};
         rt_buf_print(&subject, "%s of %s", at->name, topic->full);
-        if (!traveller->is_in_conflict)
-            rt_buf_print(&subject, ", which the active cluster may have deleted");
-        gap.kind = BROKER_GAP_CONFLICT;
         gap.subject = rt_buf_bytes(&subject);
         report->add(report, &gap);
         rt_buf_fini(&subject);
@@ -543,42 +381,10 @@ void replication_positions_add(struct broker_topic *topic,
     struct positions *self = RT_NEW(struct positions);
     self->snapshots = snapshots;
     self->tick_ms = tick_ms;
-    self->released = on_released;
-    self->role = topic->settings.standby;
     self->origins = (struct origins){.topic = topic, .ended = on_read};
     rt_timer_init(&self->tick, topic->loop, tick_fire, "broker.positions");
     broker_part_add(topic, &self->part, &broker_part_positions);
     positions_tick_later(self);
-}
-
-static void deliveries_note(struct broker_subscription *subscription) {
-    rt_list_each (node, &subscription->consumers) {
-        struct broker_consumer *consumer = rt_container_of(node, struct broker_consumer, link);
-        if (consumer->times.sent) replication_move_note_delivery(consumer);
-    }
-}
-
-static void positions_configure(struct broker_topic *topic) {
-    struct positions *self = positions_of(topic);
-    if (self && replication_is_terminated_here(topic)) positions_tick_later(self);
-    if (!self || self->role == topic->settings.standby) return;
-    const bool was_off = self->role == BROKER_STANDBY_OFF;
-    self->role = topic->settings.standby;
-    self->handover = HANDOVER_NONE;
-    self->has_noted_copies = self->has_retold = false;
-    if (!self->role || self->role == BROKER_STANDBY_FOLLOWS) self->purged = 0;
-    // The other cluster may have been installed anew since its last report.
-    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (self->role == BROKER_STANDBY_FOLLOWS && traveller_find(at))
-            traveller_find(at)->is_joined = false;
-        moves_note_consumers(at);
-        if (was_off) deliveries_note(at);
-    }
-    positions_tick_later(self);
-}
-
-static const char *positions_drains(struct broker_part *part) {
-    return handover_poll(rt_container_of(part, struct positions, part), true);
 }
 
 // Deleted records stay until a report has named them, and consumed ones while a cluster takes
@@ -587,15 +393,10 @@ static bool positions_trims(struct broker_part *part, uint64_t *consumed) {
     struct positions *self = rt_container_of(part, struct positions, part);
     const uint64_t first = broker_ledger_list_first(managed_ledger_spans(part->topic->log));
     const bool has_partner = positions_have_partner(self) || positions_await_partner(self);
-    if (roll_call_is_open(self) && first < *consumed) *consumed = first;
     for (struct broker_subscription *at = part->topic->subscriptions; at; at = at->hh.next) {
         const bool keeps = at->is_mirror
                                ? broker_mirror_is_of_log_start(at) && !self->has_only_old_partners
                                : has_partner;
-        if (start_holds_log(at)) {
-            positions_tick_later(self);
-            if (first < *consumed) *consumed = first;
-        }
         if (!keeps || !ready_of(at)) continue;
         struct traveller *traveller = traveller_get(at);
         if (!at->is_mirror) traveller_look(traveller);
@@ -616,7 +417,6 @@ static void positions_close(struct broker_part *part, bool deletes) {
     struct positions *self = rt_container_of(part, struct positions, part);
     (void)deletes;
     rt_timer_cancel(&self->tick);
-    moves_forget(self);
     intake_close(self);
 }
 
@@ -635,21 +435,13 @@ const struct broker_part_kind broker_part_positions = {
     .name = "positions",
     .start = positions_start,
     .stop = positions_stop,
-    .configure = positions_configure,
     .opened = positions_opened,
-    .closes = positions_closes,
     .moved = positions_moved,
-    .welcomes = moves_note_consumer,
     .close = positions_close,
     .end = positions_end,
-    .drains = positions_drains,
     .trims = positions_trims,
     .look_after = positions_look_after,
-    .joined = positions_joined,
-    .publish = positions_publish,
     .labels = positions_labels,
     .stored = positions_stored,
-    .departs = positions_departs,
     .frees = positions_frees,
-    .attempts = positions_attempts,
 };

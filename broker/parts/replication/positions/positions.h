@@ -23,22 +23,11 @@ bool replication_position_was_told(const struct broker_subscription *subscriptio
 // so it tells only names, until another cluster has consumed that far by itself.
 void replication_position_withhold(struct broker_subscription *subscription, uint64_t ordinal);
 
-// Whether this cluster was the active one of a standby namespace, and has been restored. The
-// standby may be promoted, so what clients do here counts as done on a standby.
-bool replication_awaits_promotion(const struct broker_topic *topic);
-
-// In a standby namespace all subscriptions begin to travel by themselves. `note` hears of each that
-// has properties, since its settings have to follow.
-typedef void replication_travels_fn(void *context, const struct broker_subscription *subscription);
-void replication_serve_settings(struct broker_topics *topics, replication_travels_fn *note,
-                                void *context);
-
 // MIRRORS. Their offsets belong to coordinators, which only the service can reach.
 
 enum replication_commit {
     REPLICATION_COMMIT_PENDING,  // what the flags of the group ask for, if anything
-    REPLICATION_COMMIT_CHECKS,   // and the mirror has to show the coordinator's offset
-    REPLICATION_COMMIT_RENEWS    // and the offset must not expire: the group is used elsewhere
+    REPLICATION_COMMIT_RENEWS    // and the mirror is checked, and its offset must not expire
 };
 // Has the coordinator do that, and calls replication_mirror_committed in a later turn. Returns
 // false instead if there is nothing to do.
@@ -62,19 +51,6 @@ void replication_positions_repeat(struct broker_topic *topic);
 // when the log takes entries again, since a repeat delays the trimming that full bookies need.
 void replication_positions_note_lost(struct broker_topic *topic);
 void replication_positions_repeat_lost(struct broker_topic *topic);
-// A replicator's connection ends. If the other cluster loads the topic anew, it does not know which
-// reports it has not applied, so its next confirmation of a handover says nothing about them.
-void replication_positions_interrupt(struct broker_topic *topic);
-// The replicator to the standby is about to send. After a forced promotion this cluster then asks
-// for the subscriptions that it lacks.
-void replication_positions_call_roll(struct broker_topic *topic);
-// A standby is being refilled: each subscription tells its whole state again, by names.
-void replication_positions_start_over(struct broker_topic *topic);
-// Stores the cursor of a replicator. Replicators of other clusters are admitted only afterwards.
-void replication_positions_store_loss(struct broker_subscription *cursor);
-// Appends the entry of a report that names the subscriptions which keep messages and the deleted
-// subscriptions, but no positions. Appends nothing if there are none.
-void replication_positions_introduce(struct broker_topic *topic, struct rt_buf *entry);
 // Whether a group needs snapshots, and a cluster takes its position.
 bool replication_positions_need_snapshots(const struct broker_topic *topic);
 void replication_positions_searched(

@@ -32,8 +32,7 @@ void replication_removal_note(struct broker_subscription *queue, uint64_t ordina
 bool replication_removal_admit(struct broker_subscription *queue, int64_t removed_ms) {
     struct replication_group group = replication_group_load(queue);
     if (!removed_ms || removed_ms == group.heard_ms) return true;
-    if (!queue->topic->settings.standby && replication_deletion_is_late(queue->topic, removed_ms))
-        return false;
+    if (replication_deletion_is_late(queue->topic, removed_ms)) return false;
     group.heard_ms = removed_ms;
     replication_group_store(queue, &group);
     return true;

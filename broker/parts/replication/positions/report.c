@@ -11,18 +11,19 @@ static const struct {
                              [REPORT_PARTIAL] = {true, true, 1},
                              [REPORT_RETRY] = {.has_origin = true, .numbers = 3},
                              [REPORT_DELETED] = {.numbers = 2},
-                             [REPORT_REQUEST] = {.numbers = 1},
-                             [REPORT_CONFIRMATION] = {.numbers = 1},
+                             // The kinds that are only skipped.
+                             [8] = {.numbers = 1},
+                             [9] = {.numbers = 1},
                              [REPORT_START] = {.has_origin = true, .numbers = 1},
-                             [REPORT_ABSENT] = {.has_bytes = true, .numbers = 6},
-                             [REPORT_KEEPS] = {.numbers = 1},
-                             [REPORT_PURGED] = {.numbers = 1},
-                             [REPORT_OFFSET] = {.numbers = 2},
-                             [REPORT_ROLL_CALL] = {.numbers = 1},
-                             [REPORT_ROLL] = {.numbers = 1},
-                             [REPORT_FLOOR] = {.has_origin = true, .numbers = 1},
-                             [REPORT_COUNT] = {.has_origin = true, .numbers = 1},
-                             [REPORT_COUNTED] = {.has_origin = true, .numbers = 2}};
+                             [11] = {.has_bytes = true, .numbers = 6},
+                             [12] = {.has_origin = true, .numbers = 1},
+                             [13] = {.has_origin = true, .numbers = 2},
+                             [14] = {.numbers = 1},
+                             [15] = {.has_origin = true, .numbers = 1},
+                             [16] = {.numbers = 1},
+                             [17] = {.numbers = 1},
+                             [18] = {.numbers = 1},
+                             [19] = {.numbers = 2}};
 
 int entry_origin_compare_ledgers(const struct entry_origin *a, const struct entry_origin *b) {
     int order = rt_bytes_compare(a->cluster, b->cluster);
@@ -61,13 +62,6 @@ void report_add(struct report_writer *writer, const struct report_item *item) {
     for (unsigned i = 0; i < shapes[item->kind].numbers; i++) rt_write_varint(&w, item->numbers[i]);
 }
 
-// The first origin of `other` names its ledger, and so will the first one behind it.
-void report_join(struct report_writer *writer, const struct report_writer *other) {
-    const size_t version_size = writer->bytes.size ? 1 : 0;
-    rt_buf_append(&writer->bytes, rt_bytes_skip(rt_buf_bytes(&other->bytes), version_size));
-    writer->last = (struct entry_origin){0};
-}
-
 void report_writer_fini(struct report_writer *writer) {
     rt_buf_fini(&writer->bytes);
     rt_buf_fini(&writer->cluster);
@@ -91,11 +85,7 @@ static bool is_sound(const struct report_item *item) {
     if (!origin->cluster.size) return false;
     if (item->kind == REPORT_POSITION) return true;
     if (origin->position.ledger < 0 || origin->position.entry < 0) return false;
-    if (item->kind == REPORT_RETRY || item->kind == REPORT_FLOOR) return true;
-    if (item->kind == REPORT_COUNT || item->kind == REPORT_COUNTED)
-        return item->tally.first_ledger <= (uint64_t)origin->position.ledger &&
-               origin->position.entry < INT64_MAX;
-    if (item->kind == REPORT_START) return item->id != 0;
+    if (item->kind == REPORT_RETRY || item->kind > REPORT_DELETED) return true;
     if (!item->count || item->count > (uint64_t)(INT64_MAX - origin->position.entry)) return false;
     return item->kind == REPORT_ACKED || (item->bytes.size && item->bytes.size % 8 == 0);
 }

@@ -24,36 +24,27 @@ enum report_kind {
     REPORT_RETRY,             // this entry has failed at its consumers
     REPORT_COMPLETE,          // nothing more is to be told about it now
     REPORT_DELETED,           // the group was deleted
-    REPORT_REQUEST,           // the receiver is to confirm that it has stored all up to here
-    REPORT_CONFIRMATION,
-    REPORT_START,   // it never had the earlier messages of that cluster
-    REPORT_ABSENT,  // the active cluster has deleted this subscription at some time
-    REPORT_COUNT,   // the standby is to count its copies of the messages up to this one
-    REPORT_COUNTED,
-    REPORT_KEEPS,      // it keeps deleted records from this offset on
-    REPORT_FLOOR,      // it has consumed the earlier messages of that cluster
-    REPORT_PURGED,     // the standby has deleted the records below this offset while it was active
-    REPORT_ROLL_CALL,  // the receiver is to name its subscriptions
-    REPORT_ROLL,       // this report has named them all
-    REPORT_OFFSET,     // the offset that the group has committed in the sender
-    REPORT_KIND_END
+    // The later kinds are those of standby namespaces in release 0.4. They are read and skipped.
+    // This one says that the positions behind it cover messages which the sender never had.
+    REPORT_START = 10,
+    REPORT_KIND_END = 20
 };
 
 // The numbers are stored.
 enum report_class { REPORT_OF_PULSAR, REPORT_OF_MIRROR, REPORT_OF_SHARE_GROUP };
 
 // Which subscription of the same name is the same one (group_state.h). The numbers are stored.
-enum report_kinship { REPORT_IS_OWN, REPORT_IS_COMMON, REPORT_IS_OF_ACTIVE };
+enum report_kinship { REPORT_IS_OWN, REPORT_IS_COMMON };
 
 struct report_item {
     enum report_kind kind;
-    struct entry_origin origin;  // POSITION, ACKED, PARTIAL, RETRY, START, COUNT, COUNTED, FLOOR
-    // SUBSCRIPTION, ABSENT: its name. PARTIAL: be64 words with a bit for each message that is left.
+    struct entry_origin origin;  // POSITION, ACKED, PARTIAL, RETRY
+    // SUBSCRIPTION: its name. PARTIAL: be64 words with a bit for each message that is left.
     struct rt_bytes bytes;
     union {
         uint64_t numbers[6];
         struct {
-            uint64_t class, epoch, kinship, moved_ms, late_epoch, since;
+            uint64_t class, epoch, kinship, moved_ms;
         } subscription;
         struct {
             uint64_t failures, cause, due_ms;
@@ -61,17 +52,7 @@ struct report_item {
         struct {
             uint64_t time_ms, heard_ms;
         } deletion;
-        struct {
-            uint64_t first_ledger, count;
-        } tally;
-        struct {
-            uint64_t offset, has_leaped;
-        } commit;
         uint64_t count;   // ACKED: entries. PARTIAL: messages of the entry
-        uint64_t offset;  // KEEPS, PURGED
-        // REQUEST, CONFIRMATION, START. FLOOR: that of the start; 0: there is none. ROLL_CALL,
-        // ROLL: the epoch of the promotion.
-        uint64_t id;
     };
 };
 
@@ -81,8 +62,6 @@ struct report_writer {  // zero: empty
     struct entry_origin last;
 };
 void report_add(struct report_writer *writer, const struct report_item *item);
-// Adds all items of `other`, which has some.
-void report_join(struct report_writer *writer, const struct report_writer *other);
 void report_writer_fini(struct report_writer *writer);  // it is empty afterwards
 
 struct report_reader {

@@ -1,16 +1,10 @@
 // The state of each subscription whose position travels: what it has to tell, and the commits that
 // a mirror needs.
-#include "broker/half_names.h"
-#include "broker/own_names.h"
 #include "broker/parts/queues/retries/retries.h"
-#include "broker/parts/replication/positions/late.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
-#include "broker/share_names.h"
-#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/mirror.h"
-#include "broker/topic/standby_record.h"
 
 enum {
     REPEATED_MAX = 100000,  // entries in front of the position that are told again
@@ -20,73 +14,6 @@ enum {
 enum report_class positions_class_of(const struct broker_subscription *subscription) {
     if (subscription->is_mirror) return REPORT_OF_MIRROR;
     return replication_is_group(subscription) ? REPORT_OF_SHARE_GROUP : REPORT_OF_PULSAR;
-}
-
-bool positions_lead(const struct broker_topic *topic) {
-    enum broker_standby_role role = topic->settings.standby;
-    return role && role != BROKER_STANDBY_FOLLOWS && topic->state == BROKER_TOPIC_READY &&
-           !broker_name_is_companion(&topic->name);
-}
-
-int64_t positions_epoch_min(const struct broker_topic *topic) {
-    // The epoch of a reset is its time, or the next one.
-    enum { TIME_BITS = 42, RESET_BITS = 24 };
-    const struct broker_standby *record =
-        topic->settings.standby ? broker_topic_standby(topic) : NULL;
-    if (!record || !record->forced_epoch) return 0;
-    return (INT64_C(1) << TIME_BITS) + (int64_t)(record->forced_epoch << RESET_BITS);
-}
-
-bool replication_awaits_promotion(const struct broker_topic *topic) {
-    const struct broker_standby *record =
-        topic->settings.standby == BROKER_STANDBY_ASKS ? broker_topic_standby(topic) : NULL;
-    return record && record->is_restored;
-}
-
-static void travel_begin(struct broker_subscription *subscription) {
-    static const int64_t yes = 1;
-    const struct positions_common *common = positions_common_of(subscription->topic->topics);
-    size_t property_count = 0;
-    managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
-    replication_late_note(subscription);
-    if (replication_since(subscription) < 0) replication_since_now(subscription, 0);
-    replication_cursor_flush(subscription->cursor);
-    (void)managed_cursor_properties(subscription->cursor, &property_count);
-    if (property_count && common && common->note) common->note(common->note_context, subscription);
-}
-
-static bool may_begin_to_travel(const struct broker_subscription *subscription) {
-    const struct rt_bytes name = rt_bytes_of(subscription->name);
-    return subscription->cursor && !subscription->is_system &&
-           !replication_is_group(subscription) && !broker_label_is_own(name) &&
-           !broker_subscription_is_replicated(subscription) && !broker_label_is_of_leases(name);
-}
-
-// A cluster that was promoted or restored without it may make it a second time. One that begins
-// behind some entries would then acknowledge them for the first one, whose backlog they may be.
-bool positions_note_creation(struct broker_subscription *subscription) {
-    const struct broker_topic *topic = subscription->topic;
-    if (topic->state != BROKER_TOPIC_READY || !may_begin_to_travel(subscription)) return false;
-    if (!positions_lead(topic)) {
-        replication_follower_note(subscription);
-        return false;
-    }
-    replication_since_set(subscription, 0);
-    if (!replication_awaits_promotion(topic) &&
-        broker_subscription_acks(subscription)->done <=
-            broker_ledger_list_first(managed_ledger_spans(topic->log))) {
-        replication_group_flag(subscription, REPLICATION_GROUP_IS_OF_ACTIVE, true);
-        replication_cursor_flush(subscription->cursor);
-    }
-    return true;
-}
-
-// They travel as share groups do. So one that the other cluster has made itself is left alone.
-void positions_replicate_all(struct broker_topic *topic) {
-    if (!positions_lead(topic)) return;
-    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (may_begin_to_travel(at)) travel_begin(at);
-    }
 }
 
 // A replicator that rests connects again when a report is written.
@@ -152,9 +79,6 @@ static void traveller_start(struct traveller *self) {
         replication_mirror_trust(self->subscription);
     self->is_active = replication_is_group(subscription) &&
                       !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COPY);
-    // The last owner of the topic may have left acknowledgements untold, and no consumer may
-    // return.
-    self->is_active |= !subscription->is_mirror && positions_lead(subscription->topic);
     traveller_repeat(self);
 }
 
@@ -167,7 +91,6 @@ void traveller_repeat(struct traveller *self) {
     }
     self->repeats = true;
     self->snapshot = 0;
-    self->has_told_start = false;
     self->has_news |= self->is_active;
     if (!self->is_active) return;
     partials_note(self);
@@ -175,18 +98,15 @@ void traveller_repeat(struct traveller *self) {
         (void)broker_ordinal_set_add(&self->retries, at);
 }
 
-// The copy of a group, or on standby, begins again at the start of its log. Other subscriptions
-// stay where they are in other clusters.
+// The copy of a group begins again at the start of its log. Other subscriptions stay where they are
+// in other clusters.
 void traveller_moved(struct traveller *self) {
-    bool restarts =
-        replication_is_group(self->subscription) || self->subscription->topic->settings.standby;
-    held_drop(self);
+    bool restarts = replication_is_group(self->subscription);
     self->repeat_from = restarts ? 0 : broker_subscription_acks(self->subscription)->done;
     broker_acks_reset(&self->told, self->repeat_from);
     broker_ordinal_set_clear(&self->retries);
     broker_ordinal_set_clear(&self->partials);
     self->snapshot = self->searched = self->passed = self->sifted = 0;
-    self->lack.passed = self->lack.taken = 0;
     self->has_searched = false;
     self->repeats |= restarts;
     self->repeated = UINT64_MAX;
@@ -201,45 +121,9 @@ void traveller_note_news(struct traveller *self) {
     if (self->is_noted && replication_is_group(self->subscription)) partials_note(self);
 }
 
-void traveller_start_over(struct traveller *self) {
-    struct managed_cursor *cursor = self->subscription->cursor;
-    traveller_moved(self);
-    self->repeat_from = 0;
-    broker_acks_reset(&self->told, 0);
-    self->repeats = true;
-    traveller_note_news(self);
-    replication_cursor_position_set(cursor, POSITIONS_TOLD, (struct proto_ml_position){-1, -1});
-    replication_cursor_flush(cursor);
-}
-
-// A restored standby may still have a deleted subscription of this name, whose position is void.
-// The other cluster begins again with the new epoch, so an idle subscription tells its state, too.
-static void epoch_raise(struct traveller *self) {
-    struct broker_subscription *subscription = self->subscription;
-    if (!positions_lead(subscription->topic)) return;
-    struct replication_group group = replication_group_load(subscription);
-    int64_t epoch = self->has_led ? 0 : tombstone_take(subscription) + 1;
-    self->has_led = true;
-    if (epoch < positions_epoch_min(subscription->topic))
-        epoch = positions_epoch_min(subscription->topic);
-    if (group.epoch >= epoch) return;
-    group.epoch = epoch;
-    replication_group_store(subscription, &group);
-    traveller_moved(self);
-    traveller_note_news(self);
-}
-
-// A standby applies no time to live itself.
-static bool has_expired_for_standby(const struct traveller *self) {
-    const struct broker_topic *topic = self->subscription->topic;
-    return self->subscription->times.expired != self->expired_ms && topic->settings.ttl_s &&
-           positions_lead(topic);
-}
-
 // As in Pulsar, what an operator skips stays here, until a consumer goes on from there.
 void traveller_look(struct traveller *self) {
     const struct broker_subscription *subscription = self->subscription;
-    epoch_raise(self);
     if (subscription->is_mirror) {
         uint64_t age_ns = rt_loop_now(subscription->topic->loop) - self->told_ns;
         self->is_begun |= self->is_active && age_ns > RENEWAL_S * RT_NS_PER_S &&
@@ -247,15 +131,12 @@ void traveller_look(struct traveller *self) {
         self->has_news |= self->is_active;  // it may have passed a snapshot
     } else if (subscription->consumer_count || self->is_noted ||
                (self->has_news && self->had_consumer) ||
-               subscription->times.acked != self->acked_ms || has_expired_for_standby(self)) {
+               subscription->times.acked != self->acked_ms) {
         traveller_note_news(self);
     } else if (self->done != broker_subscription_acks(subscription)->done) {
         self->is_active = self->has_news = false;
     }
-    self->may_be_deleted &= !subscription->consumer_count;
-    self->has_changed |= subscription->times.acked != self->acked_ms;
     self->acked_ms = subscription->times.acked;
-    self->expired_ms = subscription->times.expired;
     self->is_noted = false;
     self->had_consumer = subscription->consumer_count != 0;
 }

@@ -322,19 +322,6 @@ class Subscriptions(RegionPair):
             wait_until("east has followed", lambda: east.unacknowledged(topic) <= 3)
         self.assertEqual(east.unacknowledged(topic), 3)
 
-    def test_separate_subscriptions_keep_their_filters_after_both_regions_were_active(self):
-        east, west, topic = self.east, self.west, self.namespace("filters")
-        standby, path = "namespaces/public/filters/standby", "/subscription/s/properties"
-        for site in (east, west):
-            site.subscribe(topic).close()
-            site.topic("PUT", topic, path, {"queue.tags": site.name})
-        east.ask("POST", f"{standby}/enable?to=east")
-        east.ask("POST", f"{standby}/switch?to=west")
-        east.ask("POST", f"{standby}/switch?to=east")
-        east.topic("PUT", topic, path, {"queue.tags": "red"})
-        east.ask("POST", f"{standby}/switch?to=west")
-        self.assertEqual(west.topic("GET", topic, path), {"queue.tags": "west"})
-
 
 class Trimming(RegionPair):
     config = ("managedLedgerMaxEntriesPerLedger=5", "managedLedgerMinLedgerRolloverTimeMinutes=0",

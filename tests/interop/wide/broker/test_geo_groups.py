@@ -1,15 +1,13 @@
-"""Kafka's groups when a region is killed, switched, or linked late."""
+"""Kafka's groups when a region is killed or linked late."""
 
 import contextlib
-import signal
 import unittest
 
 from confluent_kafka import Producer, admin
 
 from tests.interop.broker.test_geo_positions import PATIENCE_S, Regions, result
-from tests.interop.support.region_pair import numbers
 from tests.interop.support.regions import replicate
-from tests.interop.support.servers import freeze, wait_until
+from tests.interop.support.servers import wait_until
 
 
 def values(records):
@@ -89,74 +87,6 @@ class Outages(Regions):
         wait_until("the group arrives", lambda: west.committed(name) is not None)
         with contextlib.closing(west.member(name)) as moved:
             self.assertEqual(values(moved.consume(6, PATIENCE_S)), list(range(6)))
-
-
-class Switch(Regions):
-    config = Regions.config[1:]  # positions travel by the switch, not by its usual ticks
-
-    def test_switch_takes_the_latest_commit_along(self):
-        name = "switched"
-        self.east.ask("POST", "namespaces/public/default/standby/enable?to=east")
-        self.east.create(name)
-        self.east.write(name, range(10), range(10, 20))
-        for giver, taker, offset in ((self.east, self.west, 7), (self.west, self.east, 13), (self.east, self.west, 3)):
-            giver.commit(name, offset)
-            giver.ask("POST", f"namespaces/public/default/standby/switch?to={taker.name}")
-            self.assertEqual(taker.committed(name), offset)
-
-    def test_switch_takes_a_plain_subscription_along_with_its_reset_and_deletion(self):
-        east, west = self.east, self.west
-        topic, standby = self.namespace("plain"), "namespaces/public/plain/standby"
-        east.ask("POST", f"{standby}/enable?to=east")
-        consumer = east.subscribe(topic)
-        east.publish(topic, range(6))
-        self.assertEqual(numbers(consumer, 2), [0, 1])
-        consumer.close()
-        east.ask("POST", f"{standby}/switch?to=west")
-        self.assertEqual(west.unacknowledged(topic), 4)
-        west.topic("POST", topic, "/subscription/s/resetcursor/0")
-        west.ask("POST", f"{standby}/switch?to=east")
-        consumer = east.subscribe(topic)
-        self.assertEqual(numbers(consumer, 6), list(range(6)))
-        consumer.unsubscribe()
-        wait_until("it is deleted in west", lambda: not west.subscription(topic))
-
-    def test_acknowledgements_of_a_deposed_region_count_nowhere(self):
-        east, west = self.east, self.west
-        topic, standby = self.namespace("deposed"), "namespaces/public/deposed/standby"
-        east.ask("POST", f"{standby}/enable?to=east")
-        east.subscribe(topic).close()
-        east.publish(topic, range(4))
-        east.wait_sent(topic)
-        wait_until("the subscription is there", lambda: west.unacknowledged(topic) == 4)
-        west.kill()
-        with contextlib.closing(east.subscribe(topic)) as consumer:
-            self.assertEqual(numbers(consumer, 4), list(range(4)))
-        freeze(east.process)
-        try:
-            west.start()
-            west.ask("POST", f"{standby}/promote")
-        finally:
-            east.process.send_signal(signal.SIGCONT)
-        west.ask("POST", f"{standby}/switch?to=east")
-        self.assertEqual([site.unacknowledged(topic) for site in (east, west)], [4, 4])
-
-    def test_switch_back_does_not_wait_for_members_that_died_with_their_region(self):
-        east, west, name = self.east, self.west, "returned"
-        standby = "namespaces/public/default/standby"
-        east.ask("POST", f"{standby}/enable?to=east")
-        east.create(name)
-        east.write(name, range(10))
-        member = east.member(name)
-        member.commit(member.consume(2, PATIENCE_S)[-1], asynchronous=False)
-        west.wait_committed(name, 2)
-        east.kill()
-        member.close()
-        west.ask("POST", f"{standby}/promote")
-        west.commit(name, 8)
-        east.start()
-        west.ask("POST", f"{standby}/switch?to=east")
-        self.assertEqual(east.committed(name), 8)
 
 
 class LinkedLate(Regions):

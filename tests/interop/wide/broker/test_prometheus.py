@@ -160,42 +160,6 @@ class Prometheus(unittest.TestCase):
         self.check_that_laggards_are_named()
 
     @in_own_network
-    def test_only_the_active_cluster_misses_consumers(self):
-        east, west = both = [self.enterContext(AllListeners(CONFIG, name)) for name in ("east", "west")]
-        introduce(both)
-        replicate(both)
-        east.ask("POST", "namespaces/public/default/standby/enable?to=east")
-        self.start_prometheus(Path(self.enterContext(tempfile.TemporaryDirectory())), both)
-        clients = self.enterContext(Laggards(east))
-        with CLIENTS["pulsar"](east, "public/default/clicks") as application:
-            application.subscribe()
-        clients.produce("clicks", 5)
-        clients.member("stuck", "clicks", 2)
-        clients.dead_share_group("dead", "clicks", 5)
-        clients.queue("jobs", 5)
-        clients.absent_device("fleet", 3, shared=True)
-
-        def alerts(server):
-            with contextlib.suppress(OSError):
-                found = ask("query", query=f'ALERTS{{{OF_GEMINGA},cluster="{server.name}"}}')
-                return {alert["metric"]["alertname"] for alert in found["result"]}
-            return set()
-        wanted = {"GemingaNoConsumer", "GemingaAmqpNoConsumer", "HurriedGemingaKafkaGroupDead",
-                  "HurriedGemingaKafkaGroupStuck", "HurriedGemingaMqttSharedSubscriptionStalled"}
-        with contextlib.suppress(TimeoutError):
-            wait_until("the active cluster has its alerts", lambda: alerts(east) == wanted, 2 * START_TIMEOUT_S)
-        self.assertEqual(alerts(east), wanted)
-        for state in ('geminga_amqp_queue_messages_ready{cluster="west"} == 5',
-                      'pulsar_subscription_back_log{cluster="west",subscription="PulsarClient"} > 0',
-                      'geminga_kafka_group_stalled_seconds{cluster="west",group="dead"} > 23',
-                      'geminga_kafka_group_stalled_seconds{cluster="west",group="stuck"} > 23'):
-            wait_until(state, lambda state=state: values(state), 2 * START_TIMEOUT_S)
-        self.assertEqual(alerts(west), set())
-        east.ask("POST", "namespaces/public/default/standby/switch?to=west")
-        wait_until("the alerts have moved", lambda: "GemingaAmqpNoConsumer" in alerts(west) and not alerts(east),
-                   2 * START_TIMEOUT_S)
-
-    @in_own_network
     def test_a_disconnected_replicator_raises_an_alert_only_if_messages_wait(self):
         idles = ("brokerReplicationInactiveThresholdSeconds=3", "brokerDeleteInactiveTopicsFrequencySeconds=1",
                  "backlogQuotaCheckIntervalInSeconds=1", "retentionCheckIntervalInSeconds=1")

@@ -142,7 +142,7 @@ void amqp_loss_note(unsigned region) {
     for (unsigned f = 0; f < FLOWS; f++) purged_max[f] = rules_count_before_purge(&flows[f]);
 }
 
-// Only a standby is refilled by itself: docs/geo-replication.md, "Restoring a region".
+// No region is refilled by itself: docs/geo-replication.md, "Restoring a region".
 static void copies_send_again(void) {
     for (const struct flow *flow = flows; flow < flows + FLOWS; flow++) {
         for (enum stage stage = flow->is_in_memory ? SECOND : FIRST; stage < STAGES; stage++) {

@@ -2,7 +2,7 @@
 #include "tests/sim/system/amqp/acts.h"
 #include "tests/sim/system/amqp/applications.h"
 #include "tests/sim/system/amqp/streams.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 
 #define RECORDS "/admin/listener-records/" SPACE "/amqp"
 
@@ -42,7 +42,7 @@ void amqp_plan_draw(struct plan *plan, uint64_t seed) {
 
 int amqp_flags_add(const char **flags) {
     int count = 0;
-    if (!uses(AMQP) && !standby_has_amqp()) return 0;
+    if (!uses(AMQP)) return 0;
     flags[count++] = "--amqpListeners=amqp://0.0.0.0:5672";
     // A queue in memory goes to storage at an eighth of this.
     if (run.plan->seed % SMALL_MEMORY_OF < SMALL_MEMORY_OF - 1)

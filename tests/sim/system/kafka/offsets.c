@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "tests/sim/system/queues.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 
 enum { RECORDS_MAX = 4 * MESSAGES_MAX, COMMITS_MAX = 2048 };
 
@@ -79,37 +79,6 @@ static void end_raise(const struct channel *channel, int64_t end) {
     log->end_epoch = channel->leader_epoch;
 }
 
-// What either region of a standby namespace has shown, also before a restore.
-static struct log pair_logs[TOPICS][PARTITIONS_MAX];
-
-static void standby_compare(const struct channel *channel, const struct message *message,
-                            int64_t offset) {
-    struct log *log = &pair_logs[channel->process->topic][channel->index];
-    bool is_once = oracle_is_stored_once(message, EAST) && oracle_is_stored_once(message, WEST);
-    if (standby_offset_may_differ(message)) return;
-    EACH_RECORD(known, log) {
-        if (standby_offset_may_differ(known->message)) continue;
-        if (known->message == message && known->offset == offset) {
-            run.verdict->standby_reached[STANDBY_OFFSET]++;
-            return;
-        }
-        if (known->message == message && is_once)
-            rule_broken("a standby has the same offsets", "%s has %lld in %s, and had %lld",
-                        message_text(message), (long long)offset, log_text(channel),
-                        (long long)known->offset);
-        if (known->offset == offset)
-            rule_broken("no offset is used twice", "%lld of %s was message %d, and is %s",
-                        (long long)offset, log_text(channel), (int)(known->message - messages),
-                        message_text(message));
-    }
-    assert(log->count < RECORDS_MAX);
-    log->records[log->count++] = (struct known_record){.offset = offset, .message = message};
-}
-
-void offsets_forget_pair(unsigned topic) {
-    for (unsigned p = 0; p < PARTITIONS_MAX; p++) pair_logs[topic][p].count = 0;
-}
-
 void offsets_check_record(const struct channel *channel, const struct message *message,
                           int64_t offset) {
     struct log *log = log_of(channel);
@@ -125,7 +94,6 @@ void offsets_check_record(const struct channel *channel, const struct message *m
                         message_text(message), (long long)known->offset, (long long)offset,
                         log_text(channel));
     }
-    if (has_trait(STANDBY)) standby_compare(channel, message, offset);
     assert(log->count < RECORDS_MAX);
     log->records[log->count++] = (struct known_record){.offset = offset, .message = message};
     end_raise(channel, offset + 1);
@@ -192,13 +160,11 @@ void offsets_check_gap(const struct channel *channel, int64_t first, int64_t end
     }
 }
 
-// After a forced promotion the former region's positions are replaced by those of the new one.
 void offsets_check_acquired(const struct channel *channel, const struct message *message,
                             int64_t offset) {
     offsets_check_record(channel, message, offset);
     EACH_RECORD(known, log_of(channel)) {
-        if (known->offset == offset && known->accepted_ns &&
-            !standby_was_deposed_since(channel->process->region, known->accepted_ns))
+        if (known->offset == offset && known->accepted_ns)
             rule_broken("acknowledgements last", "the share group got %lld of %s again",
                         (long long)offset, log_text(channel));
     }
@@ -211,17 +177,17 @@ void offsets_accept(const struct channel *channel, int64_t offset) {
     }
 }
 
-static void message_purge(const struct message *message, unsigned region, bool travels) {
+static void message_purge(const struct message *message, unsigned region) {
     for (unsigned r = 0; r < run.regions; r++) {
         struct presence *presence = &messages[message - messages].in[r];
-        presence->may_be_purged |= r == region || travels;
-        presence->may_be_purged_elsewhere |= r != region && travels;
+        presence->may_be_purged = true;
+        presence->may_be_purged_elsewhere |= r != region;
     }
 }
 
-static void records_purge(struct log *log, int64_t offset, unsigned region, bool travels) {
+static void records_purge(struct log *log, int64_t offset, unsigned region) {
     EACH_RECORD(known, log) {
-        if (known->offset < offset) message_purge(known->message, region, travels);
+        if (known->offset < offset) message_purge(known->message, region);
     }
 }
 
@@ -243,25 +209,18 @@ static void trimmed_purge(struct log *log, int64_t offset, unsigned region) {
             first = known;
     }
     for (const struct message *m = messages; first && m < messages + message_count; m++) {
-        if (lies_before(m, first->message, region)) message_purge(m, region, true);
+        if (lies_before(m, first->message, region)) message_purge(m, region);
     }
 }
 
 void offsets_purge(const struct channel *channel, int64_t offset) {
     struct log *log = log_of(channel);
     const unsigned region = channel->process->region;
-    // The active region follows no deletion of its standby.
-    const bool travels = !standby_is_passive_since(region, now_ns());
     if (offset > log->purged) log->purged = offset;
-    records_purge(log, offset, region, travels);
-    if (travels) trimmed_purge(log, offset, region);
-    // The standby also deletes records that a time to live or a quota has kept from this region.
-    if (has_trait(STANDBY) && travels)
-        records_purge(&logs[!region][channel->process->topic][channel->index], offset, region,
-                      true);
+    records_purge(log, offset, region);
+    trimmed_purge(log, offset, region);
     for (unsigned r = 0; r < run.regions; r++)
-        logs[r][channel->process->topic][channel->index].is_purged_elsewhere |=
-            r != region && travels;
+        logs[r][channel->process->topic][channel->index].is_purged_elsewhere |= r != region;
 }
 
 // Another region has other offsets, so its deletions are judged by their records.
@@ -331,45 +290,6 @@ void commit_fetch(struct kafka_process *process, unsigned partition, channel_ans
                  answered);
 }
 
-// A time to live or a quota may have taken records from the replicator. The group has gone on
-// behind them in the other region, and its offset cannot leave them open.
-static void travelled_gap_check(const struct channel *channel, int64_t first, int64_t end) {
-    const unsigned region = channel->process->region;
-    for (int64_t next; first < end; first = next + 1) {
-        next = end;
-        EACH_RECORD(known, log_of(channel)) {
-            const struct message *message = known->message;
-            if (known->offset >= first && known->offset < next && message->region == region &&
-                message->in[region].may_be_dropped && !message->in[!region].position.is_known)
-                next = known->offset;
-        }
-        offsets_check_gap(channel, first, next);
-    }
-}
-
-// After a switch the region may have made the commit anew: without its metadata, and at the first
-// record that was neither consumed nor deleted. Returns the commit that it stands for, or NULL.
-static const struct commit *commit_find_travelled(const struct kafka_process *process,
-                                                  unsigned partition, int64_t offset) {
-    const struct channel *channel = &process->channels[partition];
-    const struct commit *latest = NULL;
-    for (const struct commit *c = commits + commit_count; c-- > commits;) {
-        if (c->partition != partition || strcmp(c->group, process->group) != 0 ||
-            (c->txn && (c->txn->state == TXN_ABORTED || c->txn->state == TXN_OPEN)))
-            continue;
-        if (!latest) latest = c;
-        if (c->offset > offset) continue;
-        const int64_t purged = log_of(channel)->purged;
-        if (!offsets_may_be_purged(channel, c->offset, offset))
-            travelled_gap_check(channel, c->offset > purged ? c->offset : purged, offset);
-        return c;
-    }
-    // A group that has passed no record, but only markers and unsent ones, travels at the start.
-    if (offset || !latest) return NULL;
-    offsets_check_gap(channel, 0, latest->offset);
-    return latest;
-}
-
 // A commit without a response may take effect at any later time, unless it is in a transaction.
 static void commit_check_latest(const struct kafka_process *process,
                                 const struct proto_kafka_offset_fetch_response_partition *fetched) {
@@ -380,16 +300,11 @@ static void commit_check_latest(const struct kafka_process *process,
         if ((int32_t)c->partition != fetched->partition_index || strcmp(c->group, group) != 0)
             continue;
         if (rt_bytes_equal(fetched->metadata, rt_bytes_of(c->metadata))) found = c;
-        if (c->may_be_lost || standby_was_deposed_since(process->region, c->sent_ns)) continue;
+        if (c->may_be_lost) continue;
         const bool was_confirmed = c->confirmed_ns && c->confirmed_ns <= asked_ns;
         if (c->txn ? c->txn->state == TXN_COMMITTED : was_confirmed) latest = c;
     }
-    int64_t expected = found ? found->offset : -1;
-    if (has_trait(STANDBY) && !fetched->metadata.size) {
-        found = commit_find_travelled(process, (unsigned)fetched->partition_index,
-                                      fetched->committed_offset);
-        if (found) expected = fetched->committed_offset;
-    }
+    const int64_t expected = found ? found->offset : -1;
     if (fetched->committed_offset != expected ||
         (found && found->txn && !oracle_txn_shows(found->txn)))
         rule_broken("only committed offsets are given", "%s has %lld for partition %d", group,

@@ -37,7 +37,6 @@ void offsets_forget(unsigned region, unsigned topic);
 // For a restore that clients outlive. They keep their groups, and no offset is used again.
 void offsets_back_up(unsigned region);
 void offsets_restore(unsigned region);     // behind oracle_restore()
-void offsets_forget_pair(unsigned topic);  // both regions of a standby namespace have deleted it
 
 // COMMITS
 

@@ -76,8 +76,7 @@ static bool producer_accepts(struct channel *channel, int error) {
                      error == PROTO_KAFKA_INVALID_PRODUCER_EPOCH ||
                      error == PROTO_KAFKA_INVALID_TXN_STATE;
     is_fenced |= self->has_outlived && error == PROTO_KAFKA_INVALID_PRODUCER_ID_MAPPING;
-    bool may_be_refused = uses(QUOTAS) || has_trait(STANDBY);
-    if (!(is_fenced && self->txn) && !(error == PROTO_KAFKA_POLICY_VIOLATION && may_be_refused))
+    if (!(is_fenced && self->txn) && !(error == PROTO_KAFKA_POLICY_VIOLATION && uses(QUOTAS)))
         return channel_accepts(channel, error);
     self->process.has_failed = self->is_idle = true;
     if (self->txn)

@@ -204,12 +204,6 @@ void sharer_kill(struct audience_place place) {
     process_kill(&applications[place.region][place.topic].host);
 }
 
-bool sharer_has_group(struct audience_place place) {
-    struct kafka_process present = {.region = place.region, .topic = place.topic};
-    group_name_choose(&present, "sharers");
-    return strcmp(applications[place.region][place.topic].sharer.process.group, present.group) == 0;
-}
-
 const char *sharer_trouble(struct audience_place place) {
     return applications[place.region][place.topic].sharer.process.trouble;
 }

@@ -8,7 +8,6 @@
 // records of the last fetch unacknowledged.
 void sharer_grant(struct audience_place place, unsigned count);
 void sharer_kill(struct audience_place place);
-bool sharer_has_group(struct audience_place place);  // it has run with its present group id
 const char *sharer_trouble(struct audience_place place);
 
 #endif

@@ -23,7 +23,7 @@ void wrap_mqtt_image_of_session(struct mqtt_sessions *sessions,
 }
 
 void wrap_mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session,
-                             uint64_t id) {
+                             uint16_t id) {
     if (!is_planted(MQTT_BUG_FORGOTTEN_IDS)) real_mqtt_record_add_id(sessions, session, id);
 }
 

@@ -2,7 +2,7 @@
 #include "tests/sim/system/mqtt/acts.h"
 #include "tests/sim/system/mqtt/fleet.h"
 #include "tests/sim/system/mqtt/pulsar_clients.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 #include "tests/sim/system/together/together.h"
 
 enum { REPLICATION_ONE_IN = 5, GROWTH_ONE_IN = 3, GROWTH_MS = 300 };
@@ -24,11 +24,10 @@ void mqtt_plan_draw(struct plan *plan, uint64_t seed) {
 
 int mqtt_flags_add(unsigned region, const char **flags) {
     int count = 0;
-    if ((!uses(MQTT) || region != EAST) && !standby_has_devices()) return 0;
+    if (!uses(MQTT) || region != EAST) return 0;
     flags[count++] = "--mqttListeners=mqtt://0.0.0.0:1883/" SPACE;
     flags[count++] = "--geminga.mqttStopMs=100";
-    const bool has_shards = uses(MQTT) ? uses(MQTT_SHARDS) : (run.plan->seed / 6 >> region) % 2;
-    flags[count++] = has_shards ? "--geminga.mqttShards=3" : "--geminga.mqttShards=1";
+    flags[count++] = uses(MQTT_SHARDS) ? "--geminga.mqttShards=3" : "--geminga.mqttShards=1";
     return count;
 }
 

@@ -2,10 +2,10 @@
 #include "tests/sim/system/rocketmq/acts.h"
 
 #include "tests/sim/system/rocketmq/applications.h"
-#include "tests/sim/system/standby/standby.h"
+#include "tests/sim/system/oracle.h"
 
 enum { REPLICATION_ONE_IN = 3, PLAN_STEPS_MAX = 28, EXCHANGE_MS = 12, UNLOCK_MS = 500 };
-enum { CHECK_S = 2, SENDING_MS = 400, LAG_S = 6 };
+enum { CHECK_S = 2 };
 
 static uint64_t backup_ns;  // when the last backup began; 0: there is none
 
@@ -50,7 +50,7 @@ CLIENT_ACT(member_unlock) {
 }
 
 static void member_leave(const struct step *step) {
-    const unsigned region = rocketmq_world.active;
+    const unsigned region = EAST;
     if (!region_was_calm(region, now_ns(), now_ns())) return;
     member_unlock(step);
     time_pass(MILLISECONDS(UNLOCK_MS));
@@ -61,11 +61,12 @@ CLIENT_ACT(consumer_restart) {
     consumer_start(step->number % 3);
 }
 
-// `step` NULL: the consumers ask for their offsets again.
+// The consumers ask for their offsets again.
 CLIENT_ACT(applications_move) {
+    (void)step;
     rocketmq_world.moved_ns = now_ns();
     producers_reconnect();
-    consumers_reconnect(step && step->number % 2);
+    consumers_reconnect();
     consumers_forget_commits();
 }
 
@@ -84,7 +85,7 @@ CLIENT_ACT(applications_stop) {
 // OPERATORS
 
 static void unload(const struct step *step) {
-    const unsigned region = rocketmq_world.active;
+    const unsigned region = EAST;
     clients_disturb(region);
     if (step->number % 3 == 0)
         rest(region, "PUT", NULL, TOPIC_PATH "/unload", ORDERS);
@@ -95,7 +96,7 @@ static void unload(const struct step *step) {
 }
 
 static void offload(const struct step *step) {
-    offload_request(rocketmq_world.active, partition_name(0, step->number % ORDER_QUEUES));
+    offload_request(EAST, partition_name(0, step->number % ORDER_QUEUES));
 }
 
 // An exchange takes a few milliseconds, so another step seldom hits one.
@@ -107,7 +108,7 @@ static void interrupt(const struct step *step) {
     sends[rt_random_below(&random, COUNT_OF(sends))](step);
     time_pass(rt_random_below(&random, MILLISECONDS(EXCHANGE_MS)));
     if (!step->act->is_local) return unload(step);
-    fault.region = rocketmq_world.active;
+    fault.region = EAST;
     fault.act = fault_draw_local(&random, run.plan->features);
     fault_begin(&fault);
 }
@@ -129,88 +130,6 @@ static void back_up_or_restore(const struct step *step) {
     rocketmq_reach(ROCKETMQ_RESTORE);
 }
 
-// Follows the regions' records, if they agree.
-static void roles_find_lack(struct lack *lack) {
-    for (unsigned r = 0; r < 2; r++) rest(r, "POST", NULL, STANDBY_PATH "/abort");
-    if (!roles_are_agreed()) return lack_note(lack, "regions agree on their roles", "they do not");
-    if (standby_active() == rocketmq_world.active) return;
-    rocketmq_world.active = standby_active();
-    applications_move(NULL);
-}
-
-static void region_switch(const struct step *step) {
-    const unsigned to = !rocketmq_world.active;
-    if (!rocketmq_world.is_standby) return;
-    if (rest(to, "POST", NULL, STANDBY_PATH "/switch?to=%s", region_names[to]) != 200) {
-        faults_repair_all();
-        return lack_await(roles_find_lack);
-    }
-    rocketmq_world.active = to;
-    applications_move(step);
-    rocketmq_reach(ROCKETMQ_SWITCH);
-}
-
-// Returns whether the standby has confirmed all entries of the topics with this prefix.
-static bool companions_have_arrived(const char *prefix) {
-    const unsigned from = rocketmq_world.active;
-    if (rest(from, "GET", NULL, "/admin/v2/persistent/" SPACE) != 200) return false;
-    json_t *names = json_incref(rest_json(NULL, NULL));
-    bool has_any = false, have_all = true;
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *local = strstr(json_string_value(json_array_get(names, i)), prefix);
-        if (!local) continue;
-        const json_t *backlog =
-            rest(from, "GET", NULL, TOPIC_PATH "/stats", local) == 200
-                ? rest_json("replication", region_names[!from], "replicationBacklog", NULL)
-                : NULL;
-        has_any = true;
-        have_all &= backlog && !json_integer_value(backlog);
-    }
-    json_decref(names);
-    return has_any && have_all;
-}
-
-static void waiting_note(void) {
-    const uint64_t asked_ns = now_ns();
-    if (companions_have_arrived("__delay." ORDERS "."))
-        orders_note_waiting(ORDER_DELAYED, asked_ns);
-    if (companions_have_arrived("__half.shop." ORDERS)) orders_note_waiting(ORDER_HALF, asked_ns);
-}
-
-// Messages leave their companions while the replication of the topic stands still.
-static void queues_lag(const struct step *step) {
-    rest(rocketmq_world.active, "POST",
-         "{\"dispatchThrottlingRateInByte\":1,\"ratePeriodInSecond\":3600}",
-         TOPIC_PATH "/replicatorDispatchRate", ORDERS);
-    send_plain(step);
-    send_delayed(step);
-    send_half(step);
-    time_pass(MILLISECONDS(SENDING_MS));
-    waiting_note();
-    time_pass(SECONDS(LAG_S));
-}
-
-static void queues_catch_up(unsigned region) {
-    faults_await_repair(region);
-    rest_insist(region, "DELETE", NULL, TOPIC_PATH "/replicatorDispatchRate", ORDERS);
-}
-
-static void region_promote(const struct step *step) {
-    const unsigned to = !rocketmq_world.active;
-    if (!rocketmq_world.is_standby || rocketmq_world.has_rewound) return;
-    const bool keeps_offsets = step->number % 2, lags = step->number / 2 % 2;
-    if (lags) queues_lag(step);
-    faults_await_repair(to);
-    waiting_note();
-    orders_note_promotion(to, keeps_offsets);
-    rest_insist(to, "POST", NULL, STANDBY_PATH "/promote?force=true");
-    rocketmq_world.active = to;
-    applications_move(step);
-    orders_note_promotion(to, keeps_offsets);
-    if (lags) queues_catch_up(!to);
-    rocketmq_reach(ROCKETMQ_PROMOTION);
-}
-
 #define ACT(name, function, ...) \
     { name, function, .traits = ROCKETMQ, __VA_ARGS__ }
 const struct act rocketmq_act_rows[] = {
@@ -226,11 +145,7 @@ const struct act rocketmq_act_rows[] = {
     ACT("offload a queue", offload, .needs = WITH(OFFLOAD), .weight = 2),
     ACT("interrupt a send by an unload", interrupt, .weight = 3),
     ACT("interrupt a send by a fault", interrupt, .weight = 4, .is_local = true),
-    ACT("back up the orders, or restore them", back_up_or_restore, .weight = 4),
-    ACT("switch the orders to the standby", region_switch, .needs = WITH(REPLICATION), .weight = 3,
-        .is_usual = true),
-    ACT("promote the standby of the orders", region_promote, .needs = WITH(REPLICATION),
-        .weight = 2)};
+    ACT("back up the orders, or restore them", back_up_or_restore, .weight = 4)};
 const unsigned rocketmq_act_row_count = COUNT_OF(rocketmq_act_rows);
 
 // THE RUN
@@ -274,25 +189,14 @@ void rocketmq_prepare(void) {
     links_open();
     applications_open(NULL);
     lack_await(topic_find_lack);
-    rocketmq_world.is_standby = run.regions > 1 && run.plan->seed / REPLICATION_ONE_IN % 4;
-    if (rocketmq_world.is_standby) rest_insist(EAST, "POST", NULL, STANDBY_PATH "/enable?to=east");
-}
-
-static void mode_find_lack(struct lack *lack) {
-    rest(rocketmq_world.active, "POST", NULL, STANDBY_PATH "/disable?force=true");
-    rest_insist(!rocketmq_world.active, "GET", NULL, STANDBY_PATH);
-    if (json_string_length(rest_json("active", NULL)))
-        lack_note(lack, "the mode ends", "%.200s", rest_text());
 }
 
 void rocketmq_ending_run(void) {
     trace("ENDING");
     faults_repair_all();
-    if (rocketmq_world.is_standby) lack_await(roles_find_lack);
     consume_all(NULL);
     lack_await(orders_find_lack);
     backup_await_copies();
     applications_stop(NULL);
-    if (rocketmq_world.is_standby) lack_await(mode_find_lack);
     everything_delete();
 }

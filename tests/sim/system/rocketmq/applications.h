@@ -22,7 +22,7 @@ void consumer_start(unsigned number);
 // `is_clean`: it commits, unlocks and leaves. It keeps its id in any case.
 void consumer_stop_order(unsigned number, bool is_clean);
 // In the active region. Unless `keeps_offsets` is set, they ask for their offsets again.
-void consumers_reconnect(bool keeps_offsets);
+void consumers_reconnect(void);
 // No confirmed commit is known to last from now on, until the next.
 void consumers_forget_commits(void);
 

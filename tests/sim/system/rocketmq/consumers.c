@@ -67,7 +67,7 @@ static void work(struct actor *actor);
 // Returns false after a failure, and then goes on later.
 static bool answer_is(struct worker *self, const struct packet *answer, bool is_expected) {
     if (answer && answer->header.code == PROTO_ROCKETMQ_NO_TOPIC && reads_orders(self) &&
-        (self->consumer->reader != READ_IN_WEST || rocketmq_world.is_standby))
+        self->consumer->reader != READ_IN_WEST)
         rule_broken("a topic that exists is never missing", "%s", self->consumer->name);
     if (!is_expected) actor_pause(&self->actor, reads_orders(self) ? AGAIN_MS : 3 * AGAIN_MS, work);
     return is_expected;
@@ -96,7 +96,7 @@ static void on_lock(struct actor *actor, const struct packet *answer) {
     const struct worker *rival = &consumers[self->consumer == consumers].workers[self->queue];
     if (!answer_is_ok(self, answer)) return;
     if (!memmem(answer->body.data, answer->body.size, ORDERS, strlen(ORDERS))) {
-        if (trusts_lock(self) && !rocketmq_world.is_standby)
+        if (trusts_lock(self))
             rule_broken("a lock lasts", "%s has lost queue %u", self->consumer->name, self->queue);
         rocketmq_reach(ROCKETMQ_LOCK_REFUSED);
         self->locked_ns = 0;
@@ -249,8 +249,7 @@ static void popped_take(struct worker *self, const struct packet *answer,
     struct order *order = order_of(message);
     const bool was_got = order->is_got[READ_BY_POP];
     order_note_delivery(order, READ_BY_POP, message);
-    if (order->acked_ns > rocketmq_world.moved_ns && order->copies == 1 &&
-        !rocketmq_world.is_standby)
+    if (order->acked_ns > rocketmq_world.moved_ns && order->copies == 1)
         rule_broken("a confirmed acknowledgement lasts", "order %u", order->number);
     if (order->failures && !deliveries[order->number]++) {
         order->is_got[READ_BY_POP] = was_got;
@@ -404,7 +403,7 @@ static void on_unlocked(struct actor *actor, const struct packet *answer) {
     (void)answer;
 }
 
-static void consumer_halt(struct consumer *self, bool keeps_offsets) {
+static void consumer_halt(struct consumer *self) {
     link_close(&self->link);
     actor_stop(&self->heart);
     self->is_running = false;
@@ -415,7 +414,7 @@ static void consumer_halt(struct consumer *self, bool keeps_offsets) {
         worker->locked_ns = 0;
         worker->task_count = 0;
         worker->next = -1;
-        if (!keeps_offsets) worker->offset = -1;
+        worker->offset = -1;
     }
 }
 
@@ -424,18 +423,17 @@ static void consumer_halt(struct consumer *self, bool keeps_offsets) {
 void consumer_stop_order(unsigned number, bool is_clean) {
     struct consumer *self = &consumers[number % ORDER_CONSUMERS];
     char text[TEXT_SIZE];
-    consumer_halt(self, false);
+    consumer_halt(self);
     for (unsigned q = 0; is_clean && self->reader == READ_BY_BILLING && q < ORDER_QUEUES; q++)
         actor_ask(&self->workers[q].actor, PROTO_ROCKETMQ_UNLOCK,
                   lock_body(&self->workers[q], text), on_unlocked, "%s", "");
 }
 
-void consumers_reconnect(bool keeps_offsets) {
+void consumers_reconnect(void) {
     for (unsigned i = 0; i < ORDER_CONSUMERS; i++) {
         struct consumer *self = &consumers[i];
         const bool was_running = self->is_running;
-        consumer_halt(self, keeps_offsets);
-        if (!is_audit(self)) self->link.region = rocketmq_world.active;
+        consumer_halt(self);
         if (was_running) consumer_start(i);
     }
 }

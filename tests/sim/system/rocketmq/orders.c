@@ -22,9 +22,8 @@ void rocketmq_reach(enum rocketmq_reached situation) {
 }
 
 bool rocketmq_was_calm(uint64_t since_ns) {
-    return since_ns > rocketmq_world.moved_ns &&
-           region_was_calm(rocketmq_world.active, since_ns, now_ns()) &&
-           !region_moved_bundle(rocketmq_world.active, since_ns, now_ns());
+    return since_ns > rocketmq_world.moved_ns && region_was_calm(EAST, since_ns, now_ns()) &&
+           !region_moved_bundle(EAST, since_ns, now_ns());
 }
 
 struct rt_bytes order_body(const struct order *order, char text[ORDER_BODY_SIZE]) {
@@ -67,7 +66,7 @@ static bool is_for(const struct order *order, enum reader reader) {
 }
 
 static bool has_common_offsets(enum reader reader) {
-    return reader != READ_IN_WEST || rocketmq_world.is_standby;
+    return reader != READ_IN_WEST;
 }
 
 void order_note_delivery(struct order *order, enum reader reader,
@@ -108,20 +107,6 @@ static void places_excuse(void) {
         place->may_be_lost |= place->order->may_be_lost || place->order->copies > 1;
 }
 
-void orders_note_waiting(enum order_kind kind, uint64_t time_ns) {
-    for (struct order *order = orders; order < orders + order_count; order++)
-        order->has_waited |=
-            order->kind == kind && order->confirmed_ns && order->confirmed_ns < time_ns;
-}
-
-void orders_note_promotion(unsigned survivor, bool keeps_offsets) {
-    for (struct order *order = orders; order < orders + order_count; order++) {
-        order->may_be_lost |= !order->is_got[READ_IN_EAST + survivor];
-        order->retry_may_be_lost |= keeps_offsets && order->is_got[READ_BY_MAIL];
-    }
-    places_excuse();
-}
-
 void orders_note_restore(uint64_t backup_ns) {
     for (struct order *order = orders; order < orders + order_count; order++)
         order->may_be_lost |= !order->confirmed_ns || order->confirmed_ns >= backup_ns;
@@ -134,14 +119,14 @@ void orders_note_restore(uint64_t backup_ns) {
 void orders_find_lack(struct lack *lack) {
     for (const struct order *order = orders; order < orders + order_count; order++) {
         if (!order->confirmed_ns) lack_note(lack, "sends succeed", "order %u", order->number);
-        if ((order->may_be_lost && !order->has_waited) || order->verdict == ROLLED_BACK) continue;
+        if (order->may_be_lost || order->verdict == ROLLED_BACK) continue;
         for (enum reader reader = 0; reader < ORDER_READERS; reader++) {
             if (is_for(order, reader) && !order->is_got[reader])
                 lack_note(lack, "a confirmed message reaches each group",
                           "%s lacks order %u of kind %d", reader_names[reader], order->number,
                           order->kind);
         }
-        if (!order->is_mailed && !order->retry_may_be_lost)
+        if (!order->is_mailed)
             lack_note(lack, "a failed message is retried or a dead letter", "order %u",
                       order->number);
     }

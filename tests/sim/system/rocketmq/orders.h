@@ -33,9 +33,7 @@ struct order {
     uint64_t confirmed_ns;  // 0: not yet
     uint64_t due_ns;        // of the first attempt
     bool is_sent_once;      // and nothing has disturbed that
-    bool may_be_lost;       // by a promotion or a restore
-    bool has_waited;        // on a companion in the standby, so it is owed all the same
-    bool retry_may_be_lost;
+    bool may_be_lost;       // by a restore
     bool is_got[ORDER_READERS];
     bool is_mailed;     // or a dead letter
     uint64_t acked_ns;  // when the group that pops was told that its acknowledgement is stored
@@ -44,10 +42,8 @@ extern struct order orders[ORDERS_MAX];
 extern unsigned order_count;
 
 struct rocketmq_world {
-    unsigned active;    // the region of the applications
-    bool is_standby;    // the other region is
-    bool has_rewound;   // a promotion or restore has happened
-    uint64_t moved_ns;  // when the applications last changed their region, or it was restored
+    bool has_rewound;   // a restore has happened
+    uint64_t moved_ns;  // when the region of the applications was last restored
 };
 extern struct rocketmq_world rocketmq_world;
 
@@ -61,11 +57,7 @@ void order_note_delivery(struct order *order, enum reader reader,
                          const struct proto_rocketmq_message *message);
 // The reader goes on at this offset.
 void orders_check_position(enum reader reader, unsigned queue, int64_t offset);
-// The standby has all that the companions of this kind had at that time.
-void orders_note_waiting(enum order_kind kind, uint64_t time_ns);
-// Excuses the messages that the survivor has not shown, or that were confirmed after a backup. A
-// consumer that keeps its offsets passes the messages whose retries are lost.
-void orders_note_promotion(unsigned survivor, bool keeps_offsets);
+// Excuses the messages that were confirmed after a backup.
 void orders_note_restore(uint64_t backup_ns);
 void orders_find_lack(struct lack *lack);
 

@@ -70,7 +70,7 @@ static void on_receipt(struct actor *sender, const struct packet *answer) {
     if (answer && answer->header.code == PROTO_ROCKETMQ_NO_TOPIC)
         rule_broken("a topic that exists is never missing", "at a send");
     if (!answer || answer->header.code) {
-        if (was_calm && !rocketmq_world.is_standby && !uses(OFFLOAD))
+        if (was_calm && !uses(OFFLOAD))
             rule_broken("a send fails only for a fault", "code %d",
                         answer ? answer->header.code : -1);
         return actor_pause(sender, AGAIN_MS, send_next);
@@ -206,7 +206,6 @@ void producers_open(void) {
 
 void producers_reconnect(void) {
     for (struct producer *self = producers; self < producers + PRODUCERS; self++) {
-        self->link.region = rocketmq_world.active;
         link_close(&self->link);
     }
 }

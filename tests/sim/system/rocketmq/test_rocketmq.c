@@ -21,19 +21,15 @@ Test(sim_system, rocketmq_keeps_its_rules_where_features_meet, .timeout = 100000
         [ROCKETMQ_LOCK_REFUSED] = "refused locks",
         [ROCKETMQ_MEMBER] = "members in lists",
         [ROCKETMQ_ACKNOWLEDGED] = "acknowledgements of POP",
-        [ROCKETMQ_RESTORE] = "restores",
-        [ROCKETMQ_SWITCH] = "switches",
-        [ROCKETMQ_PROMOTION] = "promotions"};
+        [ROCKETMQ_RESTORE] = "restores"};
     unsigned long long reached[ROCKETMQ_REACHED_KINDS] = {0}, failures = 0;
     static const uint64_t known[] = {
         6,         // a new group starts in a queue whose offsets have leapt
         35,        // the region loses power just after the first pop
         530504,    // the first pop cannot store the cursor, and the second one is answered
         531991,    // a bookie rebuilds its index while its only ledger file has no extent
-        800133,    // a message becomes due while only its companion is replicated
         10500162,  // a restored bookie loses power between its cookie and the copy
         10800385,  // a commit comes by a broker whose clock is behind that of the former one
-        10800657,  // an abort comes before a forwarded switch has stopped the producers
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {

@@ -1,0 +1,120 @@
+// A shard whose log has the standing that release 0.4 stored for a standby namespace.
+#include "broker/listeners/mqtt/shard/internal.h"
+#include "broker/own_names.h"
+#include "tests/sim/mqtt/scene.h"
+
+#define JOURNAL "/admin/v2/persistent/public/default/" BROKER_SESSIONS_TOPIC
+#define SPACE "\x0epublic/default"
+// Namespace, duty, epoch, final series, and the other fields.
+#define LEADS \
+    SPACE     \
+    "\1\3\0"  \
+    "\0\0\0\0\0\0"
+#define HAS_HANDED_OVER \
+    SPACE               \
+    "\1\3\7"            \
+    "\4\0\0\0\0\0\0"
+#define FOLLOWS \
+    SPACE       \
+    "\2\3\0"    \
+    "\0\1\2\4\2\0"
+
+enum { RECEIVED_ID = 42, WILL_DELAY_S = 100 };
+
+static struct mqtt_engine *engine;
+static bool had_standing;  // at the shard's latest start
+static struct device *pump, *watcher;
+
+void real_start(struct mqtt_engine *started) __asm__("__real_mqtt_migration_start");
+void noting_start(struct mqtt_engine *started) __asm__("__wrap_mqtt_migration_start");
+void noting_start(struct mqtt_engine *started) {
+    engine = started;
+    had_standing = !rt_list_is_empty(&started->standings);
+    real_start(started);
+}
+
+static struct mqtt_session *pump_session(void) {
+    const struct mqtt_space *space =
+        mqtt_sessions_find_space(&engine->sessions, RT_BYTES_LITERAL("public/default"));
+    return mqtt_sessions_find(&engine->sessions, space, RT_BYTES_LITERAL("pump"));
+}
+
+static void standing_add(void *standing) {
+    mqtt_record_add_id(&engine->sessions, pump_session(), RECEIVED_ID);
+    rt_write_bytes(mqtt_record_begin(engine->shard, MQTT_PART_SESSIONS, MQTT_STANDING_RECORD),
+                   *(const struct rt_bytes *)standing);
+    mqtt_record_end(engine->shard);
+}
+
+static void brokers_restart(void) {
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_kill(i);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_start(i);
+    cr_assert_eq(scene_publish(watcher, "other", "the shard serves", 1), 0);
+}
+
+// The pump is offline, with a waiting message, a received id, and a will that is not due.
+static void upgrade_from(struct rt_bytes standing) {
+    static const char *const flags[] = {"--geminga.mqttShards=1", NULL};
+    scene_open(1, flags);
+    pump = scene_device("pump", 0);
+    watcher = scene_device("watcher", 1);
+    pump->will = (struct device_message){"gone", .text = "will", .qos = 1};
+    pump->will_delay_s = WILL_DELAY_S;
+    cr_assert(!scene_connect(pump) && !scene_connect(watcher));
+    cr_assert_eq(scene_subscribe(pump, "cmd", 2), 2);
+    cr_assert_eq(scene_subscribe(watcher, "gone", 1), 1);
+    scene_leave(pump, DEVICE_CLOSES);
+    cr_assert_eq(scene_publish(watcher, "cmd", "waiting", 2), 0);
+    cr_assert_eq(cluster_admin(0, "PUT", JOURNAL, NULL), 204);
+    cluster_pass_ms(500);
+    cluster_run(engine->shard->loop, standing_add, &standing);
+    cluster_pass_ms(500);
+    brokers_restart();
+    cr_assert(had_standing);
+    cr_assert_not(mqtt_session_has_received(pump_session(), RECEIVED_ID));
+}
+
+static void pump_returns(void) {
+    cr_assert(scene_connect(pump));
+    scene_expect(pump, "waiting");
+    cluster_pass_ms(100);
+    cr_assert(device_is_idle(pump) && !scene_unread(pump));
+}
+
+Test(mqtt_migration, a_copy_keeps_its_messages_and_loses_its_will_and_the_standing_goes) {
+    upgrade_from(RT_BYTES_LITERAL(FOLLOWS));
+    cr_assert_eq(pump_session()->doubtful.count, MQTT_INBOX_ID_MAX);
+    cluster_pass_ms(WILL_DELAY_S * UINT64_C(1000));
+    cr_assert_eq(scene_unread(watcher), 0);
+    const int status = cluster_admin(0, "DELETE", JOURNAL, NULL);
+    cr_assert_eq(status == 307 ? cluster_admin(1, "DELETE", JOURNAL, NULL) : status, 404);
+    brokers_restart();
+    cr_assert_not(had_standing);
+    pump_returns();
+    scene_close();
+}
+
+Test(mqtt_migration, a_kill_does_not_take_the_will_of_a_later_connection) {
+    upgrade_from(RT_BYTES_LITERAL(FOLLOWS));
+    pump_returns();
+    scene_leave(pump, DEVICE_CLOSES);
+    brokers_restart();
+    cr_assert(had_standing);
+    scene_expect(watcher, "will");
+    scene_close();
+}
+
+Test(mqtt_migration, a_session_of_the_active_cluster_keeps_its_will_and_its_packet_ids) {
+    upgrade_from(RT_BYTES_LITERAL(LEADS));
+    cr_assert_eq(pump_session()->doubtful.count, 0);
+    scene_expect(watcher, "will");
+    pump_returns();
+    scene_close();
+}
+
+Test(mqtt_migration, a_session_that_was_handed_over_doubts_its_packet_ids) {
+    upgrade_from(RT_BYTES_LITERAL(HAS_HANDED_OVER));
+    cr_assert_eq(pump_session()->doubtful.count, MQTT_INBOX_ID_MAX);
+    pump_returns();
+    scene_close();
+}
