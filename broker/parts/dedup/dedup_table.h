@@ -90,7 +90,7 @@ struct broker_sequence_ids {
     bool is_counted;  // false: a marker, or an entry that was published without deduplication
     bool is_partial;  // a chunk, but not the last one
     bool is_replicated;
-    bool is_stand_in;  // a marker that is counted (losses.h)
+    bool is_stand_in;  // a marker that is counted (broker/topic/marker_entry.h)
     bool is_moved;     // producer and ids are those of its mark (move_mark.h)
 };
 rt_err broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequence_ids *sequence_ids);

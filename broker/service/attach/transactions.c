@@ -132,7 +132,6 @@ void service_consumer_ack_in_txn(struct service_consumer *consumer, struct broke
     struct ack_request *self = request_new(sizeof(*self), consumer->attachment.service, request);
     self->ack = (struct broker_txn_ack){
         .id = txn, .is_cumulative = is_cumulative, .ids = ids, .count = count, .done = on_acked};
-    // This also ends the search for its retry topic (broker/parts/replication/positions/moves.c).
     consumer->core.times.acked = broker_stats_now_ms(consumer->attachment.service->topics);
     if (!consumer->core.subscription->is_filtered || ids_map(self, &consumer->core))
         broker_txn_ack(consumer->core.subscription, &self->ack);

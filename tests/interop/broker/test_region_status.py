@@ -71,7 +71,7 @@ class TwoRegions(unittest.TestCase):
         self.assertEqual((loss["messages"], loss["isEstimate"]), (25, False))
         self.assertGreater(loss["seconds"], 0)
         screen = geminga(east, "region", "status")
-        self.assertRegex(screen, r"public/default +2 +west +- +25 +\d+\npublic/local +1 +- +- +all +all\n")
+        self.assertRegex(screen, r"public/default +2 +west +25 +\d+\npublic/local +1 +- +all +all\n")
         self.assertIn("such as audit\\u001b on", screen)
         self.assertIn("There is no backup", screen)
         self.assertEqual(east.metric("geminga_region_loss_messages"), 25)
@@ -127,7 +127,7 @@ class TwoBrokers(unittest.TestCase):
         url = f"http://127.0.0.1:{kept.address.http_port}"
         screen = subprocess.run([program(), "region", "status", "--url", url], capture_output=True, text=True,
                                 timeout=START_TIMEOUT_S, check=True).stdout
-        self.assertRegex(screen, r"public/wide +12 +west +- +unknown, \d+ or more")
+        self.assertRegex(screen, r"public/wide +12 +west +unknown, \d+ or more")
         with urllib.request.urlopen(f"{url}/metrics", timeout=START_TIMEOUT_S) as answer:
             value, = re.findall(r"^geminga_region_loss_messages\{.*\} (\S+)$", answer.read().decode(), re.MULTILINE)
         self.assertTrue(math.isnan(float(value)))

@@ -22,7 +22,6 @@ function clustersText({ clusters, isReplicated }) {
     return isReplicated ? "single topics" : "–";
 }
 
-
 const namespaceColumns = [
     { title: "Namespace", name: "name" },
     { title: "Topics", isNumber: true, minor: true, cell: (space) => format.count(space.topics) },
