@@ -109,13 +109,18 @@ static void join(struct order *self) {
     order_store(self);
 }
 
-// The bookies may still have entries of deleted ledgers, so no id may name two ledgers.
+// The bookies may still have entries of deleted ledgers, so no id may name two ledgers. The seed
+// keeps this cluster's ledgers, so they must have all entries up to the cut of the promotion.
 static void on_counter(struct ledger_store_op *op, rt_err err) {
     struct order *self = rt_container_of(op, struct order, counter);
     struct standby_role *role = &self->pair->role;
     const struct standby_role *primary = &self->partner.role;
     if (err || role->state != STANDBY_FENCED)
         return REFUSE(self, 503, "the ledger ids could not be read; try again");
+    if (role->last_cut < primary->complete.number)
+        return REFUSE(self, 409,
+                      "this cluster has gone back to a time before the cut of the promotion. Empty "
+                      "it, and start it with geminga.startAsStandby=true");
     if (op->ledger > primary->fork_ledger)
         return REFUSE(self, 409,
                       "both clusters have used the same ledger ids since the promotion. Empty this "
