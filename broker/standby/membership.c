@@ -64,7 +64,7 @@ static void on_claim_read(struct meta_record_op *op, rt_err err) {
     if (claims_leader(self)) {
         self->has_leader_record = op->is_own;
         leader_note(pair, op->is_own ? (struct rt_bytes){0} : op->data);
-        pair->leads &= op->is_own;
+        if (!op->is_own) standby_resign(pair);
     } else {
         self->has_marker = true;
     }

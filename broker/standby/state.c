@@ -24,12 +24,18 @@ void standby_drop(struct standby_pair *pair) {
 
 // WHETHER THE BROKER SERVES
 
+// Also while the fenced role cannot be stored.
+static bool is_superseded(const struct standby_pair *pair) {
+    return pair->has_partner && pair->partner.role.epoch > pair->stored.epoch &&
+           !standby_has_bug(pair, STANDBY_BUG_IGNORES_EPOCH);
+}
+
 static bool role_lets_serve(const struct standby_pair *pair) {
     const bool awaits_role =
         pair->options.config->standby.starts_as_standby && !pair->membership.is_founded;
     if (!pair->is_known || pair->closed) return false;
     if (pair->stored.state == STANDBY_UNPAIRED) return !awaits_role;
-    return pair->stored.state == STANDBY_PRIMARY && pair->is_cleared;
+    return pair->stored.state == STANDBY_PRIMARY && pair->is_cleared && !is_superseded(pair);
 }
 
 bool standby_wants_marker(const struct standby_pair *pair) {
@@ -46,7 +52,7 @@ bool standby_pair_may_serve(const struct standby_pair *pair) {
 const char *standby_pair_hindrance(const struct standby_pair *pair) {
     const enum standby_state state = pair->stored.state;
     if (state == STANDBY_UNPAIRED || role_lets_serve(pair)) return NULL;
-    if (state == STANDBY_PRIMARY) return "waiting";
+    if (state == STANDBY_PRIMARY) return is_superseded(pair) ? "fenced" : "waiting";
     return state == STANDBY_STOPPING ? "switching" : standby_state_name(state);
 }
 
