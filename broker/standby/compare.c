@@ -91,6 +91,10 @@ static rt_err node_compare(struct standby_follower *self, const struct standby_c
         self->head.is_whole ? backup_tree_find(&self->tree, rt_arena_text(arena, node->path))
                             : NULL;
     if (local) rt_list_remove(&local->change);
+    if (node->acl.count && rt_bytes_equal(node->path, RT_BYTES_LITERAL(BROKER_TOPICS_ROOT))) {
+        rt_arena_clear(&self->acl_arena);  // the survey of a seed has not found this node
+        self->acl = backup_acl_copy(&node->acl, &self->acl_arena);
+    }
     if (change->kind == STANDBY_NODE_GONE &&
         standby_has_bug(self->pair, STANDBY_BUG_SKIPS_DELETIONS))
         return RT_OK;
@@ -102,7 +106,9 @@ static void ledger_delete_note(struct standby_follower *self, int64_t id, struct
     standby_gone_write(&self->changes, rt_bytes_of(standby_ledger_path(self, id, arena)));
 }
 
+// After a switch, an open ledger of another program is in this cluster only, so it stays.
 static void leftovers_note(struct standby_follower *self, struct rt_arena *arena) {
+    const bool is_seed = !self->pair->stored.complete.number;
     rt_list_each (link, &self->tree.changes) {
         const struct backup_node *node = rt_container_of(link, struct backup_node, change);
         if (node->exists &&
@@ -110,7 +116,8 @@ static void leftovers_note(struct standby_follower *self, struct rt_arena *arena
             standby_gone_write(&self->changes, rt_bytes_of(node->path));
     }
     for (const struct standby_copy *copy = self->copies.table; copy; copy = copy->hh.next) {
-        if (!copy->is_present) ledger_delete_note(self, copy->complete.id, arena);
+        if (!copy->is_present && (is_seed || !copy->is_own))
+            ledger_delete_note(self, copy->complete.id, arena);
         rt_arena_clear(arena);
     }
 }
