@@ -135,7 +135,10 @@ static void requests_cancel(struct ledger_store *store) {
 
 void ledger_store_suspend(struct ledger_store *store, bool is_suspended) {
     store->is_suspended = is_suspended;
-    if (is_suspended) requests_cancel(store);
+    if (!is_suspended) return;
+    requests_cancel(store);
+    store->ids = LEDGER_IDS_UNKNOWN;  // a promotion may move the counter
+    store->high = 0;
 }
 
 void ledger_store_close(struct ledger_store *store, struct rt_task *closed) {

@@ -20,6 +20,8 @@
 #include "proto/bookkeeper/underreplication.h"
 
 enum { PAGE_BYTES = 4 << 20, HOLD_MS = 5000, SILENCE_MS = 30000, MARKERS_MS = 20 };
+// The standby is silent while it compares a whole cut with its own nodes, so each node adds time.
+enum { SILENCE_NS_PER_NODE = 100000 };
 
 struct source {
     struct standby_worker worker;
@@ -410,8 +412,9 @@ static void source_answer(struct standby_worker *worker, struct rt_http_request 
                                       ", and the standby has "
                                       "seen cut %" PRId64 ". Promote the standby, or empty it",
                                       pair->stored.last_cut, partner->role.last_cut);
+    const uint64_t nodes = HASH_COUNT(self->series.cut.tree.nodes);
     if (!standby_has_bug(pair, STANDBY_BUG_KEEPS_PIN))
-        rt_timer_after(&self->silence, SILENCE_MS * RT_NS_PER_MS);
+        rt_timer_after(&self->silence, SILENCE_MS * RT_NS_PER_MS + nodes * SILENCE_NS_PER_NODE);
     if (strcmp(route, "cut") == 0) return cut_answer(self, request, &partner->role);
     if (rt_read_varint(&r) != (uint64_t)self->cut.number || !self->is_offered)
         return standby_request_refuse(pair, request, 410, "that cut is offered no more");
