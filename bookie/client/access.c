@@ -8,7 +8,7 @@
 // SESSIONS
 
 static void ledger_client_set(struct ledger_access *access, struct meta_client *client) {
-    ledger_store_set_client(access->store, client);
+    ledger_store_set_client(access->store, access->holds_store_back ? NULL : client);
     bookie_registry_set_client(access->registry, client);
 }
 

@@ -44,6 +44,8 @@ struct ledger_access {
     // `meta` is the new session's client, connected or not, or NULL until the next call. Set by the
     // owner before ledger_access_open; may be NULL.
     void (*session)(struct ledger_access *access);
+    // The owner gives each further session to `store` itself, with ledger_store_set_client.
+    bool holds_store_back;
 
     struct rt_loop *loop;  // private, as are all below
     char *root;

@@ -158,6 +158,11 @@ void broker_shard_transact(struct broker_shard *shard, unsigned index) {
     shard->topics.coordinators = txn_coordinators_new(&coordinators);
 }
 
+static void on_session(struct ledger_access *access) {
+    broker_role_guard_check(
+        &rt_container_of(access, struct broker_shard, storage.access)->role_guard);
+}
+
 rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
                          const struct broker_config *config, unsigned index, unsigned shard_count,
                          struct rt_why *why) {
@@ -176,6 +181,10 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     shard->dynamic = (struct broker_dynamic){.config = &shard->config, .changed = on_dynamic};
     broker_dynamic_open(&shard->dynamic, loop, &shard->storage.access);
     if (shard->config.transacts) broker_shard_transact(shard, index);
+    if (config->standby.key_file[0]) {
+        broker_role_guard_open(&shard->role_guard, &shard->storage.access);
+        shard->storage.access.session = on_session;
+    }
     shard->is_open = true;
     return RT_OK;
 }
@@ -256,6 +265,7 @@ static void storage_closed(struct rt_task *task) {
 void broker_shard_close(struct broker_shard *shard, struct rt_task *closed) {
     if (!shard->is_open) return rt_defer(shard->loop, closed);
     shard->closed = closed;
+    broker_role_guard_stop(&shard->role_guard);
     rt_task_init(&shard->step, storage_closed, "broker.shard_storage_closed");
     broker_storage_close(&shard->storage, &shard->step);
 }

@@ -7,6 +7,7 @@
 #define GEMINGA_BROKER_NODE_SHARD_H
 
 #include "broker/catalog/policies/dynamic.h"
+#include "broker/node/role_guard.h"
 #include "broker/parts/upkeep/orphans.h"
 #include "broker/service/service.h"
 #include "broker/storage/backup/refill.h"
@@ -26,6 +27,7 @@ struct broker_shard {
     bool is_open;
 
     struct rt_task *closed, step;  // private from here
+    struct broker_role_guard role_guard;
     struct meta_security *securities[BROKER_STORES];
     struct broker_shard_count {
         struct rt_loop *asker;
