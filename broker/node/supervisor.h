@@ -33,8 +33,8 @@ struct broker_supervisor {
 
 // Copies the texts of the options, and ignores their callbacks and their owner. `admin` is needed.
 // Reads files, which blocks. After an error there is nothing to close.
-rt_err broker_supervisor_open(struct broker_supervisor *supervisor, struct rt_machine *machine,
+rt_err broker_supervisor_open(struct broker_supervisor *self, struct rt_machine *machine,
                               const struct broker_node_options *options, struct rt_why *why);
-void broker_supervisor_close(struct broker_supervisor *supervisor, struct rt_task *closed);
+void broker_supervisor_close(struct broker_supervisor *self, struct rt_task *closed);
 
 #endif

@@ -197,7 +197,7 @@ static void share_fail(struct share *share, rt_err err) {
     share->has_failed = true;
 }
 
-static void on_added(struct ledger_add *add, rt_err err);
+static void on_added(struct ledger_add *done, rt_err err);
 
 static void share_append(struct share *share) {
     struct lane *lane = share->lane;

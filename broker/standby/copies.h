@@ -46,21 +46,21 @@ struct standby_copies {
     rt_err err;
 };
 
-void standby_copies_init(struct standby_copies *copies);
-void standby_copies_fini(struct standby_copies *copies);  // while no `done` is due
+void standby_copies_init(struct standby_copies *self);
+void standby_copies_fini(struct standby_copies *self);  // while no `done` is due
 
-struct standby_copy *standby_copy_find(const struct standby_copies *copies, int64_t id);
-struct standby_copy *standby_copy_add(struct standby_copies *copies, int64_t id);
-void standby_copy_remove(struct standby_copies *copies, struct standby_copy *copy);
+struct standby_copy *standby_copy_find(const struct standby_copies *self, int64_t id);
+struct standby_copy *standby_copy_add(struct standby_copies *self, int64_t id);
+void standby_copy_remove(struct standby_copies *self, struct standby_copy *copy);
 // What a copy has in common with its original, and with no other ledger of that id.
 uint64_t standby_identity_of(const struct proto_ledger_metadata *metadata);
 
 // Adds the ledger to the next run, with its `target` and `closes`. It is closed only once `written`
 // has reached the target.
-void standby_copy_queue(struct standby_copies *copies, struct standby_copy *copy);
-bool standby_copies_have_work(const struct standby_copies *copies);
+void standby_copy_queue(struct standby_copies *self, struct standby_copy *copy);
+bool standby_copies_have_work(const struct standby_copies *self);
 // `cut` is the number of the cut that has the entries. `done` follows in a later turn.
-void standby_copies_run(struct standby_copies *copies, int64_t cut);
-void standby_copies_cancel(struct standby_copies *copies);  // a `done` that is due follows
+void standby_copies_run(struct standby_copies *self, int64_t cut);
+void standby_copies_cancel(struct standby_copies *self);  // a `done` that is due follows
 
 #endif

@@ -43,7 +43,7 @@ rt_err standby_config_check_now(struct rt_machine *machine, const struct broker_
 
 // Reads files, which blocks.
 rt_err standby_pair_open_now(struct rt_loop *loop, const struct standby_pair_options *options,
-                             struct standby_pair **pair, struct rt_why *why);
+                             struct standby_pair **opened, struct rt_why *why);
 // Called while the activity is STANDBY_IDLE. Frees the pair and defers `closed`.
 void standby_pair_close(struct standby_pair *pair, struct rt_task *closed);
 
