@@ -50,7 +50,7 @@ void standby_pair_close(struct standby_pair *pair, struct rt_task *closed);
 // Whether the broker may begin, or go on, to serve clients.
 bool standby_pair_may_serve(const struct standby_pair *pair);
 // The reason why it may not, as one word: "standby", "fenced", "waiting" for the partner, and so
-// on. NULL: it may, or the role is not known yet.
+// on. NULL: it may, or the role or the partner's first answer is not known yet.
 const char *standby_pair_hindrance(const struct standby_pair *pair);
 
 enum standby_activity { STANDBY_IDLE, STANDBY_CHANGING, STANDBY_SERVING };

@@ -52,7 +52,8 @@ bool standby_pair_may_serve(const struct standby_pair *pair) {
 const char *standby_pair_hindrance(const struct standby_pair *pair) {
     const enum standby_state state = pair->stored.state;
     if (state == STANDBY_UNPAIRED || role_lets_serve(pair)) return NULL;
-    if (state == STANDBY_PRIMARY) return is_superseded(pair) ? "fenced" : "waiting";
+    if (state == STANDBY_PRIMARY && is_superseded(pair)) return "fenced";
+    if (state == STANDBY_PRIMARY) return pair->link_problem.text[0] ? "waiting" : NULL;
     return state == STANDBY_STOPPING ? "switching" : standby_state_name(state);
 }
 
