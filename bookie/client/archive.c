@@ -33,6 +33,7 @@ void ledger_archive_describe(struct proto_ledger_metadata *metadata, int64_t ent
     metadata->last_entry = entries - 1;
     metadata->length = length;
     ledger_archive_placeholders_put(metadata, arena);
+    ledger_copy_token_set(metadata, 0, arena);  // a closed ledger is no open copy
     ledger_custom_set(metadata, LEDGER_ARCHIVE_KEY, &note, arena);
 }
 

@@ -376,11 +376,18 @@ static void freeze(struct backup_cut *cut, const struct backup_node *pause) {
     }
 }
 
+static void derived_take(struct backup_cut *cut) {
+    if (!cut->tree.is_listed) return;
+    backup_tree_freeze(&cut->tree);
+    finish(cut, cut->derive(cut));
+}
+
 static void tree_changed(struct backup_tree *tree, rt_err err) {
     struct backup_cut *cut = rt_container_of(tree, struct backup_cut, tree);
     if (err) cut->lost = err;
     if (!cut->is_taking) return;
     if (err) return finish(cut, rt_why_set(&cut->why, err, "%s", tree->why.text));
+    if (cut->derive) return derived_take(cut);
     if (!cut->is_called) return turn_take(cut);
     const struct stored_call own = call_find(cut);
     if (cut->stage == BACKUP_OFF || own.attempt != cut->attempt || own.stage != (int)cut->stage)
@@ -418,6 +425,7 @@ static void timer_fire(struct rt_timer *timer) {
 void backup_cut_open(struct backup_cut *cut) {
     cut->tree = (struct backup_tree){.ledgers_root = cut->ledgers_root,
                                      .collects_changes = cut->is_series,
+                                     .syncs = cut->derive != NULL,
                                      .changed = tree_changed};
     rt_timer_init(&cut->timer, cut->loop, timer_fire, "backup.cut");
     backup_tree_open(&cut->tree, cut->loop, cut->session);
@@ -429,7 +437,7 @@ void backup_cut_take(struct backup_cut *cut) {
     cut->failures = 0;
     cut->began_ns = rt_loop_now(cut->loop);
     backup_tree_thaw(&cut->tree);
-    turn_check(cut);
+    if (!cut->derive) turn_check(cut);
 }
 
 void backup_cut_cancel(struct backup_cut *cut) {

@@ -26,6 +26,9 @@ struct backup_cut {
     const char *broker;
     int64_t alone_since_ms;  // registrations and calls from before this time do not count
     bool is_series;
+    // For a cluster in which no loop writes, and whose metadata describe a cut. Is called instead
+    // of a pause, with the frozen copy, and fills in the results. NULL: the loops pause.
+    rt_err (*derive)(struct backup_cut *cut);
     // RT_ETIMEDOUT: a broker takes no part, or no attempt was fast enough. `why` says which.
     void (*done)(struct backup_cut *cut, rt_err err);
     // ----
@@ -39,6 +42,7 @@ struct backup_cut {
     int64_t pause_zxid;
     int64_t zxid;       // of the frozen metadata
     uint64_t wall_ms;   // all that was confirmed before this time is within the cut
+    int64_t next_ledger;  // above the ids of the cut; 0: the counter of this cluster tells
     uint64_t pause_ms;  // from the call to pause to the last answer that a loop has gone on
     unsigned failures;  // attempts that were given up
     rt_err lost;        // the copy has failed, so no further cut can be taken

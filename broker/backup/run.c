@@ -138,8 +138,8 @@ static void stop(struct backup_run *self, rt_err err, const char *reason) {
     }
 }
 
-void backup_run_cancel(struct backup_run *self) {
-    stop(self, RT_ECANCELED, "the broker stops");
+void backup_run_cancel(struct backup_run *self, const char *reason) {
+    stop(self, RT_ECANCELED, reason);
 }
 
 // Once the manifest is being written, the confirmation behind it decides.
@@ -371,11 +371,8 @@ static void on_uploaded(struct backup_upload *upload, rt_err err) {
     rt_work_submit(&self->work, self->loop, manifest_encode, on_encoded, "backup.manifest");
 }
 
-static void on_counter(struct ledger_store_op *op, rt_err err) {
-    struct backup_run *self = rt_container_of(op, struct backup_run, counter);
-    rt_why_write(&self->work_why, "reading the counter of ledger ids: %s", rt_err_text(err));
-    if (has_failed(self, err, &self->work_why)) return;
-    self->manifest.next_ledger = (uint64_t)op->ledger;
+static void upload(struct backup_run *self, int64_t next_ledger) {
+    self->manifest.next_ledger = (uint64_t)next_ledger;
     if (!self->plan.reads_objects) backup_pin_release_objects(&self->pin);
     self->phase = "uploading";
     self->waiting = AT_UPLOAD;
@@ -390,8 +387,15 @@ static void on_counter(struct ledger_store_op *op, rt_err err) {
     backup_upload_start(&self->upload);
 }
 
+static void on_counter(struct ledger_store_op *op, rt_err err) {
+    struct backup_run *self = rt_container_of(op, struct backup_run, counter);
+    rt_why_write(&self->work_why, "reading the counter of ledger ids: %s", rt_err_text(err));
+    if (!has_failed(self, err, &self->work_why)) upload(self, op->ledger);
+}
+
 // Cursors may name deleted ledgers with far higher ids than any ledger that exists.
 static void counter_read(struct backup_run *self) {
+    if (self->cut.next_ledger) return upload(self, self->cut.next_ledger);
     self->waiting = AT_COUNTER;
     ledger_store_next_id(self->host->storage->context.store, &self->counter, on_counter);
 }
@@ -471,6 +475,7 @@ static void cut(struct backup_run *self) {
                                     .ledgers_root = self->manifest.ledgers_root,
                                     .broker = self->host->broker,
                                     .alone_since_ms = self->host->alone_since_ms,
+                                    .derive = self->host->derive,
                                     .done = on_cut};
     backup_cut_open(&self->cut);
     backup_cut_take(&self->cut);
@@ -537,7 +542,7 @@ static void on_pinned(struct backup_run *self, rt_err err) {
     self->waiting = AT_INSTANCE;
     meta_record_read(self->host->storage->context.records, &self->record, rt_bytes_of(path),
                      &self->arena, NULL, on_instance);
-    self->host->pinned(self->host);
+    if (self->host->pinned) self->host->pinned(self->host);
 }
 
 // STARTING AND CLOSING
@@ -580,6 +585,7 @@ rt_err backup_run_start(struct backup_host *host, const struct backup_run_option
     self->number = (int64_t)rt_random_below(rt_loop_random(self->loop), UINT64_C(1) << 52) + 1;
     self->began_ms = wall_ms(self);
     self->phase = "preparing";
+    if (host->derive) rt_why_write(&self->unrecovered, "the cut has no end for an open ledger");
     self->key = backup_key_of_backups(&options->key);
     self->manifest = (struct backup_manifest){.cluster = host->cluster,
                                               .release = host->release,

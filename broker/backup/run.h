@@ -9,6 +9,7 @@
 #ifndef GEMINGA_BROKER_BACKUP_RUN_H
 #define GEMINGA_BROKER_BACKUP_RUN_H
 
+#include "broker/backup/cut.h"
 #include "broker/backup/prune.h"
 #include "broker/catalog/topic_policies/topic_policies.h"
 #include "broker/storage/backup/snapshot.h"
@@ -25,7 +26,9 @@ struct backup_host {
     // The start of a standalone, or 0. Older ephemeral records are those of a process that was
     // killed, which may have had another id.
     int64_t alone_since_ms;
-    // The run has the pin, and its progress can be seen.
+    // As in struct backup_cut. With it, the run recovers no ledger.
+    rt_err (*derive)(struct backup_cut *cut);
+    // The run has the pin, and its progress can be seen. May be NULL.
     void (*pinned)(struct backup_host *host);
     // The run is over but for its pin. `result` is as backup_run_describe gives it, and borrowed.
     // RT_ENOTFOUND with an id in the result: the backup is stored, but incomplete.
@@ -47,7 +50,8 @@ rt_err backup_run_start(struct backup_host *host, const struct backup_run_option
                         struct backup_run **run, struct rt_why *why);
 // Returns a new reference: broker/backup/README.md, "The admin API".
 json_t *backup_run_describe(const struct backup_run *self);
-void backup_run_cancel(struct backup_run *self);  // `ended` follows soon, unless it has been called
+// `ended` follows soon, unless it has been called.
+void backup_run_cancel(struct backup_run *self, const char *reason);
 // After `ended`: gives up the pin, frees the run and defers `closed`.
 void backup_run_close(struct backup_run *self, struct rt_task *closed);
 

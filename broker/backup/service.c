@@ -1,6 +1,7 @@
 #include "broker/backup/service.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "broker/backup/records.h"
 #include "broker/backup/run.h"
@@ -9,6 +10,7 @@
 #include "runtime/backoff.h"
 #include "runtime/log.h"
 #include "runtime/metrics/metrics.h"
+#include "runtime/text/base64.h"
 
 enum { TICK_MS = 1000, RESULTS_KEPT = 8 };
 
@@ -195,10 +197,51 @@ static rt_err cluster_check(const struct broker_config *config, struct rt_why *w
                       "bookkeeperMetadataServiceUri names another one");
 }
 
+rt_err backup_request_read(struct backup_request *request, json_t *body, struct backup_key *key) {
+    const char *digest = NULL;
+    struct rt_buf bytes = {0};
+    if (body && json_unpack(body, "{s?s, s?s!}", "to", &request->url, "keySha256", &digest))
+        return rt_why_set(&request->why, RT_EINVAL,
+                          "The body may have the texts 'to' and 'keySha256'");
+    if (!digest) return RT_OK;
+    const bool is_valid =
+        !rt_base64_decode(rt_bytes_of(digest), &bytes) && bytes.size == sizeof(key->bytes);
+    if (is_valid) memcpy(key->bytes, bytes.data, bytes.size);
+    rt_buf_fini(&bytes);
+    request->key = key;
+    return is_valid
+               ? RT_OK
+               : rt_why_set(&request->why, RT_EINVAL, "'keySha256' must be 32 bytes in Base64");
+}
+
+static bool is_own_place(const struct broker_config_backup *config, const char *url) {
+    return is_set(config->url) && strcmp(url, config->url) == 0;
+}
+
+rt_err backup_request_options(struct backup_request *request,
+                              const struct broker_config_backup *config,
+                              const struct backup_key *key, struct backup_run_options *options) {
+    const char *url = request->url ? request->url : config->url;
+    struct rt_why *why = &request->why;
+    if (!is_set(url))
+        return rt_why_set(why, RT_EINVAL, "no place is given, and geminga.backupUrl is not set");
+    if (!request->key && !is_set(config->key_file))
+        return rt_why_set(why, RT_EINVAL, "no key is given, and geminga.backupKeyFile is not set");
+    const bool has_login = is_own_place(config, url) && is_set(config->key_id);
+    *options = (struct backup_run_options){
+        .url = url,
+        .key_id = has_login ? config->key_id : NULL,
+        .key_secret = has_login ? config->key_secret : NULL,
+        .key = request->key ? *request->key : *key,
+        .keeping = {(unsigned)config->kept, (unsigned)config->days_kept},
+        .bytes_per_s = (uint64_t)config->bytes_per_s};
+    return RT_OK;
+}
+
 static rt_err run_begin(struct backup_service *self, struct backup_request *request,
                         bool is_scheduled) {
     const struct broker_config_backup *config = &self->options.config->backup;
-    const char *url = request->url ? request->url : config->url;
+    struct backup_run_options options;
     struct rt_why *why = &request->why;
     if (self->is_stopped) return rt_why_set(why, RT_ECANCELED, "the broker stops");
     if (cluster_check(self->options.config, why)) return RT_EUNSUPPORTED;
@@ -206,25 +249,14 @@ static rt_err run_begin(struct backup_service *self, struct backup_request *requ
         return rt_why_set(why, RT_EUNSUPPORTED,
                           "a backup needs Geminga 0.4 on all brokers, and an older one or Apache "
                           "Pulsar is registered");
-    if (!is_set(url))
-        return rt_why_set(why, RT_EINVAL, "no place is given, and geminga.backupUrl is not set");
-    if (!request->key && !is_set(config->key_file))
-        return rt_why_set(why, RT_EINVAL, "no key is given, and geminga.backupKeyFile is not set");
+    if (backup_request_options(request, config, &self->key, &options)) return RT_EINVAL;
     if (self->run)
         return rt_why_set(why, RT_EBUSY, "another backup is running, on the broker %s",
                           self->options.broker);
-    self->is_at_own_place = is_set(config->url) && strcmp(url, config->url) == 0;
+    self->is_at_own_place = is_own_place(config, options.url);
     self->is_pinned = false;
-    bool has_login = self->is_at_own_place && is_set(config->key_id);
-    const struct backup_run_options options = {
-        .url = url,
-        .key_id = has_login ? config->key_id : NULL,
-        .key_secret = has_login ? config->key_secret : NULL,
-        .key = request->key ? *request->key : self->key,
-        .keeping = {(unsigned)config->kept, (unsigned)config->days_kept},
-        .bytes_per_s = (uint64_t)config->bytes_per_s,
-        .needs_mark =
-            is_scheduled && strcmp(broker_json_text_of(self->status, "scheduledUrl"), url) == 0};
+    options.needs_mark =
+        is_scheduled && strcmp(broker_json_text_of(self->status, "scheduledUrl"), options.url) == 0;
     return backup_run_start(&self->host, &options, &self->run, why);
 }
 
@@ -392,7 +424,7 @@ void backup_service_stop(struct backup_service *self) {
     self->is_stopped = true;
     if (self->is_following) meta_record_cancel(&self->follow);
     if (self->result) meta_record_cancel(&self->store);
-    if (self->run) backup_run_cancel(self->run);
+    if (self->run) backup_run_cancel(self->run, "the broker stops");
 }
 
 void backup_service_close(struct backup_service *self, struct rt_task *closed) {

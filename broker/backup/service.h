@@ -8,6 +8,7 @@
 #include "broker/config/config.h"
 #include "broker/storage/backup/snapshot.h"
 
+struct backup_run_options;
 struct backup_service;
 struct broker_peers;
 struct broker_storage;
@@ -45,6 +46,13 @@ struct backup_request {
     json_t *run;  // its description, valid in `begun`
     struct rt_why why;
 };
+// Sets the place and the key from the body of an HTTP request, which may be NULL. The request
+// borrows from `body` and `key`. RT_EINVAL.
+rt_err backup_request_read(struct backup_request *request, json_t *body, struct backup_key *key);
+// Adds what broker.conf says. `key` is that of backup_config_read_now. RT_EINVAL: no place or key.
+rt_err backup_request_options(struct backup_request *request,
+                              const struct broker_config_backup *config,
+                              const struct backup_key *key, struct backup_run_options *options);
 // Begins a backup. Its progress is in the pin, and its result in the status record. After an error
 // `begun` is not called: those above, RT_EINVAL, and RT_EUNSUPPORTED for this cluster.
 rt_err backup_service_begin(struct backup_service *self, struct backup_request *request);

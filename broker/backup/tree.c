@@ -267,6 +267,20 @@ void backup_tree_freeze(struct backup_tree *tree) {
     tree->is_frozen = true;
 }
 
+void backup_tree_put(struct backup_tree *tree, struct rt_bytes path, struct rt_bytes data,
+                     const struct proto_zk_stat *stat, const struct proto_zk_acls *acl) {
+    struct backup_node *node;
+    assert(tree->is_frozen);
+    want(tree, path, false);
+    HASH_FIND(hh, tree->nodes, path.data, path.size, node);
+    if (!node) return;
+    node->exists = true;
+    node->stat = *stat;
+    if (acl->count) node->acl = acl_keep(tree, acl);
+    rt_buf_clear(&node->data);
+    rt_buf_append(&node->data, data);
+}
+
 void backup_tree_thaw(struct backup_tree *tree) {
     tree->is_frozen = false;
     rt_list_splice(&tree->wanted, &tree->postponed);

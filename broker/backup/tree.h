@@ -67,6 +67,10 @@ void backup_tree_open(struct backup_tree *tree, struct rt_loop *loop,
 // Called while the copy is quiet. Until the thaw, only the nodes below BACKUP_RECORDS change.
 void backup_tree_freeze(struct backup_tree *tree);
 void backup_tree_thaw(struct backup_tree *tree);
+// Changes or adds a node of a frozen copy, which is not thawed again. All is copied. A node keeps
+// its ACL if `acl` is empty.
+void backup_tree_put(struct backup_tree *tree, struct rt_bytes path, struct rt_bytes data,
+                     const struct proto_zk_stat *stat, const struct proto_zk_acls *acl);
 void backup_tree_forget_changes(struct backup_tree *tree);
 // Ends the session, and keeps the nodes.
 void backup_tree_close(struct backup_tree *tree, struct rt_task *closed);

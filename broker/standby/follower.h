@@ -71,6 +71,9 @@ const char *standby_ledger_path(const struct standby_follower *self, int64_t id,
                                 struct rt_arena *arena);
 
 // journal.c
+// Appends the parts from `first` up to, and without, `next`. RT_ECORRUPT: one is missing.
+rt_err standby_journal_parts(const struct backup_tree *tree, int64_t first, int64_t next,
+                             struct rt_buf *out, struct rt_why *why);
 // From a survey: notes the ends of the complete cut, and puts its last changes into `changes`.
 rt_err standby_journal_load(struct standby_follower *self);
 // Stores `changes` behind the journal, and then calls `next`, which commits.

@@ -192,17 +192,25 @@ static void stray_parts_note(struct standby_follower *self) {
     self->stale_parts = role->journal_first;
 }
 
+rt_err standby_journal_parts(const struct backup_tree *tree, int64_t first, int64_t next,
+                             struct rt_buf *out, struct rt_why *why) {
+    struct rt_arena arena = {0};
+    rt_err err = RT_OK;
+    for (int64_t i = first; i < next && !err; i++) {
+        const char *path = (const char *)part_path(STANDBY_JOURNAL_PATH, i, &arena).data;
+        const struct backup_node *node = backup_tree_find(tree, path);
+        if (node) rt_buf_append(out, rt_buf_bytes(&node->data));
+        if (!node) err = rt_why_set(why, RT_ECORRUPT, "the record %s is missing", path);
+    }
+    rt_arena_fini(&arena);
+    return err;
+}
+
 static rt_err parts_read(struct standby_follower *self, int64_t first, int64_t next,
                          struct rt_buf *out) {
     struct rt_arena arena = {0};
     struct standby_change change;
-    rt_err err = RT_OK;
-    for (int64_t i = first; i < next && !err; i++) {
-        const char *path = (const char *)part_path(STANDBY_JOURNAL_PATH, i, &arena).data;
-        const struct backup_node *node = backup_tree_find(&self->tree, path);
-        if (node) rt_buf_append(out, rt_buf_bytes(&node->data));
-        if (!node) err = rt_why_set(&self->why, RT_ECORRUPT, "the record %s is missing", path);
-    }
+    const rt_err err = standby_journal_parts(&self->tree, first, next, out, &self->why);
     struct rt_reader r = rt_reader_over(rt_buf_bytes(out));
     while (!err && standby_change_read(&r, &arena, &change)) {
         if (change.kind == STANDBY_LEDGER) ends_note(self, &change);

@@ -1,6 +1,8 @@
 // Opens and closes a pair, and runs the worker that the role calls for.
 #include <string.h>
 
+#include "broker/backup/service.h"
+#include "broker/standby/drill.h"
 #include "broker/standby/pair_internal.h"
 #include "broker/storage/backup/key.h"
 #include "meta/client/security.h"
@@ -77,6 +79,7 @@ static void access_closed(struct rt_task *task) {
     struct standby_pair *pair = rt_container_of(task, struct standby_pair, access_closed);
     rt_defer(pair->loop, pair->closed);
     standby_membership_fini(pair);
+    json_decref(pair->drills);
     meta_security_free(pair->security);
     rt_free(pair);
 }
@@ -87,6 +90,7 @@ static void review_run(struct rt_task *task) {
     if (pair->leads) standby_time_pass(pair);
     standby_role_flush(pair);
     worker_review(pair);
+    standby_drill_review(pair);
     if (!pair->closed) {
         standby_membership_advance(pair);
         greeting_review(pair);
@@ -137,19 +141,24 @@ rt_err standby_config_check_now(struct rt_machine *machine, const struct broker_
     return rt_why_set(why, RT_EINVAL, "geminga.startAsStandby needs geminga.standbyKeyFile");
 }
 
+struct ledger_access_options standby_access_options(const struct standby_pair *pair,
+                                                    struct rt_tls *tls) {
+    const struct broker_config *config = pair->options.config;
+    return (struct ledger_access_options){.servers = config->metadata,
+                                          .root = broker_config_ledgers(config),
+                                          .reporter = "standby",
+                                          .session_timeout_ms = config->session_timeout_ms,
+                                          .security = pair->security,
+                                          .bookie_tls = broker_config_bookie_tls(config, tls),
+                                          .ledgers.spread = broker_config_spread(config)};
+}
+
 static rt_err access_open_now(struct standby_pair *pair, struct rt_why *why) {
     const struct broker_config *config = pair->options.config;
     struct rt_tls tls;
     rt_err err =
         broker_config_metadata_security_now(config, BROKER_STORE_LOCAL, &pair->security, why);
-    const struct ledger_access_options options = {.servers = config->metadata,
-                                                  .root = broker_config_ledgers(config),
-                                                  .reporter = "standby",
-                                                  .session_timeout_ms = config->session_timeout_ms,
-                                                  .security = pair->security,
-                                                  .bookie_tls =
-                                                      broker_config_bookie_tls(config, &tls),
-                                                  .ledgers.spread = broker_config_spread(config)};
+    const struct ledger_access_options options = standby_access_options(pair, &tls);
     pair->access.session = on_session;
     if (!err) err = ledger_access_open(&pair->access, pair->loop, &options, why);
     if (err) meta_security_free(pair->security);
@@ -164,6 +173,7 @@ rt_err standby_pair_open_now(struct rt_loop *loop, const struct standby_pair_opt
     pair->loop = loop;
     pair->options = *options;
     rt_err err = key_read_now(rt_loop_machine(loop), config, &key, why);
+    if (!err) err = backup_config_read_now(rt_loop_machine(loop), config, &pair->backup_key, why);
     if (!err) err = access_open_now(pair, why);
     if (err) {
         rt_free(pair);

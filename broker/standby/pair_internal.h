@@ -101,6 +101,10 @@ struct standby_pair {
     struct rt_why problem;
     int64_t bytes_behind, foreign_ledgers;
 
+    struct standby_drill *drill;  // the running backup; NULL: none
+    json_t *drills;               // the results of the last ones; may be NULL
+    struct backup_key backup_key;
+
     struct rt_list calls, relays;
     unsigned holds;  // operations that the close waits for
     struct rt_timer tick;
@@ -111,6 +115,10 @@ struct standby_pair {
 static inline bool standby_has_bug(const struct standby_pair *pair, unsigned bug) {
     return rt_planted(pair->options.planted_bugs & bug);
 }
+
+// pair.c. The options borrow `tls`.
+struct ledger_access_options standby_access_options(const struct standby_pair *pair,
+                                                    struct rt_tls *tls);
 
 // state.c
 int64_t standby_wall_ms(const struct standby_pair *pair);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/standby/drill.h"
 #include "broker/standby/pair_internal.h"
 #include "runtime/http/http_url.h"
 
@@ -256,6 +257,16 @@ static void promotion_ask(struct order *self) {
     standby_call_start(self->pair, &self->call, NULL, "hello", (struct rt_bytes){0});
 }
 
+// BACKUPS
+
+static void backups_answer(struct order *self) {
+    struct standby_pair *pair = self->pair;
+    json_t *body = self->body;
+    standby_drill_answer(pair, self->request, body);
+    json_decref(body);
+    standby_drop(pair);
+}
+
 // ROUTES
 
 static const struct route {
@@ -268,6 +279,8 @@ static const struct route {
               {"POST", "switch", switch_begin, false},
               {"POST", "abort", switch_abort, false},
               {"POST", "promote", promotion_ask, false},
+              {"GET", "backups", backups_answer, false},
+              {"POST", "backups", backups_answer, false},
               {"POST", "hello", status_get, true},
               {"POST", "join", join, true},
               {"POST", "cut", NULL, true},

@@ -85,6 +85,7 @@ static bool headers_make(struct admin_session *session) {
     struct rt_why why = {{0}};
     rt_buf_clear(&session->headers);
     rt_err err = http_credentials_print(session->credentials, &session->headers, &why);
+    if (session->own_headers) rt_buf_print(&session->headers, "%s", session->own_headers);
     rt_buf_print(&session->headers, "Content-Type: application/json\r\n%c", 0);
     if (err) pulsar_complain(session->command, "%s", why.text);
     return !err;

@@ -67,6 +67,7 @@ struct admin_session {
     struct pulsar_auth auth;
     struct http_credentials *credentials;
     struct rt_buf headers;
+    const char *own_headers;  // lines that each request gets; may be NULL
     const char *root;    // prefix of all paths: "/admin/v2"
     bool has_own_flags;  // errors do not advise those of ADMIN_ACCESS_OPTIONS
     // The last response.

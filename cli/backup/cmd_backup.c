@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/json.h"
+#include "broker/standby/token.h"
 #include "broker/storage/backup/snapshot.h"
 #include "cli/admin/admin_session.h"
 #include "cli/backup/backup_parts.h"
@@ -17,7 +18,7 @@ enum { POLL_FIRST_MS = 20, POLL_MS = 500, PROGRESS_MS = 2000, UNSEEN_MS = 5000 }
 
 struct backup_flags {
     struct admin_access access;
-    char *to, *key_file;
+    char *to, *key_file, *standby_key_file;
     uint64_t every_s;
     bool is_json;
 };
@@ -32,6 +33,9 @@ static const struct rt_option options[] = {
     {FLAG("keyFile", RT_OPTION_TEXT, key_file, "",
           "File with the key, which is sent to the broker. Without it: the broker's "
           "geminga.backupKeyFile.")},
+    {FLAG("standbyKeyFile", RT_OPTION_TEXT, standby_key_file, "",
+          "File with the key of geminga.standbyKeyFile. With it, a standby cluster saves its last "
+          "complete cut.")},
     {FLAG("every", RT_OPTION_DURATION, every_s, "0",
           "Keep running, and begin a backup at this interval, such as 5m."),
      .max = INT32_MAX, .unit_ns = RT_NS_PER_S},
@@ -46,6 +50,10 @@ static uint64_t now_ms(const struct admin_session *session) {
 
 static uint64_t number_of(const json_t *run, const char *name) {
     return (uint64_t)json_integer_value(json_object_get(run, name));
+}
+
+static const char *path_of(const struct backup_flags *flags) {
+    return flags->standby_key_file[0] ? STANDBY_ROUTES "backups" : "backups";
 }
 
 static void progress_print(const json_t *run) {
@@ -100,7 +108,7 @@ static int follow(struct admin_session *session, const struct backup_flags *flag
     for (; now_ms(session) - seen_ms < UNSEEN_MS;
          pause_ms += pause_ms < POLL_MS ? pause_ms / 4 : 0) {
         cli_pause_now(session->machine, pause_ms);
-        json_t *status = admin_get(session, "backups", true);
+        json_t *status = admin_get(session, path_of(flags), true);
         if (!status) return CLI_FAILED;
         const json_t *running = json_object_get(status, "running");
         const json_t *result = result_find(status, number);
@@ -121,9 +129,9 @@ static int follow(struct admin_session *session, const struct backup_flags *flag
 static int take(struct admin_session *session, const struct backup_flags *flags,
                 struct rt_bytes body) {
     json_t *run = NULL;
-    if (!admin_ask(session, "POST", "backups", body)) return CLI_FAILED;
+    if (!admin_ask(session, "POST", path_of(flags), body)) return CLI_FAILED;
     const struct rt_bytes answer = RT_BYTES(session->body, session->body_size);
-    if (session->status == 404) {
+    if (session->status == 404 && !flags->standby_key_file[0]) {
         pulsar_complain("backup", "this broker takes no backups: it needs Geminga 0.4");
         return CLI_FAILED;
     }
@@ -156,11 +164,28 @@ static int body_make(struct admin_session *session, const struct backup_flags *f
     return CLI_OK;
 }
 
+// `header` gets the token of a standby, and has to last as long as the session is used.
+static int token_make(struct admin_session *session, const struct backup_flags *flags,
+                      struct rt_buf *header) {
+    struct backup_key key;
+    struct rt_why why = {{0}};
+    if (!flags->standby_key_file[0]) return CLI_OK;
+    if (backup_key_read_now(session->machine, flags->standby_key_file, &key, &why)) {
+        pulsar_complain("backup", "--standby-key-file: %s", why.text);
+        return CLI_FAILED;
+    }
+    const struct standby_tokens tokens = standby_tokens_of(&key);
+    rt_buf_print(header, STANDBY_TOKEN_HEADER ": %s\r\n%c", tokens.request, 0);
+    session->own_headers = (const char *)header->data;
+    return CLI_OK;
+}
+
 // With an interval, only a failure of the first backup ends the command.
 static int backups_take(struct admin_session *session, const struct backup_flags *flags) {
-    struct rt_buf body = {0};
+    struct rt_buf body = {0}, header = {0};
     uint64_t due_ms = now_ms(session);
-    int status = body_make(session, flags, &body);
+    int status = token_make(session, flags, &header);
+    if (!status) status = body_make(session, flags, &body);
     if (!status) status = take(session, flags, rt_buf_bytes(&body));
     while (!status && flags->every_s) {
         uint64_t at_ms = now_ms(session);
@@ -170,6 +195,7 @@ static int backups_take(struct admin_session *session, const struct backup_flags
         take(session, flags, rt_buf_bytes(&body));
     }
     rt_buf_fini(&body);
+    rt_buf_fini(&header);
     return status;
 }
 

@@ -3,7 +3,6 @@
 #include "broker/backup/service.h"
 #include "broker/http/call/call.h"
 #include "proto/bookkeeper/underreplication.h"
-#include "runtime/text/base64.h"
 
 struct backup_call {
     struct admin_call call;
@@ -47,26 +46,12 @@ static void on_begun(struct backup_request *request, rt_err err) {
     admin_refuse(call, status, "%s", request->why.text);
 }
 
-static bool key_decode(const char *text, struct backup_key *key) {
-    struct rt_buf bytes = {0};
-    bool is_valid =
-        !rt_base64_decode(rt_bytes_of(text), &bytes) && bytes.size == sizeof(key->bytes);
-    if (is_valid) memcpy(key->bytes, bytes.data, bytes.size);
-    rt_buf_fini(&bytes);
-    return is_valid;
-}
-
 static void take_backup(struct admin_call *call) {
     struct backup_request *request = &backup_call_of(call)->request;
-    const char *digest = NULL;
     struct backup_key key;
     if (!admin_body(call)) return;
-    if (call->body &&
-        json_unpack(call->body, "{s?s, s?s!}", "to", &request->url, "keySha256", &digest))
-        return admin_refuse(call, 400, "The body may have the texts 'to' and 'keySha256'");
-    if (digest && !key_decode(digest, &key))
-        return admin_refuse(call, 400, "'keySha256' must be 32 bytes in Base64");
-    request->key = digest ? &key : NULL;
+    if (backup_request_read(request, call->body, &key))
+        return admin_refuse(call, 400, "%s", request->why.text);
     request->begun = on_begun;
     rt_err err = backup_service_begin(call->site->backups, request);
     if (err) return on_begun(request, err);

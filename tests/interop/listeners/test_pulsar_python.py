@@ -67,7 +67,8 @@ class Standalone:
             with open(f"{self.folder.name}/log", errors="replace") as log:
                 raise RuntimeError(f"it did not start:\n{log.read()[-4000:]}")
         facts = dict(word.split("=", 1) for word in line.removeprefix(ready).split())
-        self.port = int(facts["broker"].rsplit(":", 1)[1])
+        if "role" not in facts:  # a standby serves no clients
+            self.port = int(facts["broker"].rsplit(":", 1)[1])
         self.meta = self.cluster.meta.hosts if self.cluster else facts["meta"]
         self.http_port = int(facts["http"].rsplit(":", 1)[1])
 

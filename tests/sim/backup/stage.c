@@ -166,7 +166,7 @@ static void backup_follow(struct host_process *self) {
         if (backup_run_start(&self->backups, &stage.options, &self->run, &host->why))
             rt_sim_fail(stage.world.sim, "%s", host->why.text);
     }
-    if (self->run && host->wants_cancel) backup_run_cancel(self->run);
+    if (self->run && host->wants_cancel) backup_run_cancel(self->run, "the broker stops");
     host->wants_cancel = false;
     json_t *progress = self->run ? backup_run_describe(self->run) : NULL;
     host->is_uploading =
