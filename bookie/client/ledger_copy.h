@@ -7,8 +7,8 @@
 //
 // An opening gives up the entries behind its end, as it drops their segments; and a closed copy
 // keeps its end. So the caller stores an end before it opens or closes the copy there. A deleted
-// copy must not be created again while bookies have its entries: their garbage collection may have
-// found it missing, and would delete the new entries too.
+// ledger may be created again as a copy, with the same payloads. Adds then fail on a bookie while
+// its garbage collection decides about the ledger.
 //
 // A recovery would end the copy at the last entry that bookies have. So while the copy is open, its
 // custom metadata have LEDGER_COPY_KEY: LEDGER_RECOVER fails with RT_EBUSY, and auto-recovery

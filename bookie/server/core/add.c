@@ -42,6 +42,13 @@ static bool was_fenced_and_deleted(struct bookie_core *core, const struct bookie
            bookie_recently_deleted_has(&core->deleted_fenced, ledger->id, rt_loop_now(core->loop));
 }
 
+static bool is_suspect(const struct bookie_core *core, int64_t ledger) {
+    for (unsigned i = 0; i < core->suspect_count; i++) {
+        if (core->suspects[i] == ledger) return true;
+    }
+    return false;
+}
+
 // The checks are in the order of docs/protocols/bookkeeper.md, 1.7.
 static enum proto_bk_code add_verdict(struct bookie_call *call) {
     struct bookie_core *core = call->core;
@@ -52,7 +59,8 @@ static enum proto_bk_code add_verdict(struct bookie_call *call) {
     if (core->has_failed) return PROTO_BK_IO;
     if (!may_write) return PROTO_BK_READ_ONLY;
     if (!bookie_key_fits(ledger, call->request.key)) return PROTO_BK_UNAUTHORIZED;
-    if (flags & (unsigned)PROTO_BK_RECOVERY) return PROTO_BK_OK;
+    if (flags & (unsigned)PROTO_BK_RECOVERY)
+        return is_suspect(core, ledger->id) ? PROTO_BK_IO : PROTO_BK_OK;
     if (ledger->fenced || was_fenced_and_deleted(core, ledger)) return PROTO_BK_FENCED;
     return ledger->limbo ? PROTO_BK_UNAUTHORIZED : PROTO_BK_OK;
 }

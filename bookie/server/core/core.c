@@ -194,6 +194,11 @@ void bookie_core_on_deletion(struct bookie_core *core, int64_t ledger, bool was_
     bookie_recently_deleted_add(set, ledger, rt_loop_now(core->loop));
 }
 
+void bookie_core_set_suspects(struct bookie_core *core, const int64_t *ledgers, unsigned count) {
+    for (unsigned i = 0; i < count; i++) core->suspects[i] = ledgers[i];
+    core->suspect_count = count;
+}
+
 void bookie_core_wake_polls(struct bookie_core *core, int64_t id) {
     struct bookie_ledger *ledger = bookie_ledger_try_acquire(core->options.store, id);
     if (!ledger) return;  // then it has no long polls either

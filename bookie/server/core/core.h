@@ -135,6 +135,10 @@ void bookie_core_set_read_only(struct bookie_core *core, bool read_only, bool ro
 // Called when garbage collection begins to delete a ledger. Keeps the ledger fenced for a week if
 // it was fenced, or if a fence arrives during the deletion.
 void bookie_core_on_deletion(struct bookie_core *core, int64_t ledger, bool was_fenced);
+// Garbage collection is about to look for the metadata of these ledgers, and may delete them. Until
+// the next call their recovery adds fail. The ids are copied.
+enum { BOOKIE_SUSPECTS = 64 };
+void bookie_core_set_suspects(struct bookie_core *core, const int64_t *ledgers, unsigned count);
 // Wakes the long polls of a ledger whose state was changed outside the core (limbo, loss check).
 void bookie_core_wake_polls(struct bookie_core *core, int64_t id);
 

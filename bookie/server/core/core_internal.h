@@ -83,6 +83,8 @@ struct bookie_core {
     struct bookie_recently_deleted deleted_fenced;  // ledgers that were fenced and then deleted
     // Deleted ledgers that were not fenced when the deletion began.
     struct bookie_recently_deleted deleted;
+    int64_t suspects[BOOKIE_SUSPECTS];
+    unsigned suspect_count;
     bool read_only, room_for_recovery;
     bool has_failed;  // a journal failed: no write is answered OK any more
     bool is_congested;

@@ -1,6 +1,6 @@
 // A collection runs LIST and SYNC for a batch of local ledgers, RANGE until all of them were
-// compared with the metadata, and ASK, ROOT, PIN, DELETE until all missing ones were handled. Then
-// it continues with the next batch.
+// compared with the metadata, and SYNC, ASK, ROOT, PIN, DELETE until all missing ones were handled.
+// Then it continues with the next batch.
 #include "bookie/server/upkeep/collect.h"
 
 #include <assert.h>
@@ -14,6 +14,7 @@ static void piece_start(struct bookie_collector *collector, int64_t from);
 static void suspects_next(struct bookie_collector *collector);
 
 static void finish(struct bookie_collector *collector, rt_err err) {
+    bookie_core_set_suspects(collector->options->core, NULL, 0);
     rt_buf_fini(&collector->list.ids);
     rt_buf_fini(&collector->missing);
     rt_buf_fini(err ? &collector->spared : &collector->spared_before);
@@ -113,26 +114,39 @@ static void answered(struct bookie_metadata_read *read, rt_err err, const struct
     bookie_metadata_session_check_root(&collector->metadata);
 }
 
+static void suspects_synced(struct bookie_metadata_session *metadata, rt_err err) {
+    struct bookie_collector *collector =
+        rt_container_of(metadata, struct bookie_collector, metadata);
+    const int64_t *missing = (const void *)collector->missing.data;
+    if (metadata->is_over) return;
+    if (err) return finish(collector, err);
+    collector->pending = collector->suspect_count;
+    for (unsigned i = 0; i < collector->suspect_count; i++) {
+        struct bookie_suspect *suspect = &collector->suspects[i];
+        suspect->collector = collector;
+        suspect->read.ledger = missing[collector->missing_next++];
+        suspect->read.done = answered;
+        bookie_metadata_session_read(metadata, &suspect->read);
+    }
+}
+
 static void suspects_next(struct bookie_collector *collector) {
     const int64_t *missing = (const void *)collector->missing.data;
     size_t left = collector->missing.size / sizeof(*missing) - collector->missing_next;
     if (left == 0) {
         size_t count;
+        bookie_core_set_suspects(collector->options->core, NULL, 0);
         const int64_t *ids = ids_of(collector, &count);
         int64_t last = ids[count - 1];
         rt_buf_fini(&collector->list.ids);
         if (count < PIECE || last == INT64_MAX) return finish(collector, RT_OK);
         return piece_start(collector, last + 1);
     }
-    unsigned count = left < BOOKIE_SUSPECTS ? (unsigned)left : BOOKIE_SUSPECTS;
-    collector->suspect_count = collector->pending = count;
-    for (unsigned i = 0; i < count; i++) {
-        struct bookie_suspect *suspect = &collector->suspects[i];
-        suspect->collector = collector;
-        suspect->read.ledger = missing[collector->missing_next++];
-        suspect->read.done = answered;
-        bookie_metadata_session_read(&collector->metadata, &suspect->read);
-    }
+    collector->suspect_count = left < BOOKIE_SUSPECTS ? (unsigned)left : BOOKIE_SUSPECTS;
+    bookie_core_set_suspects(collector->options->core, missing + collector->missing_next,
+                             collector->suspect_count);
+    collector->metadata.done = suspects_synced;
+    bookie_metadata_session_sync(&collector->metadata);
 }
 
 // COMPARING LOCAL LEDGERS WITH THE METADATA

@@ -5,7 +5,9 @@
 //      every existing ledger in the list was in the metadata by then.
 //   2. Then the connection to the metadata is synced, because a lagging server may not know new
 //      ledgers yet.
-//   3. A ledger that is missing in the listing of its range is read once more by itself.
+//   3. A ledger that is missing in the listing of its range is read once more by itself, after
+//      another sync. From that sync until its deletion the core refuses its recovery adds, since a
+//      standby cluster may create a ledger again (bookie/client/ledger_copy.h).
 //   4. After that, the metadata root must exist and belong to this bookie's cluster.
 //   5. Any error or unexpected reply ends the collection, and nothing more is deleted.
 //
@@ -23,10 +25,9 @@
 
 #include "bookie/server/upkeep/removal.h"
 
-enum { BOOKIE_SUSPECTS = 64 };  // missing ledgers that are read and deleted together
-
 struct bookie_collector;
 
+// A missing ledger. BOOKIE_SUSPECTS of them are read and deleted together.
 struct bookie_suspect {
     struct bookie_collector *collector;
     struct bookie_metadata_read read;

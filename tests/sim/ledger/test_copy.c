@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bookie/client/ledger_copy.h"
+#include "bookie/server/node/node_internal.h"
 #include "tests/sim/ledger/recoverer.h"
 
 enum { ID = 123456, ENTRY_SIZE = sizeof(int64_t), SEEDS = 6, ROUNDS = 6 };
@@ -232,4 +233,44 @@ Test(ledger_copy, a_missing_copy_another_ledger_and_a_gap_are_refused) {
     cr_assert_eq(tester_act(open_act), RT_OK);
     cr_assert_eq(tester_metadata(ID + 1)->state, PROTO_LEDGER_CLOSED);
     recoverer_world_end();
+}
+
+static void delete_act(struct tester *self) {
+    ledger_free(self->ledger);
+    self->ledger = NULL;
+    ledger_delete(self->access.ledgers, &self->op, ID, on_closed);
+}
+
+static void collect_run(struct rt_task *task) {
+    for (unsigned i = 0; i < WORLD_BOOKIES; i++) {
+        struct bookie_node *node = world.bookies[i].node;
+        if (node->loop == rt_loop_current())
+            bookie_upkeep_force(node->shards[0]->upkeep, false, false);
+    }
+    (void)task;
+}
+
+// The bookies' link to the metadata service is slow, so their collections take a while.
+Test(ledger_copy, a_copy_that_is_created_again_during_a_collection_keeps_each_completed_add) {
+    const struct rt_sim_link slow = {.latency_min_ns = 100 * RT_NS_PER_MS,
+                                     .latency_max_ns = 100 * RT_NS_PER_MS};
+    struct rt_task tasks[WORLD_BOOKIES];
+    for (unsigned delay_ms = 0; delay_ms < 2000; delay_ms += 250) {
+        begin(1);
+        cr_assert_eq(copy_open(0, false), RT_OK);
+        appends_expect(0, 3);
+        cr_assert_eq(tester_act(delete_act), RT_OK);
+        for (unsigned i = 0; i < WORLD_BOOKIES; i++) {
+            rt_sim_link_set(world.sim, world.service.sim_node, world.sim_nodes[i], &slow);
+            rt_task_init(&tasks[i], collect_run, "test.collect");
+            rt_post(world.bookies[i].node->loop, &tasks[i]);
+        }
+        rt_sim_run_for(world.sim, delay_ms * RT_NS_PER_MS);
+        cr_assert_eq(copy_open(0, false), RT_OK);
+        int64_t completed = 0;
+        while (completed < 3 && !append(completed)) completed++;
+        pass_s(5);
+        entries_expect(completed);
+        recoverer_world_end();
+    }
 }
