@@ -14,7 +14,7 @@ static const char command_name[] = "context";
 
 struct context_config {
     char *web_url, *service_url, *auth_plugin, *auth_params, *ca_file, *cert_file, *key_file,
-        *store_url, *user, *password_file;
+        *store_url, *user, *password_file, *standby_key_file;
     bool verify_host;
 };
 #define TEXT(label, second, member, text)                                                 \
@@ -39,6 +39,7 @@ static const struct rt_option options[] = {
     TEXT("tlsTrustCertsFilePath", "trustCertFile", ca_file, "File with trusted CA certificates."),
     TEXT("tlsCertificateFilePath", NULL, cert_file, "File with the client certificate."),
     TEXT("tlsKeyFilePath", NULL, key_file, "File with the private key of the client certificate."),
+    TEXT("standbyKeyFile", NULL, standby_key_file, "File with the key of a standby, for 'region'."),
     {.name = "tlsEnableHostnameVerification",
      .type = RT_OPTION_BOOL,
      .offset = offsetof(struct context_config, verify_host),
@@ -145,6 +146,7 @@ static void config_print(const struct context_config *config, struct rt_buf *tex
     line_append(text, "tlsTrustCertsFilePath", config->ca_file, config->ca_file);
     line_append(text, "tlsCertificateFilePath", config->cert_file, config->cert_file);
     line_append(text, "tlsKeyFilePath", config->key_file, config->key_file);
+    line_append(text, "standbyKeyFile", config->standby_key_file, config->standby_key_file);
     line_append(text, "tlsEnableHostnameVerification", config->verify_host ? "" : "false", NULL);
 }
 

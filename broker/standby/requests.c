@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/standby/drill.h"
+#include "broker/standby/export.h"
 #include "broker/standby/pair_internal.h"
 #include "runtime/http/http_url.h"
 
@@ -296,6 +297,13 @@ static const struct route *route_find(struct rt_http_request *request) {
     return NULL;
 }
 
+static const struct read_route {
+    const char *name;
+    void (*answer)(struct standby_pair *pair, struct rt_http_request *request);
+} read_routes[] = {{"fork", standby_fork_answer},
+                   {"export", standby_export_answer},
+                   {"tail", standby_tail_answer}};
+
 static void worker_ask(struct standby_pair *pair, struct rt_http_request *request,
                        const char *route, const struct standby_greeting *partner) {
     const enum standby_state state = pair->role.state;
@@ -314,6 +322,11 @@ static void worker_ask(struct standby_pair *pair, struct rt_http_request *reques
 
 void standby_pair_answer(struct standby_pair *pair, struct rt_http_request *request) {
     if (!standby_request_admit(pair, request)) return;
+    for (size_t i = 0; i < sizeof(read_routes) / sizeof(read_routes[0]); i++) {
+        if (strcmp(read_routes[i].name, rt_http_param(request, "*")) == 0 &&
+            strcmp("POST", rt_http_method(request)) == 0)
+            return read_routes[i].answer(pair, request);
+    }
     const struct route *route = route_find(request);
     if (!route) return standby_request_refuse(pair, request, 404, BROKER_NO_ROUTE);
     struct order *self = rt_arena_zero(rt_http_arena(request), 1, sizeof(*self));

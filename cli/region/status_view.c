@@ -121,11 +121,12 @@ static void section_print(const char *title, struct rt_buf *lines, struct rt_buf
     rt_buf_fini(lines);
 }
 
-void region_status_print(const json_t *status, struct rt_buf *out) {
+void region_status_print(const json_t *status, bool has_standby, struct rt_buf *out) {
     const json_t *spaces = json_object_get(status, "namespaces");
     const json_t *silent = json_object_get(status, "silentBrokers");
     struct rt_buf troubles = {0}, gaps = {0};
-    rt_buf_print(out, "If cluster %s were lost now:\n\n", broker_json_text_of(status, "cluster"));
+    rt_buf_print(out, "If cluster %s%s were lost now:\n\n", broker_json_text_of(status, "cluster"),
+                 has_standby ? " and its standby" : "");
     table_print(spaces, out);
     gaps_print("the cluster", json_object_get(status, "gaps"), &gaps);
     for (size_t i = 0; i < json_array_size(spaces); i++) {

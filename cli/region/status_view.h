@@ -5,6 +5,6 @@
 #include "broker/json.h"
 
 void region_status_sort(json_t *status);  // its namespaces, by name
-void region_status_print(const json_t *status, struct rt_buf *out);
+void region_status_print(const json_t *status, bool has_standby, struct rt_buf *out);
 
 #endif

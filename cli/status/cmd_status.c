@@ -159,11 +159,21 @@ static json_t *load_ask(struct admin_session *session) {
     }
 }
 
+// A broker of a standby is healthy, and refuses the admin API.
+static json_t *hindrance_ask(struct admin_session *session) {
+    json_t *health = session->status == 503 ? admin_get(session, "/health", false) : NULL;
+    const char *state = broker_json_text_of(health, "status");
+    if (*state && strcmp(state, "ok") != 0) return health;
+    json_decref(health);
+    return NULL;
+}
+
 // The first answers need no metadata service. The others would wait in vain for one that has no
 // majority.
 static void facts_gather(struct admin_session *session, struct status_facts *facts) {
     facts->silent = admin_silent_hosts(session);
     facts->load = load_ask(session);
+    if (!facts->load) facts->health = hindrance_ask(session);
     if (!facts->load) return;
     if (status_brokers_ask(session, facts)) {
         json_decref(facts->load);
@@ -237,6 +247,8 @@ static int status_show(struct admin_session *session, const struct status_config
         json_decref(all);
     } else if (facts.load) {
         screen_print(&facts, &findings, &out);
+    } else if (facts.health) {
+        status_findings_print(&findings, &out);
     }
     if (out.size) fwrite(out.data, 1, out.size, stdout);
     int status = json_array_size(findings.problems) ? CLI_FAILED : CLI_OK;

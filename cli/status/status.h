@@ -25,6 +25,7 @@ struct status_facts {
     json_t *silent;   // given addresses of brokers that did not answer
     json_t *views;    // brokers/reachability of each broker, by its id; null: it did not answer
     json_t *damage;   // bookies/damage
+    json_t *health;   // /health of a cluster whose role keeps it from serving
     bool has_asked_for_bookies, is_damage_unknown;
     json_int_t topics;
     uint64_t now_ms;

@@ -341,6 +341,13 @@ void status_findings_make(const struct status_facts *facts, struct status_findin
         addresses_check(findings, facts);
         return;
     }
+    if (facts->health) {
+        status_finding_add(findings->problems, "standby",
+                           "The cluster at %s serves no clients; its state is: %s. `geminga region "
+                           "status --standby-key-file FILE` says more.",
+                           facts->url, broker_json_text_of(facts->health, "status"));
+        return;
+    }
     if (!facts->load) {
         status_finding_add(findings->problems, "noAnswer",
                            "No broker at %s has given the state of the cluster.", facts->url);
@@ -369,9 +376,9 @@ void status_findings_fini(struct status_findings *findings) {
 }
 
 void status_facts_fini(struct status_facts *facts) {
-    json_t *const all[] = {facts->config,  facts->leader,  facts->load,    facts->servers,
-                           facts->bookies, facts->busiest, facts->lagging, facts->blocked,
-                           facts->unasked, facts->silent,  facts->mqtt,    facts->views,
-                           facts->damage,  facts->groups,  facts->workers};
+    json_t *const all[] = {facts->health,  facts->config,  facts->leader,  facts->load,
+                           facts->servers, facts->bookies, facts->busiest, facts->lagging,
+                           facts->blocked, facts->unasked, facts->silent,  facts->mqtt,
+                           facts->views,   facts->damage,  facts->groups,  facts->workers};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) json_decref(all[i]);
 }

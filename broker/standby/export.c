@@ -1,0 +1,308 @@
+// The route `export`: compares the metadata of a fenced cluster with the fork of the promoted one.
+//
+// Beyond the fork are the entries behind the ends of the ledgers that were open at the cut, and all
+// entries of ledgers that were created later.
+#include "broker/standby/export.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "broker/backup/tree.h"
+#include "broker/names.h"
+#include "broker/standby/changes.h"
+#include "broker/storage/log/origin.h"
+#include "broker/storage/log/pages/walk.h"
+
+enum { CLOSING_POLL_MS = 250 };
+
+// Lies in the arena of its request.
+struct survey {
+    struct standby_pair *pair;
+    struct rt_http_request *request;
+    struct standby_call call;
+    struct standby_role promoted;
+    struct rt_buf ends;  // struct ledger_cut_end, by id
+    struct meta_record_op instance;
+    struct backup_tree tree;
+    struct rt_timer poll;
+    struct rt_task closed;
+    bool is_closing;
+    rt_err err;
+    struct rt_arena scratch;
+    json_t *logs, *lost, *lacking, *changed;
+};
+
+// `problem` NULL: `answer` is sent, and released.
+static void survey_end(struct survey *self, int status, const char *problem, json_t *answer) {
+    struct standby_pair *pair = self->pair;
+    struct rt_buf text = {0};
+    rt_buf_fini(&self->ends);
+    rt_arena_fini(&self->scratch);
+    broker_json_print(answer, &text);
+    json_decref(answer);
+    if (problem)
+        standby_request_refuse(pair, self->request, status, "%s", problem);
+    else
+        standby_request_reply(pair, self->request, status, "application/json", rt_buf_bytes(&text));
+    rt_buf_fini(&text);
+    standby_drop(pair);
+}
+
+// THE LEDGERS
+
+static int end_compare(const void *a, const void *b) {
+    const int64_t x = ((const struct ledger_cut_end *)a)->id;
+    const int64_t y = ((const struct ledger_cut_end *)b)->id;
+    return (x > y) - (x < y);
+}
+
+static const struct ledger_cut_end *end_find(const struct survey *self, int64_t id) {
+    const struct ledger_cut_end key = {.id = id};
+    if (!self->ends.size) return NULL;
+    return bsearch(&key, self->ends.data, self->ends.size / sizeof(key), sizeof(key), end_compare);
+}
+
+#define TEXT_ADD(self, list, ...)                                     \
+    json_array_append_new((self)->list, broker_json_text(rt_bytes_of( \
+                                            rt_arena_print(&(self)->scratch, __VA_ARGS__))))
+
+// A ledger names its topic itself, so one that the topic has trimmed but not deleted is found, too.
+static void ledger_note(struct survey *self, const struct backup_node *node, int64_t id) {
+    const struct ledger_cut_end *end = end_find(self, id);
+    int64_t first = end                                           ? end->last_entry + 1
+                    : node->stat.czxid > self->promoted.fork_zxid ? 0
+                                                                  : -1;
+    struct proto_ledger_metadata metadata;
+    struct rt_why why = {{0}};
+    if (proto_ledger_metadata_decode(rt_buf_bytes(&node->data), &self->scratch, &metadata, &why)) {
+        if (first >= 0) TEXT_ADD(self, lost, "ledger %" PRId64 ": %s", id, why.text);
+        return;
+    }
+    const char *name =
+        rt_arena_text(&self->scratch, managed_custom_value(&metadata, "pulsar/managed-ledger"));
+    if (!rt_bytes_equal(managed_custom_value(&metadata, "component"),
+                        RT_BYTES_LITERAL("managed-ledger")) ||
+        managed_custom_value(&metadata, "pulsar/cursor").size)
+        return;
+    if (metadata.state == PROTO_LEDGER_CLOSED && first > metadata.last_entry) first = -1;
+    if (!json_object_get(self->logs, name)) json_object_set_new(self->logs, name, json_array());
+    json_array_append_new(json_object_get(self->logs, name),
+                          json_pack("[I, I]", (json_int_t)id, (json_int_t)first));
+}
+
+static void whole_logs_drop(struct survey *self) {
+    const char *name;
+    json_t *ledgers;
+    void *next;
+    json_object_foreach_safe(self->logs, next, name, ledgers) {
+        bool has_tail = false;
+        for (size_t i = 0; i < json_array_size(ledgers); i++)
+            has_tail |= json_integer_value(json_array_get(json_array_get(ledgers, i), 1)) >= 0;
+        if (!has_tail) json_object_del(self->logs, name);
+    }
+}
+
+// LEDGERS THAT THE BOOKIES LACK
+
+static bool is_row_beyond(const struct survey *self, const struct proto_ml_ledger *row) {
+    const struct ledger_cut_end *end = end_find(self, row->ledger);
+    if (end) return !row->closed_ms || row->entries > end->last_entry + 1;
+    if (row->closed_ms && !row->entries) return false;
+    return row->ledger >= self->promoted.complete.next_ledger ||
+           row->closed_ms > self->promoted.fork_ms;
+}
+
+static void rows_check(struct survey *self, const char *record, const struct proto_ml_info *rows) {
+    for (size_t i = 0; i < rows->ledger_count; i++) {
+        const struct proto_ml_ledger *row = &rows->ledgers[i];
+        char path[PROTO_LEDGER_PATH_SIZE];
+        if (row->ledger < 0 || !is_row_beyond(self, row)) continue;
+        proto_ledger_path(row->ledger, path);
+        if (!backup_tree_find(
+                &self->tree, rt_arena_print(&self->scratch, "%s%s", self->tree.ledgers_root, path)))
+            TEXT_ADD(self, lost, "ledger %" PRId64 " of %s: %s", row->ledger, record,
+                     row->offload.complete ? "only object storage has it" : "it does not exist");
+    }
+}
+
+static void page_check(struct survey *self, const char *record, const struct broker_page *page) {
+    struct rt_buf path = {0};
+    struct proto_ml_info rows;
+    if (page->closed_ms <= self->promoted.fork_ms &&
+        page->last_ledger < self->promoted.complete.next_ledger &&
+        !end_find(self, page->last_ledger))
+        return;
+    broker_page_path(broker_record_name(rt_bytes_of(record)), BROKER_PAGE_ROWS, page->id, &path);
+    const char *text = rt_arena_text(&self->scratch, rt_buf_bytes(&path));
+    const struct backup_node *node = backup_tree_find(&self->tree, text);
+    rt_buf_fini(&path);
+    if (!node || broker_page_decode(rt_buf_bytes(&node->data), page, &self->scratch, &rows))
+        TEXT_ADD(self, lost, "the page %s is damaged or missing", text);
+    else
+        rows_check(self, record, &rows);
+}
+
+// A shadow topic names the ledgers of its source, also after their deletion.
+static void topic_check(struct survey *self, const struct backup_node *node) {
+    struct broker_log_record record;
+    if (broker_record_decode(rt_buf_bytes(&node->data), &self->scratch, &record)) {
+        TEXT_ADD(self, lost, "the record %s is damaged", node->path);
+        return;
+    }
+    for (size_t i = 0; i < record.info.property_count; i++) {
+        if (rt_bytes_equal(record.info.properties[i].key, RT_BYTES_LITERAL(BROKER_SHADOW_SOURCE)))
+            return;
+    }
+    for (size_t i = 0; i < record.directory.count; i++)
+        page_check(self, node->path, &record.directory.pages[i]);
+    rows_check(self, node->path, &record.info);
+}
+
+// THE TREE
+
+static void node_note(struct survey *self, const struct backup_node *node) {
+    const struct rt_bytes path = rt_bytes_of(node->path);
+    const int64_t fork = self->promoted.fork_zxid;
+    int64_t id;
+    if (standby_path_is_ledger(path, self->tree.ledgers_root, &id))
+        return ledger_note(self, node, id);
+    if (node->stat.ephemeral_owner || !standby_path_is_copied(path, self->tree.ledgers_root))
+        return;
+    if (node->stat.mzxid > fork) TEXT_ADD(self, changed, "%s", node->path);
+    if (node->stat.pzxid > fork && node->stat.czxid <= fork)
+        TEXT_ADD(self, changed, "%s/*", node->path);
+    const size_t lost = json_array_size(self->lost);
+    if (node->stat.mzxid > fork && broker_record_is_topic(path)) topic_check(self, node);
+    if (json_array_size(self->lost) > lost)
+        json_object_set_new(self->lacking, rt_arena_text(&self->scratch, broker_record_name(path)),
+                            json_true());
+}
+
+static json_t *plan_make(struct survey *self) {
+    self->logs = json_object();
+    self->lost = json_array();
+    self->lacking = json_object();
+    self->changed = json_array();
+    for (const struct backup_node *node = self->tree.nodes; node; node = node->hh.next) {
+        if (node->exists) node_note(self, node);
+        rt_arena_clear(&self->scratch);
+    }
+    whole_logs_drop(self);
+    return json_pack("{s:I, s:I, s:I, s:o, s:o, s:o, s:o}", "pair", (json_int_t)self->promoted.pair,
+                     "epoch", (json_int_t)self->promoted.epoch, "forkMs",
+                     (json_int_t)self->promoted.fork_ms, "logs", self->logs, "lost", self->lost,
+                     "lacking", self->lacking, "changed", self->changed);
+}
+
+// A standalone's marker may be that of its last process, whose session has not expired.
+static bool has_serving_broker(const struct survey *self) {
+    const struct backup_node *markers = backup_tree_find(&self->tree, STANDBY_SERVING_PATH);
+    if (self->pair->options.is_alone) return self->pair->activity != STANDBY_IDLE;
+    return markers && markers->stat.children;
+}
+
+static void on_tree_closed(struct rt_task *task) {
+    struct survey *self = rt_container_of(task, struct survey, closed);
+    const struct rt_why why = self->tree.why;
+    const char *problem = NULL;
+    if (self->err) {
+        problem = why.text[0] ? why.text : rt_err_text(self->err);
+    } else if (has_serving_broker(self)) {
+        problem = "a broker of this cluster has not closed, or its session not expired; try again";
+    }
+    json_t *plan = problem ? NULL : plan_make(self);
+    backup_tree_fini(&self->tree);
+    survey_end(self, problem ? 503 : 200, problem, plan);
+}
+
+static void on_tree(struct backup_tree *tree, rt_err err) {
+    struct survey *self = rt_container_of(tree, struct survey, tree);
+    if (self->is_closing || (!err && !tree->is_listed)) return;
+    self->is_closing = true;
+    self->err = err;
+    rt_timer_cancel(&self->poll);
+    rt_task_init(&self->closed, on_tree_closed, "standby.export_closed");
+    backup_tree_close(tree, &self->closed);
+}
+
+// The tree has a session of its own, which the close of the pair does not end.
+static void poll_fire(struct rt_timer *timer) {
+    struct survey *self = rt_container_of(timer, struct survey, poll);
+    if (self->pair->closed) return on_tree(&self->tree, RT_ECANCELED);
+    rt_timer_after(timer, CLOSING_POLL_MS * RT_NS_PER_MS);
+}
+
+// THE FORK
+
+static bool ends_take(struct survey *self, struct rt_reader r) {
+    struct standby_change change;
+    while (standby_change_read(&r, &self->scratch, &change))
+        rt_buf_append(&self->ends, RT_BYTES(&change.end, sizeof(change.end)));
+    if (self->ends.size)
+        qsort(self->ends.data, self->ends.size / sizeof(change.end), sizeof(change.end),
+              end_compare);
+    return rt_reader_done(&r);
+}
+
+static const char *fork_refusal(const struct standby_role *own, const struct standby_role *other) {
+    if (other->pair != own->pair) return "the promoted cluster has ended the pairing";
+    if (!other->is_forced || other->epoch != own->epoch + 1 ||
+        (other->state != STANDBY_PRIMARY && other->state != STANDBY_STOPPING))
+        return "the partner's last promotion is not the one that has followed this cluster's epoch";
+    return NULL;
+}
+
+// The zxids and ledger ends of a cut mean something only in the cluster that has taken it.
+static void on_instance(struct meta_record_op *op, rt_err err) {
+    struct survey *self = rt_container_of(op, struct survey, instance);
+    struct standby_pair *pair = self->pair;
+    const struct standby_cut *cut = &self->promoted.complete;
+    if (err) return survey_end(self, 503, "the instance id could not be read; try again", NULL);
+    if (!rt_bytes_equal(op->data, rt_bytes_of(cut->instance)) ||
+        pair->stored.last_cut < cut->number)
+        return survey_end(self, 409,
+                          "the partner was promoted at a cut that is not from this cluster's data",
+                          NULL);
+    self->tree =
+        (struct backup_tree){.ledgers_root = pair->access.root, .syncs = true, .changed = on_tree};
+    rt_timer_init(&self->poll, pair->loop, poll_fire, "standby.export_poll");
+    rt_timer_after(&self->poll, 0);
+    backup_tree_open(&self->tree, pair->loop, &pair->access.sessions.options);
+}
+
+static void on_fork(struct standby_call *call, rt_err err) {
+    struct survey *self = rt_container_of(call, struct survey, call);
+    struct standby_pair *pair = self->pair;
+    if (err) {
+        (void)rt_why_prefix(&call->why, err, "asking the promoted cluster for the fork");
+        const struct rt_why why = call->why;
+        return survey_end(self, call->has_answer ? 503 : 409, why.text, NULL);
+    }
+    self->promoted = call->greeting.role;
+    const char *refusal = fork_refusal(&pair->stored, &self->promoted);
+    if (refusal) return survey_end(self, 409, refusal, NULL);
+    if (!ends_take(self, rt_reader_over(call->body)))
+        return survey_end(self, 500, "the promoted cluster's record of the fork is damaged", NULL);
+    meta_record_read(
+        pair->access.records, &self->instance,
+        rt_bytes_of(rt_arena_print(&self->scratch, "%s/INSTANCEID", pair->access.root)),
+        rt_http_arena(self->request), NULL, on_instance);
+}
+
+bool standby_export_admit(struct standby_pair *pair, struct rt_http_request *request) {
+    if (pair->role.state == STANDBY_FENCED) return true;
+    standby_request_refuse(pair, request, 409,
+                           "the role of this cluster is %s, and an export needs a fenced one",
+                           standby_state_name(pair->role.state));
+    return false;
+}
+
+void standby_export_answer(struct standby_pair *pair, struct rt_http_request *request) {
+    if (!standby_export_admit(pair, request)) return;
+    struct survey *self = rt_arena_zero(rt_http_arena(request), 1, sizeof(*self));
+    self->pair = pair;
+    self->request = request;
+    self->call.done = on_fork;
+    pair->holds++;
+    standby_call_start(pair, &self->call, NULL, "fork", (struct rt_bytes){0});
+}

@@ -1,0 +1,31 @@
+// The routes of `geminga region export`: what a fenced cluster stores beyond the fork. They keep no
+// state between requests, and change nothing but for recovering ledgers that were left open.
+//
+// fork    asked by the fenced cluster of the promoted one. The answer has the STANDBY_LEDGER
+//         changes (changes.h) of the ledgers that were open at the cut
+// export  answers with JSON:
+//           forkMs   the time of the cut; with `pair` and `epoch` it identifies the fork
+//           logs     for each managed ledger that may have entries beyond the fork, all its ledgers
+//                    as [id, first entry beyond the fork]; -1: it has none
+//           lost     a text for each ledger or record that cannot be read
+//           lacking  has a member for each managed ledger that `lost` is about
+//           changed  the paths that have changed; "PATH/*" if children were created or deleted
+// tail    REQUEST  ledger id, first entry
+//         ANSWER   the number of the ledger's entries, that of the entries which follow, and these
+//                  as a piece (broker/storage/backup/piece.h). If none follows although the ledger
+//                  has the first one, that entry is unreadable, and the reason follows as text
+//
+// The numbers of `tail` are varints. Loop: the pair's.
+#ifndef GEMINGA_BROKER_STANDBY_EXPORT_H
+#define GEMINGA_BROKER_STANDBY_EXPORT_H
+
+#include "broker/standby/pair_internal.h"
+
+void standby_fork_answer(struct standby_pair *pair, struct rt_http_request *request);
+void standby_export_answer(struct standby_pair *pair, struct rt_http_request *request);
+void standby_tail_answer(struct standby_pair *pair, struct rt_http_request *request);
+
+// Returns false after refusing the request.
+bool standby_export_admit(struct standby_pair *pair, struct rt_http_request *request);
+
+#endif

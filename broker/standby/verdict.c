@@ -1,0 +1,52 @@
+#include "broker/standby/verdict.h"
+
+#include <string.h>
+
+enum { LAG_MS = 10000 };  // is tolerated beyond two intervals
+
+bool standby_status_has_role(const json_t *status, const char *role) {
+    return strcmp(broker_json_text_of(status, "role"), role) == 0;
+}
+
+static json_int_t number_of(const json_t *object, const char *key) {
+    return json_integer_value(json_object_get(object, key));
+}
+
+// A promoted cluster still stores the cut at which it was promoted.
+static bool is_cut_spent(const json_t *status) {
+    const json_int_t time_ms = number_of(json_object_get(status, "cut"), "timeMs");
+    return standby_status_has_role(status, "fenced") ||
+           (time_ms && time_ms == number_of(status, "forkMs"));
+}
+
+static const char *role_problem(const json_t *status) {
+    if (standby_status_has_role(status, "fenced"))
+        return "this cluster is fenced, since its standby was promoted";
+    if (json_is_true(json_object_get(status, "isWaiting")))
+        return "this cluster serves no clients until its standby answers. If the standby was not "
+               "promoted, run `geminga region promote` on this cluster";
+    if (!*broker_json_text_of(status, "partnerUrl"))
+        return "this standby has no primary; see `geminga region standby --help`";
+    if (standby_status_has_role(json_object_get(status, "partner"), "fenced"))
+        return "the former primary is fenced, so this cluster has no standby";
+    return NULL;
+}
+
+static const char *cut_problem(const json_t *status, bool is_spent) {
+    const json_t *cut = json_object_get(status, "cut");
+    if (is_spent) return "no standby has followed since the promotion";
+    if (!json_is_object(cut)) return "the seed is not finished, so the standby cannot be promoted";
+    if (number_of(cut, "ageMs") / 2 - LAG_MS / 2 > number_of(status, "intervalMs"))
+        return "the standby is behind";
+    return NULL;
+}
+
+void standby_verdict_add(json_t *status) {
+    if (standby_status_has_role(status, "unpaired")) return;
+    const bool is_spent = is_cut_spent(status);
+    const char *problem = role_problem(status);
+    if (!problem && !*broker_json_text_of(status, "problem"))
+        problem = cut_problem(status, is_spent);
+    if (problem) json_object_set_new(status, "problem", json_string(problem));
+    if (is_spent) json_object_set_new(status, "cut", json_null());
+}

@@ -1,0 +1,13 @@
+// What the status of a pair (README.md) means for an operator. Pure.
+#ifndef GEMINGA_BROKER_STANDBY_VERDICT_H
+#define GEMINGA_BROKER_STANDBY_VERDICT_H
+
+#include "broker/json.h"
+
+// Changes two members of the status. `cut` becomes null unless a standby can be promoted at it.
+// `problem` stays empty only if a standby has a recent cut and follows, or there is no pair.
+void standby_verdict_add(json_t *status);
+
+bool standby_status_has_role(const json_t *status, const char *role);  // also of `partner`
+
+#endif

@@ -1,0 +1,233 @@
+// `geminga region switch`: the primary hands over to its standby, and nothing confirmed is lost.
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/region/pair_call.h"
+#include "cli/region/pair_view.h"
+#include "cli/shared/pulsar_run.h"
+
+// After the primary's deadline: the time for it to give up, or for the new one to start.
+enum { GRACE_MS = 10000 };
+
+struct switching {
+    struct region_run *run;
+    struct pair_call own, partner;      // the statuses at --url and at its partner
+    struct pair_call *source, *target;  // one of the two each
+    struct pair_call order;
+    json_int_t epoch, fork_ms;  // before the switch: of the source, and of the target
+};
+
+#define FAIL(self, ...) (pulsar_complain((self)->run->session.command, __VA_ARGS__), CLI_FAILED)
+
+static bool is(const struct pair_call *side, const char *role) {
+    return standby_status_has_role(side->value, role);
+}
+
+static bool serves(const struct pair_call *side) {
+    return is(side, "primary") && pair_is(side->value, "serves");
+}
+
+static bool is_named(const json_t *status, const char *region) {
+    return strcmp(broker_json_text_of(status, "region"), region) == 0;
+}
+
+// The partner need not answer.
+static int sides_read(struct switching *self) {
+    struct region_run *run = self->run;
+    if (!pair_call_insist(run, &self->own)) return pair_call_complain(run, &self->own);
+    const char *url = broker_json_text_of(self->own.value, "partnerUrl");
+    if (!*url) return FAIL(self, "this cluster has no partner; see `geminga region standby`");
+    self->partner = pair_status_call(rt_arena_text(&run->arena, rt_bytes_of(url)));
+    pair_call_insist(run, &self->partner);
+    return CLI_OK;
+}
+
+// THE SWITCH
+
+static int target_find(struct switching *self) {
+    const char *to = self->run->flags.to;
+    const json_t *own = self->own.value, *partner = self->partner.value;
+    if (!partner && !is_named(own, to)) return pair_call_complain(self->run, &self->partner);
+    if (is_named(own, to) && is_named(partner, to))
+        return FAIL(self, "both clusters have the geminga.regionName '%s'", to);
+    if (!is_named(own, to) && !is_named(partner, to))
+        return FAIL(self,
+                    "--to must be the geminga.regionName of the standby; the clusters have "
+                    "'%s' and '%s'",
+                    broker_json_text_of(own, "region"), broker_json_text_of(partner, "region"));
+    self->target = is_named(own, to) ? &self->own : &self->partner;
+    self->source = is_named(own, to) ? &self->partner : &self->own;
+    self->epoch = pair_number(self->source->value, "epoch");
+    self->fork_ms = pair_number(self->target->value, "forkMs");
+    return CLI_OK;
+}
+
+// An attempt without an answer may have begun the switch, and a later one is then refused.
+static int order_send(struct switching *self) {
+    struct region_run *run = self->run;
+    const uint64_t timeout_ms = run->flags.timeout_s * 1000,
+                   until_ms = pair_now_ms(run) + timeout_ms;
+    const char *body = rt_arena_print(&run->arena, "{\"timeoutMs\":%" PRIu64 "}", timeout_ms);
+    struct pair_call *order = &self->order;
+    bool is_in_doubt = false;
+    *order = (struct pair_call){
+        .url = self->source->url, .route = "switch", .is_post = true, .body = rt_bytes_of(body)};
+    for (unsigned attempt = 0; !pair_call_send(run, order); attempt++) {
+        is_in_doubt |= order->status == 0;
+        if (!pair_call_may_recover(order) || pair_now_ms(run) >= until_ms) break;
+        if (!attempt) pair_say(run, "Waiting: %s", order->why);
+        pair_pause(run);
+    }
+    if (order->status == 200) return CLI_OK;
+    is_in_doubt |= !pair_call_insist(run, self->source);
+    if (is(self->source, "stopping") || is(self->source, "standby")) return CLI_OK;
+    return FAIL(self, "%s: %s",
+                is_in_doubt ? "the outcome is unknown; see `geminga region status`"
+                            : "the switch has not begun",
+                order->why);
+}
+
+static int success_say(struct switching *self) {
+    const char *to = self->run->flags.to;
+    const json_int_t fork_ms = pair_number(self->target->value, "forkMs");
+    if (fork_ms != self->fork_ms)
+        return FAIL(self, "%s serves, but by a promotion: it has only what was confirmed before %s",
+                    to, pair_time_text(fork_ms, &self->run->arena));
+    pair_say(self->run,
+             "Now %s is the primary, with everything that was confirmed. Move the "
+             "clients to it.",
+             to);
+    return pair_succeed(self->run, self->target->value);
+}
+
+static int outcome_await(struct switching *self) {
+    struct region_run *run = self->run;
+    const uint64_t until_ms = pair_now_ms(run) + 2 * run->flags.timeout_s * 1000 + GRACE_MS;
+    bool is_handed_over = false;
+    for (; pair_now_ms(run) < until_ms; pair_pause(run)) {
+        if (pair_call_send(run, self->target) && serves(self->target)) return success_say(self);
+        is_handed_over |= is(self->target, "promoting") || is(self->target, "primary");
+        if (is_handed_over || !pair_call_send(run, self->source)) continue;
+        is_handed_over = is(self->source, "standby");
+        if (is(self->source, "primary") && pair_number(self->source->value, "epoch") == self->epoch)
+            return FAIL(self,
+                        "the switch was aborted or took too long, and was given up; %s stays "
+                        "the primary",
+                        pair_name(self->source->value));
+    }
+    if (!is_handed_over)
+        return FAIL(self, "the outcome is unknown; see `geminga region status` on both clusters");
+    return FAIL(self,
+                "the primary has handed over, but %s is not seen to serve yet; see `geminga "
+                "region status` there",
+                run->flags.to);
+}
+
+static int primary_confirm(struct switching *self) {
+    const char *to = self->run->flags.to;
+    if (self->epoch > pair_number(self->target->value, "epoch"))
+        return FAIL(self, "%s was the primary, but its standby was promoted", to);
+    if (pair_is(self->target->value, "isWaiting"))
+        return FAIL(self,
+                    "%s was the primary, and waits for an answer of its standby; see "
+                    "`geminga region status`",
+                    to);
+    pair_say(self->run, "Nothing to do: %s is the primary already.", to);
+    return pair_succeed(self->run, self->target->value);
+}
+
+static int switch_do(struct switching *self) {
+    const char *to = self->run->flags.to;
+    int status = target_find(self);
+    if (status) return status;
+    if (is(self->target, "primary")) return primary_confirm(self);
+    if (is(self->target, "stopping"))
+        return FAIL(self, "%s is handing over to its standby; --abort ends that", to);
+    if (!self->source->value) return pair_call_complain(self->run, self->source);
+    // The source has handed over already, to an earlier command.
+    const bool is_under_way =
+        is(self->source, "standby") &&
+        (is(self->target, "promoting") || self->epoch > pair_number(self->target->value, "epoch"));
+    if (is_under_way) return outcome_await(self);
+    if (!is(self->target, "standby"))
+        return FAIL(self, "the role of %s is %s, and not standby", to,
+                    broker_json_text_of(self->target->value, "role"));
+    if (!is(self->source, "primary") && !is(self->source, "stopping"))
+        return FAIL(self, "the partner of %s is not a primary; its role is %s", to,
+                    broker_json_text_of(self->source->value, "role"));
+    status = order_send(self);
+    if (status) return status;
+    pair_say(self->run, "The primary stops serving and ships its last cut to %s.", to);
+    return outcome_await(self);
+}
+
+// ABORTING
+
+static int abort_do(struct switching *self) {
+    struct region_run *run = self->run;
+    const char *to = run->flags.to;
+    const bool is_own = is(&self->own, "primary") || is(&self->own, "stopping");
+    struct pair_call *primary = is_own ? &self->own : &self->partner;
+    if (!primary->value) return pair_call_complain(run, primary);
+    const int status = *to ? target_find(self) : CLI_OK;
+    if (status) return status;
+    if (!is(primary, "primary") && !is(primary, "stopping"))
+        return FAIL(self, "it is too late: the primary has handed over");
+    if (*to && self->target == primary)
+        return FAIL(self, "no switch to %s can be aborted, since it is the primary", to);
+    if (is(primary, "primary")) {
+        pair_say(run, "No switch is under way, and %s is the primary.", pair_name(primary->value));
+        return pair_succeed(run, primary->value);
+    }
+    self->order = (struct pair_call){.url = primary->url, .route = "abort", .is_post = true};
+    if (!pair_call_insist(run, &self->order))
+        return FAIL(self, "%s: %s",
+                    pair_call_may_recover(&self->order) ? "the outcome is unknown"
+                                                        : "it is too late",
+                    self->order.why);
+    pair_say(run, "The switch is given up, and %s stays the primary. Its brokers start again.",
+             pair_name(self->order.value));
+    return pair_succeed(run, self->order.value);
+}
+
+static int switch_act(struct region_run *run) {
+    struct switching self = {.run = run, .own = pair_status_call(NULL)};
+    if (!run->flags.to[0] && !run->flags.aborts) {
+        pulsar_complain(run->session.command, "--to is needed: the standby's geminga.regionName");
+        return CLI_USAGE;
+    }
+    int status = pair_key_load(run);
+    if (!status) status = sides_read(&self);
+    if (!status) status = run->flags.aborts ? abort_do(&self) : switch_do(&self);
+    pair_call_fini(&self.order);
+    pair_call_fini(&self.partner);
+    pair_call_fini(&self.own);
+    return status;
+}
+
+static int run_switch(const struct cli_call *call) {
+    return region_run_on_cluster(call, switch_act);
+}
+
+static const struct rt_option options[] = {
+    REGION_TEXT("to", to, "The geminga.regionName of the standby."),
+    REGION_SWITCH("abort", aborts, "End a switch whose primary has not handed over yet."),
+    REGION_TIMEOUT("60", 1, 3600,
+                   "Longest wait for the standby to catch up, in seconds. A primary that has "
+                   "stopped serves again if it has not handed over within as long."),
+    REGION_JSON,
+    REGION_KEY_FILE,
+    ADMIN_ACCESS_OPTIONS};
+static const struct rt_option_table table = REGION_TABLE(options);
+
+const struct cli_command region_command_switch = {
+    .name = "switch",
+    .summary = "Let the primary and its standby change roles, without loss.",
+    .usage = "--to REGION [FLAGS]",
+    .about =
+        "--url is either cluster; the command must reach both. Clients see a restart of all "
+        "brokers,\nand you move them to the new primary. The switch goes on if the command is "
+        "interrupted.",
+    .options = &table,
+    .run = run_switch,
+};
