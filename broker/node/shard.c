@@ -11,6 +11,7 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/storage/backup/source.h"
+#include "broker/standby/objects.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/custody_walk.h"
 #include "broker/storage/offload/identities.h"
@@ -80,6 +81,7 @@ static void offload_configure(struct broker_shard *shard, unsigned index) {
     offload_custody_open(shard->storage.offload,
                          config->process.home ? config->process.home : config->metadata,
                          config->backup.claim_interval_s * 1000, index == 0);
+    standby_objects_guard(shard->storage.offload);
     if (index == 0) offload_custody_walk(shard->storage.offload);
 }
 

@@ -44,12 +44,14 @@ static void counter_set(struct standby_follower *self, int64_t next, struct rt_a
               counter.creates);
 }
 
-// A primary that was a copy, or in doubt, passes that on.
+// A primary that was a copy, or in doubt, passes that on. One that had no record at the cut may
+// have claimed a store since, and only an adoption outranks that claim.
 static void custody_take(struct standby_follower *self) {
     const struct standby_pair *pair = self->pair;
     const struct backup_node *node = backup_tree_find(&self->tree, OFFLOAD_CUSTODY_PATH);
     json_t *record = node ? offload_custody_decode(rt_buf_bytes(&node->data)) : NULL;
     struct rt_buf text = {0};
+    if (!node && pair->role.is_forced) record = json_object();
     if (record && pair->role.complete.holds_custody) {
         offload_custody_note_move(record, pair->home, pair->role.complete.instance);
         if (pair->role.is_forced)

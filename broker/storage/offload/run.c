@@ -299,7 +299,9 @@ static void on_completed(struct managed_op *op, rt_err err) {
     ledger_end(run);
 }
 
+// From now on a cut may call the attempt complete, so its deletion needs a permit (pin.h).
 static void record_complete(struct offload_run *run) {
+    run->attempt->ledger.offload.complete = true;
     record_change(run, attempt_complete, on_completed);
 }
 

@@ -3,13 +3,17 @@
 #include <string.h>
 
 #include "broker/storage/log/pages/walk.h"
+#include "broker/storage/offload/pin.h"
 #include "broker/storage/offload/routes.h"
 #include "broker/storage/offload/upload.h"
 #include "proto/zookeeper/zookeeper_path.h"
+#include "runtime/digest/siphash.h"
 
 // Objects that are examined at a time, and the time for one page of the store. A lane that has
 // begun when the time is over goes on for as long as the store repeats its request.
 enum { LANES = 16, PAGE_MS = 20000 };
+// The orphans of a page wait together for a standby, for so many further passes.
+enum { PASSES_MAX = 5, PASS_PAUSE_MS = 1000 };
 
 struct lane {
     struct offload_scan *scan;
@@ -20,6 +24,7 @@ struct lane {
     bool is_needed;    // the topic has the ledger, and no complete attempt for it
     struct object_get get;
     struct broker_ledger_walk walk;
+    struct offload_permit permit;
     struct object_delete delete;
 };
 
@@ -39,8 +44,31 @@ static void object_end(struct lane *lane, enum offload_scan_status status, const
 
 static void on_deleted(struct object_delete *delete, rt_err err) {
     struct lane *lane = rt_container_of(delete, struct lane, delete);
+    struct offload_guard *guard = lane->scan->context->offload->guard;
+    if (guard && !err) guard->forget(guard, lane->permit.id);
     lane->object->is_deleted = !err;
     object_end(lane, lane->object->status, err ? delete->why.text : "");
+}
+
+static void on_permit(struct offload_permit *permit, rt_err err) {
+    struct lane *lane = rt_container_of(permit, struct lane, permit);
+    struct offload_scan_object *object = lane->object;
+    object->awaits_standby = err == RT_EBUSY;
+    lane->scan->awaits_standby |= object->awaits_standby;
+    if (err)
+        return object_end(lane, object->status,
+                          object->awaits_standby
+                              ? "the standby may still name it; try again when it has caught up"
+                              : "it cannot be read whether a standby names it");
+    lane->delete = (struct object_delete){.keys = &object->key, .key_count = 1, .done = on_deleted};
+    object_delete(lane->scan->store, &lane->delete);
+}
+
+static void orphan_delete(struct lane *lane) {
+    struct offload_guard *guard = lane->scan->context->offload->guard;
+    lane->permit = (struct offload_permit){.id = rt_siphash(0, 0, rt_bytes_of(lane->object->key)),
+                                           .done = on_permit};
+    guard ? guard->ask(guard, &lane->permit) : on_permit(&lane->permit, RT_OK);
 }
 
 static bool is_old(const struct offload_scan *scan, const struct offload_scan_object *object) {
@@ -87,9 +115,7 @@ static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
     if (lane->is_unproven && !scan->deletes_older)
         return object_end(lane, lane->object->status,
                           "it is older than the identities of clusters, and may be another's");
-    lane->delete =
-        (struct object_delete){.keys = &lane->object->key, .key_count = 1, .done = on_deleted};
-    object_delete(scan->store, &lane->delete);
+    orphan_delete(lane);
 }
 
 static void topic_walk(struct lane *lane, const char *path) {
@@ -136,6 +162,8 @@ static void on_metadata(struct object_get *get, rt_err err) {
 
 static void lanes_drop(struct offload_scan *scan) {
     if (--scan->lanes) return;
+    if (scan->awaits_standby && !scan->is_late && scan->passes++ < PASSES_MAX)
+        return rt_timer_after(&scan->again, PASS_PAUSE_MS * RT_NS_PER_MS);
     rt_timer_cancel(&scan->deadline);
     offload_storage_drop(scan->context->offload);
     scan->done(scan, RT_OK);
@@ -147,6 +175,8 @@ static void lane_next(struct lane *lane) {
     lane->arena = (struct rt_arena){0};
     while (scan->at < scan->count) {
         lane->object = &scan->objects[scan->at++];
+        if (lane->object->awaits_standby && !scan->is_late) return orphan_delete(lane);
+        if (scan->passes) continue;
         bool is_ledger = offload_key_parse(lane->object->key, &lane->uid_msb, &lane->uid_lsb,
                                            &lane->object->ledger);
         lane->object->reason = !is_ledger ? "its name is not that of an offloaded ledger"
@@ -157,6 +187,22 @@ static void lane_next(struct lane *lane) {
     }
     rt_free(lane);
     lanes_drop(scan);
+}
+
+static void lanes_start(struct offload_scan *scan) {
+    scan->at = 0;
+    scan->awaits_standby = false;
+    scan->lanes = LANES + 1;  // held by this function, too
+    for (unsigned i = 0; i < LANES; i++) {
+        struct lane *lane = RT_NEW(struct lane);
+        lane->scan = scan;
+        lane_next(lane);
+    }
+    lanes_drop(scan);
+}
+
+static void again_fire(struct rt_timer *timer) {
+    lanes_start(rt_container_of(timer, struct offload_scan, again));
 }
 
 static void on_deadline(struct rt_timer *timer) {
@@ -192,13 +238,9 @@ static void on_listed(struct object_list *list, rt_err err) {
     }
     rt_timer_init(&scan->deadline, scan->context->loop, on_deadline, "offload.scan");
     rt_timer_after(&scan->deadline, PAGE_MS * RT_NS_PER_MS);
-    scan->lanes = LANES + 1;  // held by this function, too
-    for (unsigned i = 0; i < LANES; i++) {
-        struct lane *lane = RT_NEW(struct lane);
-        lane->scan = scan;
-        lane_next(lane);
-    }
-    lanes_drop(scan);
+    rt_timer_init(&scan->again, scan->context->loop, again_fire, "offload.scan_again");
+    scan->passes = 0;
+    lanes_start(scan);
 }
 
 static void list(struct offload_scan *scan) {

@@ -37,6 +37,7 @@ struct offload_scan_object {
     enum offload_scan_status status;
     const char *reason;  // why it is unknown, or was not deleted; "": none
     bool is_deleted;
+    bool awaits_standby;  // an orphan that is kept only since a standby may name it (pin.h)
 };
 
 struct offload_scan {
@@ -61,10 +62,10 @@ struct offload_scan {
     uint64_t founded_ms;  // when the cluster's metadata was created
     struct offload_identities identities;
     struct offload_custody_ask custody;
-    struct rt_timer deadline;
+    struct rt_timer deadline, again;
     size_t at;
-    unsigned lanes;
-    bool is_late;
+    unsigned lanes, passes;
+    bool is_late, awaits_standby;
 };
 void offload_scan_start(struct offload_scan *scan);
 void offload_scan_fini(struct offload_scan *scan);

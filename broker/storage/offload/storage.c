@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/storage/offload/custody_internal.h"
+#include "broker/storage/offload/pin.h"
 #include "runtime/hash.h"
 
 enum { CACHE_BYTES = 64 << 20, UPLOADS = 2 };
@@ -227,6 +228,7 @@ static void storage_free(struct offload_storage *storage) {
         rt_free(item);
     }
     if (storage->custody) offload_custody_free(storage->custody);
+    if (storage->guard) storage->guard->destroy(storage->guard);
     json_decref(storage->broker);
     rt_free(storage->cluster);
     rt_free(storage->version);

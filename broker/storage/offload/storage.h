@@ -13,6 +13,7 @@
 
 struct meta_records;
 struct offload_custody;
+struct offload_guard;
 struct offload_settings_item;
 struct offload_store;
 
@@ -42,6 +43,7 @@ struct offload_storage {
     struct meta_records *records;     // has the identities (identities.h); NULL: there are none
     char *instance_path;              // of the cluster's
     struct offload_custody *custody;  // custody.h; NULL without `records`
+    struct offload_guard *guard;      // pin.h; NULL: none
     struct offload_cache cache;
     struct offload_counts counts;
     struct rt_log_limit log;  // for errors of reads and deletions

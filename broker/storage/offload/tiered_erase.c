@@ -2,16 +2,20 @@
 //
 // RT_ELOCKED means "not now": the cluster is a copy, or the ledger is borrowed. The intent
 // (broker/storage/log/intent.h) stays, and its sweep deletes the objects later. RT_EBUSY: the
-// cluster has just started (custody.h), and another try is worth it.
+// cluster has just started (custody.h), or its standby may still name the objects (pin.h), and
+// another try is worth it.
 #include <inttypes.h>
 
 #include "broker/storage/log/managed.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/pin.h"
 #include "broker/storage/offload/tiered_internal.h"
+#include "runtime/digest/siphash.h"
 
 enum { PAUSE_FIRST_MS = 10000, PAUSE_MAX_MS = 3600 * 1000, TRIES = 48, LEFTOVERS_MAX = 10000 };
 enum { PIN_PATIENCE_MS = 2000 };
+// A long wait for a standby is left to the sweep, which looks at the topic again before it deletes.
+enum { STANDBY_TRIES = 4 };
 
 struct erasing;
 
@@ -35,6 +39,8 @@ struct erasing {
     struct route_erasing routes[OFFLOAD_ROUTES_MAX];
     unsigned route_count, pending;
     void (*done)(struct erasing *self, rt_err err);
+    struct offload_permit permit;
+    bool awaits_standby;  // after the last try
     struct meta_record_op pin;
     struct rt_timer patience;  // for `pin`
     struct rt_task task;
@@ -54,6 +60,7 @@ static struct erasing *erasing_new(const struct managed_source_erase *erase) {
                       offload_ledger_id(erase->ledger));
     const struct rt_bytes lender = offload_place_lender(&offload->driver);
     self->is_borrowed = lender.size && !offload_custody_inherits(self->storage, lender);
+    self->permit.id = rt_siphash((uint64_t)self->ledger, 1, rt_bytes_of(self->keys.data));
     self->names[0] = self->keys.index;
     self->names[1] = self->keys.data;
     offload_routes_find(self->storage, erase->offload, &offload->driver, &routes);
@@ -92,6 +99,8 @@ static void try_drop(struct erasing *self) {
         self->storage->counts.deferred++;
         return self->done(self, failed->err);
     }
+    struct offload_guard *guard = self->storage->guard;
+    if (guard && !failed) guard->forget(guard, self->permit.id);
     self->storage->counts.deleted += !failed;
     self->storage->counts.delete_errors += failed != NULL;
     if (failed && rt_log_allows(&self->storage->log, "offload"))
@@ -138,7 +147,8 @@ static void routes_delete(struct erasing *self, rt_err refusal) {
     for (unsigned i = 0; i < self->route_count; i++) {
         struct route_erasing *own = &self->routes[i];
         if (refusal && !own->is_done)
-            own->route.err = rt_why_set(&own->route.why, refusal, "a backup may need the objects");
+            own->route.err =
+                rt_why_set(&own->route.why, refusal, "a backup or a standby may need the objects");
         if (own->is_done || !own->route.store || refusal) continue;
         self->pending++;
         own->ask = (struct offload_custody_ask){
@@ -160,14 +170,26 @@ static void patience_fire(struct rt_timer *timer) {
     meta_record_cancel(&rt_container_of(timer, struct erasing, patience)->pin);
 }
 
+static void on_permit(struct offload_permit *permit, rt_err err) {
+    struct erasing *self = rt_container_of(permit, struct erasing, permit);
+    struct offload_storage *storage = self->storage;
+    self->awaits_standby = err == RT_EBUSY;
+    if (err) return routes_delete(self, err);
+    rt_timer_init(&self->patience, storage->loop, patience_fire, "offload.pin");
+    rt_timer_after(&self->patience, PIN_PATIENCE_MS * RT_NS_PER_MS);
+    meta_record_stat(storage->records, &self->pin, RT_BYTES_LITERAL(OFFLOAD_PIN_PATH), on_pin);
+}
+
+// A cut in which an attempt is unfinished has the ledger itself. So a standby needs no objects of
+// such an attempt, and a dead standby does not keep the next attempt from beginning.
 static void objects_delete(struct erasing *self, void (*done)(struct erasing *self, rt_err err)) {
     struct offload_storage *storage = self->storage;
     self->done = done;
     if (self->is_borrowed || !storage->records)
         return routes_delete(self, self->is_borrowed ? RT_ELOCKED : RT_OK);
-    rt_timer_init(&self->patience, storage->loop, patience_fire, "offload.pin");
-    rt_timer_after(&self->patience, PIN_PATIENCE_MS * RT_NS_PER_MS);
-    meta_record_stat(storage->records, &self->pin, RT_BYTES_LITERAL(OFFLOAD_PIN_PATH), on_pin);
+    if (!storage->guard || self->has_uploads) return on_permit(&self->permit, RT_OK);
+    self->permit.done = on_permit;
+    storage->guard->ask(storage->guard, &self->permit);
 }
 
 // AT ONCE
@@ -190,7 +212,8 @@ void offload_tiered_erase(struct managed_source_erase *erase) {
 
 static void leftover_end(struct erasing *self, bool is_settled) {
     struct offload_storage *storage = self->storage;
-    if (!is_settled && !offload_custody_is_watching(storage))
+    const bool has_standby = storage->guard && storage->guard->has_standby;
+    if (!is_settled && !has_standby && !offload_custody_is_watching(storage))
         rt_log_warn("offload", "objects of a deleted ledger stay, delete them by hand key=%s",
                     self->keys.data);
     rt_timer_cancel(&self->again);
@@ -203,6 +226,7 @@ static void leftover_end(struct erasing *self, bool is_settled) {
 static void on_left_deleted(struct erasing *self, rt_err err) {
     if (!err || err == RT_ELOCKED) return leftover_end(self, true);
     if (++self->tries == TRIES || self->storage->closed) return leftover_end(self, false);
+    if (self->awaits_standby && self->tries >= STANDBY_TRIES) return leftover_end(self, true);
     uint64_t pause_ms = self->tries < 10 ? (uint64_t)PAUSE_FIRST_MS << self->tries : PAUSE_MAX_MS;
     rt_timer_after(&self->again,
                    (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS) * RT_NS_PER_MS);

@@ -1,0 +1,143 @@
+#include "broker/standby/objects.h"
+
+#include "broker/standby/role.h"
+#include "broker/storage/offload/pin.h"
+#include "meta/client/records.h"
+#include "runtime/hash.h"
+
+// A full table takes no more marks. Evicting the oldest would let a sweep over more objects than
+// the table holds lose each mark before it asks again. But the marks of objects that another loop
+// has deleted must go some time.
+enum { MARKS_MAX = 100000, MARK_STALE_S = 24 * 3600, PATIENCE_MS = 2000 };
+
+struct mark {
+    uint64_t id, noted_ns;
+    int64_t pair, epoch, last_cut;  // of the role at the first question
+    UT_hash_handle hh;
+};
+
+struct guard {
+    struct offload_guard face;
+    struct offload_storage *storage;
+    struct mark *marks;          // the oldest first
+    struct rt_list asks, later;  // struct offload_permit: for this read, and for the next
+    bool is_reading;
+    struct rt_task begin;
+    struct meta_record_op op;
+    struct rt_timer patience;  // for `op`
+    struct rt_arena arena;
+};
+
+// MARKS
+
+static struct mark *mark_find(const struct guard *self, uint64_t id) {
+    struct mark *mark;
+    HASH_FIND(hh, self->marks, &id, sizeof(id), mark);
+    return mark;
+}
+
+static void mark_remove(struct guard *self, struct mark *mark) {
+    HASH_DEL(self->marks, mark);
+    rt_free(mark);
+}
+
+static void marks_clear(struct guard *self) {
+    struct mark *mark, *next;
+    HASH_ITER (hh, self->marks, mark, next) mark_remove(self, mark);
+}
+
+static void mark_add(struct guard *self, uint64_t id, const struct standby_role *role) {
+    const uint64_t now_ns = rt_loop_now(self->storage->loop);
+    if (HASH_COUNT(self->marks) == MARKS_MAX) {
+        if (now_ns - self->marks->noted_ns < MARK_STALE_S * RT_NS_PER_S) return;
+        mark_remove(self, self->marks);
+    }
+    struct mark *mark = RT_NEW(struct mark);
+    *mark = (struct mark){.id = id,
+                          .noted_ns = now_ns,
+                          .pair = role->pair,
+                          .epoch = role->epoch,
+                          .last_cut = role->last_cut};
+    HASH_ADD(hh, self->marks, id, sizeof(mark->id), mark);
+}
+
+static rt_err verdict_make(struct guard *self, uint64_t id, const struct standby_role *role) {
+    if (role->state == STANDBY_UNPAIRED) return RT_OK;
+    if (role->state != STANDBY_PRIMARY) return RT_EBUSY;
+    struct mark *mark = mark_find(self, id);
+    if (mark && mark->pair == role->pair && mark->epoch == role->epoch)
+        return role->complete.number >= mark->last_cut + 2 ? RT_OK : RT_EBUSY;
+    if (mark) mark_remove(self, mark);
+    mark_add(self, id, role);
+    return RT_EBUSY;
+}
+
+// READING THE ROLE. One read answers all questions that were asked before it began. A pairing that
+// begins after it has no cut from before the questions.
+
+static void on_role(struct meta_record_op *op, rt_err err) {
+    struct guard *self = rt_container_of(op, struct guard, op);
+    struct standby_role role = {.state = STANDBY_UNPAIRED};
+    struct rt_list *link;
+    rt_err refusal = err && err != RT_ENOTFOUND ? RT_EUNREACHABLE : RT_OK;
+    rt_timer_cancel(&self->patience);
+    if (!refusal) self->face.has_standby = !err;
+    if (!err && standby_role_decode(op->data, &role)) refusal = RT_EBUSY;
+    if (err == RT_ENOTFOUND) marks_clear(self);
+    while ((link = rt_list_pop_front(&self->asks))) {
+        struct offload_permit *permit = rt_container_of(link, struct offload_permit, link);
+        permit->done(permit, refusal ? refusal : verdict_make(self, permit->id, &role));
+    }
+    rt_arena_clear(&self->arena);
+    if (!rt_list_is_empty(&self->later)) return rt_defer(self->storage->loop, &self->begin);
+    self->is_reading = false;
+    offload_storage_drop(self->storage);
+}
+
+static void patience_fire(struct rt_timer *timer) {
+    meta_record_cancel(&rt_container_of(timer, struct guard, patience)->op);
+}
+
+static void role_read(struct rt_task *task) {
+    struct guard *self = rt_container_of(task, struct guard, begin);
+    rt_list_splice(&self->asks, &self->later);
+    rt_timer_after(&self->patience, PATIENCE_MS * RT_NS_PER_MS);
+    meta_record_follow(self->storage->records, &self->op, RT_BYTES_LITERAL(STANDBY_ROLE_PATH),
+                       &self->arena, NULL, on_role);
+}
+
+// THE GUARD
+
+static void guard_ask(struct offload_guard *guard, struct offload_permit *permit) {
+    struct guard *self = rt_container_of(guard, struct guard, face);
+    rt_list_push_back(&self->later, &permit->link);
+    if (self->is_reading) return;
+    self->is_reading = true;
+    offload_storage_hold(self->storage);
+    rt_defer(self->storage->loop, &self->begin);
+}
+
+static void guard_forget(struct offload_guard *guard, uint64_t id) {
+    struct guard *self = rt_container_of(guard, struct guard, face);
+    struct mark *mark = mark_find(self, id);
+    if (mark) mark_remove(self, mark);
+}
+
+static void guard_destroy(struct offload_guard *guard) {
+    struct guard *self = rt_container_of(guard, struct guard, face);
+    marks_clear(self);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+}
+
+void standby_objects_guard(struct offload_storage *storage) {
+    struct guard *self = RT_NEW(struct guard);
+    *self =
+        (struct guard){.face = {.ask = guard_ask, .forget = guard_forget, .destroy = guard_destroy},
+                       .storage = storage};
+    rt_list_init(&self->asks);
+    rt_list_init(&self->later);
+    rt_task_init(&self->begin, role_read, "standby.objects");
+    rt_timer_init(&self->patience, storage->loop, patience_fire, "standby.objects_patience");
+    storage->guard = &self->face;
+}
