@@ -5,5 +5,7 @@
 #define BROKER_STANDBY_PATH "/admin/standby"  // followed by /TENANT/NAMESPACE
 // Ends the name of the topic that has the messages which a former active cluster had not sent.
 #define BROKER_UNSENT_SUFFIX "-unsent"
+// Keeps such messages in their own topic if that topic lacks them. Neither it nor they expire.
+#define BROKER_UNSENT_SUBSCRIPTION "standby-unsent"
 
 #endif

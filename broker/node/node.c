@@ -21,7 +21,6 @@
 #include "broker/service/tenants/meter.h"
 #include "broker/service/transactions/calls.h"
 #include "broker/standby/role.h"
-#include "broker/standby_names.h"
 #include "runtime/log.h"
 
 enum { UNREACHABLE_MS = 10000 };
@@ -216,110 +215,12 @@ static void listeners_open(struct broker_node *node) {
     shards_run(node, shard_listen, ports_open);
 }
 
-static void serve(struct broker_node *node) {
+void node_serve(struct broker_node *node) {
     struct broker_topics **shards = node_shards(node);
     node->policy_events =
         broker_policy_events_open(node->loop, shards, node->part_count, node->config);
     rt_free(shards);
     shards_run(node, shard_serve, listeners_open);
-}
-
-// LOADING USERS AND RULES
-
-static void on_tables(struct broker_tables_sync *sync) {
-    serve(rt_container_of(sync, struct broker_node, tables_sync));
-}
-
-static void tables_await(struct broker_node *node) {
-    node->tables_sync.done = on_tables;
-    broker_tables_sync(broker_auth_tables(node->auth), &node->tables_sync);
-}
-
-static void on_first_users(struct broker_first_users *users, rt_err err) {
-    struct broker_node *node = rt_container_of(users, struct broker_node, first_users);
-    if (node->closed) return broker_node_close(node, node->closed);
-    if (err)
-        node->options.failed(node, err, users->why.text);
-    else
-        tables_await(node);
-}
-
-static void tables_load(struct broker_node *node) {
-    struct broker_tables *tables = broker_auth_tables(node->auth);
-    struct meta_records *records = node->parts[0].shard.storage.context.records;
-    const char *file = node->config->first_users_file;
-    broker_tables_start(tables, records, node->config->authenticates);
-    if (!file || !file[0]) return tables_await(node);
-    node->first_users = (struct broker_first_users){
-        .file = file, .tables = tables, .records = records, .done = on_first_users};
-    broker_first_users_begin(&node->first_users);
-}
-
-// KAFKA'S TRANSACTIONS turn the coordinators on, and may outlast its listener. Only a coordinator
-// ends them, and readers wait until then.
-
-#define KAFKA_TRANSACTIONS_PATH \
-    "/admin/partitioned-topics/pulsar/system/persistent/__kafka_producers"
-
-static void on_kafka_transactions(struct meta_record_op *op, rt_err err) {
-    struct broker_node *node = rt_container_of(op, struct broker_node, recovery.op);
-    node->recovery.is_reading = false;
-    if (node->closed) return broker_node_close(node, node->closed);
-    if (err && err != RT_ENOTFOUND)
-        return node->options.failed(node, err, "reading the record " KAFKA_TRANSACTIONS_PATH);
-    node->has_kafka_transactions = !err;
-    if (!err)
-        rt_log_info("broker",
-                    "runs transaction coordinators, since Kafka's clients have used them");
-    tables_load(node);
-}
-
-static void kafka_transactions_seek(struct broker_node *node) {
-    const struct broker_shard *shard = &node->parts[0].shard;
-    if (shard->config.transacts) return tables_load(node);
-    node->recovery.is_reading = true;
-    meta_record_stat(shard->storage.context.records, &node->recovery.op,
-                     RT_BYTES_LITERAL(KAFKA_TRANSACTIONS_PATH), on_kafka_transactions);
-}
-
-// ENDING THE STANDBY NAMESPACES of release 0.4
-
-static void on_standby_ended(struct former_standby *former, rt_err err) {
-    struct broker_node *node = rt_container_of(former, struct broker_node, former_standby);
-    if (node->closed) return broker_node_close(node, node->closed);
-    if (err) return node->options.failed(node, err, "converting the records " BROKER_STANDBY_PATH);
-    kafka_transactions_seek(node);
-}
-
-static void standby_end(struct broker_node *node) {
-    const struct broker_shard *shard = &node->parts[0].shard;
-    node->former_standby =
-        (struct former_standby){.records = shard->storage.context.records,
-                                .now_ms = (int64_t)broker_stats_now_ms(&shard->topics),
-                                .is_recovered = node->recovery.record.time_ms != 0,
-                                .done = on_standby_ended};
-    former_standby_begin(&node->former_standby);
-}
-
-// READING THE RECOVERY RECORD. Without it, the broker could take lost state of clients for current.
-
-static void on_recovery(struct meta_record_op *op, rt_err err) {
-    struct broker_node *node = rt_container_of(op, struct broker_node, recovery.op);
-    if (!err) err = broker_recovery_decode(op->data, &node->recovery.record);
-    rt_arena_fini(&node->recovery.arena);
-    node->recovery.is_reading = false;
-    if (node->closed) return broker_node_close(node, node->closed);
-    if (err && err != RT_ENOTFOUND)
-        node->options.failed(node, err, "reading the record " BROKER_RECOVERY_PATH);
-    else
-        standby_end(node);
-}
-
-static void recovery_read(struct broker_node *node) {
-    node->recovery.is_reading = true;
-    meta_record_read(node->parts[0].shard.storage.context.records, &node->recovery.op,
-                     RT_BYTES_LITERAL(BROKER_RECOVERY_PATH), &node->recovery.arena, NULL,
-                     on_recovery);
 }
 
 // COMPARING THE LOAD MANAGERS of this broker and the others
@@ -331,12 +232,12 @@ static void on_managers(struct broker_manager_guard *guard, rt_err err, const ch
         node->options.failed(node, err ? err : RT_EREFUSED,
                              problem ? problem : "reading the registrations of the brokers");
     else
-        recovery_read(node);
+        node_records_load(node);
 }
 
 static void managers_compare(struct broker_node *node) {
     const struct broker_admin *admin = node->options.admin;
-    if (node->options.is_alone) return recovery_read(node);
+    if (node->options.is_alone) return node_records_load(node);
     node->manager_guard =
         (struct broker_manager_guard){.records = node->parts[0].shard.storage.context.records,
                                       .own_id = admin ? admin_broker_id(admin) : "",

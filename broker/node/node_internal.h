@@ -81,6 +81,12 @@ struct broker_node {
     struct node_part parts[];
 };
 
+// node.c
+void node_serve(struct broker_node *node);
+
+// start_records.c
+void node_records_load(struct broker_node *node);  // then calls node_serve
+
 // ownership.c
 struct broker_topics **node_shards(struct broker_node *node);  // to be freed by the caller
 void node_owners_open(struct broker_node *node);

@@ -1,6 +1,7 @@
 #include "broker/topic/trimming.h"
 
 #include "broker/own_names.h"
+#include "broker/standby_names.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/pages/rows.h"
 #include "broker/storage/log/thinning.h"
@@ -272,11 +273,17 @@ void broker_subscription_expire(struct broker_subscription *subscription, uint64
                     subscription->topic->full, (unsigned long long)skipped, subscription->name);
 }
 
+static bool ignores_ttl(const struct broker_subscription *subscription) {
+    return broker_subscription_feeds_queue(subscription) ||
+           rt_bytes_equal(rt_bytes_of(subscription->name),
+                          RT_BYTES_LITERAL(BROKER_UNSENT_SUBSCRIPTION));
+}
+
 static void all_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal,
                        bool is_by_ttl) {
     struct broker_subscription *subscription = topic->subscriptions;
     for (; subscription; subscription = subscription->hh.next) {
-        if (is_by_ttl && broker_subscription_feeds_queue(subscription)) continue;
+        if (is_by_ttl && ignores_ttl(subscription)) continue;
         if (subscription->cursor && !subscription->is_system)
             broker_subscription_expire(subscription, from, ordinal);
     }
@@ -295,7 +302,7 @@ void broker_topic_expire_by_ttl(struct broker_topic *topic, uint64_t from, uint6
 uint64_t broker_topic_slowest_with_ttl(const struct broker_topic *topic) {
     uint64_t done = broker_ledger_list_last(managed_ledger_spans(topic->log));
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (!at->cursor || at->is_system || broker_subscription_feeds_queue(at)) continue;
+        if (!at->cursor || at->is_system || ignores_ttl(at)) continue;
         uint64_t own = broker_subscription_acks(at)->done;
         if (own < done && !broker_subscription_only_shows(at)) done = own;
     }

@@ -4,9 +4,12 @@
 #include "broker/partitions.h"
 #include "broker/parts/former_standby/namespaces.h"
 #include "broker/parts/parts.h"
+#include "broker/parts/replication/positions/group_state.h"
+#include "broker/share_names.h"
 #include "broker/standby_names.h"
 #include "broker/storage/backup/restored.h"
 #include "broker/storage/log/cursor.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/topic.h"
 #include "proto/decimal.h"
 #include "runtime/log.h"
@@ -16,7 +19,6 @@
 #define FRONTIER_KEY "geminga.offsets"
 #define PROMOTED_KEY "geminga.promoted"
 #define TAILS_KEY "geminga.unsent"
-#define TAIL_SUBSCRIPTION "standby-unsent"
 
 // Both lists have prefixes, and end with NULL.
 static const char *const dropped_properties[] = {TAILS_KEY, PROMOTED_KEY, "geminga.halvesShared",
@@ -146,10 +148,14 @@ static void offsets_plan(struct conversion *self, const struct former_standby_ru
                               first_ledger_of(log), floor));
 }
 
+static bool holds_unsent(const struct broker_topic *topic) {
+    return rt_bytes_ends_with(broker_partitions_local(&topic->name), BROKER_UNSENT_SUFFIX);
+}
+
 // Offsets were equal in both clusters, except in system topics and in TOPIC-unsent.
 static bool may_leap(const struct broker_topic *topic) {
     return !managed_ledger_is_shadow(topic->log) && !broker_topic_is_internal(&topic->name) &&
-           !rt_bytes_ends_with(broker_partitions_local(&topic->name), BROKER_UNSENT_SUFFIX);
+           !holds_unsent(topic);
 }
 
 static void changes_plan(struct conversion *self, const struct former_standby_rule *rule) {
@@ -243,14 +249,14 @@ static void tail_keep(struct conversion *self, struct tail tail) {
     rt_log_warn(
         "broker",
         "messages that were not sent before a promotion may be missing in TOPIC-unsent; the "
-        "subscription " TAIL_SUBSCRIPTION
+        "subscription " BROKER_UNSENT_SUBSCRIPTION
         " keeps them and all later ones until you delete "
         "it topic=%s from=%" PRId64 ":%" PRId64 " to=%" PRId64 ":%" PRId64,
         topic->full, first.ledger, first.entry, last.ledger, last.entry);
     managed_cursor_options_init(&options);
     options.creates = true;
     options.start = tail.before;
-    managed_cursor_open(topic->log, &self->open, TAIL_SUBSCRIPTION, &options, on_cursor);
+    managed_cursor_open(topic->log, &self->open, BROKER_UNSENT_SUBSCRIPTION, &options, on_cursor);
 }
 
 // THE ROW
@@ -277,10 +283,28 @@ static bool topic_convert(struct broker_topic *topic) {
     return true;
 }
 
+// Unsent messages exist nowhere else, and wait for an operator. Only the topic's own policies limit
+// them.
+static void unsent_configure(struct broker_topic *topic) {
+    struct broker_settings *settings = &topic->settings;
+    if (!space_of(topic) || !holds_unsent(topic)) return;
+    settings->ttl_s = settings->subscription_expiry_min = 0;
+    settings->quota_bytes = settings->quota_s = -1;
+    settings->deletes_idle = false;
+    broker_topic_override(topic, settings);
+}
+
+// Standby mode made ordinary subscriptions travel as share groups. One whose namesake in the other
+// cluster is a different subscription would acknowledge the backlog of that one.
+static void separate_unmark(struct broker_subscription *subscription) {
+    if (!subscription->is_mirror && !broker_label_is_of_leases(rt_bytes_of(subscription->name)) &&
+        (replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE))
+        managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, NULL);
+}
+
 // No code reads these numbers, so their removal can wait for the cursor's next write.
 static void numbers_drop(struct broker_subscription *subscription) {
     size_t count = 0, kept_count = 0;
-    if (!space_of(subscription->topic)) return;
     struct rt_arena arena = {0};
     const struct proto_ml_number *all =
         managed_cursor_position_properties(subscription->cursor, &count);
@@ -295,9 +319,16 @@ static void numbers_drop(struct broker_subscription *subscription) {
     rt_arena_fini(&arena);
 }
 
+static void cursor_convert(struct broker_subscription *subscription) {
+    if (!space_of(subscription->topic)) return;
+    separate_unmark(subscription);
+    numbers_drop(subscription);
+}
+
 const struct broker_part_kind broker_part_former_standby = {
     .name = "former_standby",
     .stop = spaces_stop,
     .converts = topic_convert,
-    .opened = numbers_drop,
+    .configure = unsent_configure,
+    .opened = cursor_convert,
 };

@@ -6,6 +6,7 @@
 #include "broker/parts/upkeep/topic_records.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/share_names.h"
+#include "broker/standby_names.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
 #include "broker/topic/queue_topic.h"
@@ -149,7 +150,9 @@ static void subscriptions_expire(struct broker_topic *topic, uint64_t now_ns) {
     HASH_ITER (hh, topic->subscriptions, subscription, next) {
         uint64_t max_s = unused_max_s(subscription);
         bool is_unused = max_s && !subscription->is_fenced && !subscription->consumer_count &&
-                         !(subscription->cursor && queue_holder_is_needed(subscription));
+                         !(subscription->cursor && queue_holder_is_needed(subscription)) &&
+                         !rt_bytes_equal(rt_bytes_of(subscription->name),
+                                         RT_BYTES_LITERAL(BROKER_UNSENT_SUBSCRIPTION));
         if (!has_been(is_unused, &subscription->unused_since_ns, now_ns, max_s)) continue;
         rt_log_info("broker", "unused subscription deleted topic=%s subscription=%s", topic->full,
                     subscription->name);

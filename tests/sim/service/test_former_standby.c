@@ -4,6 +4,7 @@
 
 #include "broker/parts/former_standby/record.h"
 #include "broker/parts/offsets/offsets.h"
+#include "broker/parts/replication/positions/group_state.h"
 #include "broker/standby_names.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "tests/sim/service/fetching.h"
@@ -225,6 +226,39 @@ Test(sim_former_standby, a_copied_tail_is_visible_and_the_numbers_of_cursors_go)
     const struct managed_cursor *cursor = subscription("s")->cursor;
     cr_expect_not(managed_cursor_number(cursor, "geminga.movedTo.public/default/failed", &number));
     cr_expect(managed_cursor_number(cursor, "geminga.keyShared", &number));
+    end();
+}
+
+Test(sim_former_standby, unsent_messages_outlast_the_expiry_of_the_namespace) {
+    BEGIN(KEEPS_ALL, "--ttlDurationDefaultInSeconds=30", "--subscriptionExpirationTimeMinutes=1");
+    tail_forge("false");
+    upgrade(FOLLOWS);
+    cluster_pass_ms(660000);
+    cr_expect_null(subscription("s"));
+    cr_expect(subscription("standby-unsent") &&
+              broker_subscription_backlog(subscription("standby-unsent")) == 3);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++)  // one of them redirects
+        (void)cluster_admin(i, "PUT", TOPIC_PATH "-unsent/subscription/s", NULL);
+    const struct broker_settings *settings =
+        &cluster_topic(cluster_owner(TOPIC "-unsent"), TOPIC "-unsent")->settings;
+    cr_expect(!settings->ttl_s && !settings->subscription_expiry_min);
+    cr_expect_eq(topic()->settings.ttl_s, 30);
+    end();
+}
+
+static void separate_forge(void *argument) {
+    replication_group_flag(subscription("s"),
+                           REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_SEPARATE, true);
+    number_set(argument);
+}
+
+Test(sim_former_standby, a_subscription_with_a_different_namesake_stops_travelling) {
+    BEGIN(KEEPS_ALL);
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/subscription/s", NULL), 204);
+    step_run(separate_forge, REPLICATION_SHARE_MARK, NULL);
+    cr_assert(replication_position_travels(subscription("s")));
+    upgrade(FOLLOWS);
+    cr_expect_not(replication_position_travels(subscription("s")));
     end();
 }
 
