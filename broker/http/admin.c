@@ -319,6 +319,8 @@ rt_err broker_admin_open(struct rt_loop *loop, const struct broker_admin_options
     admin->version = rt_strdup(options->version);
     admin->guest = options->guest;
     admin->stop = options->stop;
+    admin->guards_metrics =
+        options->config && options->config->authenticates && options->config->guards_metrics;
     admin->is_loopback =
         rt_http_listens_on_loopback(options->listen ? options->listen : options->listen_tls);
     rt_list_init(&admin->calls);

@@ -91,6 +91,14 @@ static void pair_answer(struct broker_admin_guest *guest, struct rt_http_request
     standby_pair_answer(rt_container_of(guest, struct broker_supervisor, guest)->pair, request);
 }
 
+static void pair_report(struct broker_admin_guest *guest, struct rt_http_request *request) {
+    standby_pair_report(rt_container_of(guest, struct broker_supervisor, guest)->pair, request);
+}
+
+static void pair_metrics_print(struct broker_admin_guest *guest, struct rt_buf *out) {
+    standby_pair_metrics_print(rt_container_of(guest, struct broker_supervisor, guest)->pair, out);
+}
+
 // A standby that could not serve after its promotion is of no use, so its start checks as much.
 static rt_err pair_open(struct broker_supervisor *self, struct rt_why *why) {
     const struct broker_node_options *node = &self->options;
@@ -108,7 +116,8 @@ static rt_err pair_open(struct broker_supervisor *self, struct rt_why *why) {
     if (err) return err;
     broker_auth_close(auth);
     self->pair_owner.changed = on_pair_changed;
-    self->guest.answer = pair_answer;
+    self->guest = (struct broker_admin_guest){
+        .answer = pair_answer, .report = pair_report, .metrics_print = pair_metrics_print};
     err = standby_pair_open_now(rt_machine_loop(self->machine, 0), &options, &self->pair, why);
     if (!err) broker_admin_set_pair(node->admin, &self->guest, NULL);
     return err;

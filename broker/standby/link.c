@@ -235,6 +235,35 @@ static void relay_start(struct standby_pair *pair, struct rt_http_request *reque
                                 greeting ? greeting : "null"));
 }
 
+static void on_reported(struct rt_http_client *http, rt_err err) {
+    struct relay *relay = rt_container_of(http, struct relay, http);
+    struct standby_pair *pair = relay->pair;
+    json_t *status = NULL;
+    rt_list_remove(&relay->link);
+    const bool is_proven =
+        !err && rt_secret_equal(rt_http_response_field(&http->response, STANDBY_TOKEN_HEADER),
+                                rt_bytes_of(pair->tokens.answer));
+    if (is_proven && http->response.status == 200 &&
+        !broker_json_parse(rt_buf_bytes(&http->response.body), &status, NULL) && status)
+        standby_report_reply(relay->request, status);
+    else
+        rt_http_reply_reason(relay->request, 503, "The leading broker gives no status; try again");
+    rt_http_response_fini(&http->response);
+    rt_free(relay);
+    standby_drop(pair);
+}
+
+void standby_report_relay(struct standby_pair *pair, struct rt_http_request *request) {
+    struct relay *relay = RT_NEW(struct relay);
+    relay->pair = pair;
+    relay->request = request;
+    relay->http.done = on_reported;
+    rt_list_push_back(&pair->relays, &relay->link);
+    const struct rt_http_client_request asked = {
+        .method = "GET", .url = pair->leader_url, .target = STANDBY_ROUTES "status"};
+    request_send(pair, &relay->http, asked, RELAYED_HEADER ": 1\r\n");
+}
+
 bool standby_request_admit(struct standby_pair *pair, struct rt_http_request *request) {
     const char *token = rt_http_header(request, STANDBY_TOKEN_HEADER);
     if (pair->options.config->authenticates && !rt_http_is_secure(request))

@@ -61,5 +61,9 @@ void standby_pair_set_activity(struct standby_pair *pair, enum standby_activity 
 void standby_pair_answer(struct standby_pair *pair, struct rt_http_request *request);
 // Returns a new reference (README.md, "The status"). Only the leader knows all of it.
 json_t *standby_pair_status(const struct standby_pair *pair);
+// Answers with the leader's status and its verdict (verdict.h). The caller has checked the rights.
+void standby_pair_report(struct standby_pair *pair, struct rt_http_request *request);
+// In the format of Prometheus. Only the leader of a paired cluster prints anything.
+void standby_pair_metrics_print(const struct standby_pair *pair, struct rt_buf *out);
 
 #endif

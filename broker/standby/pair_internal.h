@@ -158,8 +158,13 @@ void standby_request_reply(struct standby_pair *pair, struct rt_http_request *re
                            const char *type, struct rt_bytes body);
 void standby_request_refuse(struct standby_pair *pair, struct rt_http_request *request, int status,
                             const char *format, ...) RT_PRINTF(4, 5);
+// Asks the leader for its status, and ends with standby_report_reply or a refusal.
+void standby_report_relay(struct standby_pair *pair, struct rt_http_request *request);
 // Compares the first two numbers of each release, like strcmp.
 int standby_release_compare(const char *one, const char *other);
+
+// report.c: takes the status, and adds the verdict. The answer has no token.
+void standby_report_reply(struct rt_http_request *request, json_t *status);
 
 struct standby_worker *standby_source_open(struct standby_pair *pair);    // source.c
 struct standby_worker *standby_follower_open(struct standby_pair *pair);  // follower.c

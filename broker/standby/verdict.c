@@ -2,7 +2,10 @@
 
 #include <string.h>
 
-enum { LAG_MS = 10000 };  // is tolerated beyond two intervals
+enum {
+    LAG_MS = 10000,     // is tolerated beyond two intervals
+    SILENCE_MS = 10000  // a partner that runs is heard every few seconds
+};
 
 bool standby_status_has_role(const json_t *status, const char *role) {
     return strcmp(broker_json_text_of(status, "role"), role) == 0;
@@ -49,4 +52,7 @@ void standby_verdict_add(json_t *status) {
         problem = cut_problem(status, is_spent);
     if (problem) json_object_set_new(status, "problem", json_string(problem));
     if (is_spent) json_object_set_new(status, "cut", json_null());
+    const json_t *partner = json_object_get(status, "partner");
+    if (is_spent || !json_is_object(partner) || number_of(partner, "silentMs") > SILENCE_MS)
+        json_object_set_new(status, "bytesBehind", json_null());
 }

@@ -4,7 +4,8 @@
 
 #include "broker/json.h"
 
-// Changes two members of the status. `cut` becomes null unless a standby can be promoted at it.
+// Changes three members of the status. `cut` becomes null unless a standby can be promoted at it,
+// and `bytesBehind` while the partner is silent.
 // `problem` stays empty only if a standby has a recent cut and follows, or there is no pair.
 void standby_verdict_add(json_t *status);
 

@@ -93,8 +93,9 @@ static void progress_print(const json_t *status, struct rt_buf *out) {
     else
         line_print(out, "Last cut:      none");
     rt_buf_print(out, "Behind:        ");
-    status_size_print((double)pair_number(status, "bytesBehind"), out);
-    rt_buf_print(out, " of the cut that is being copied\n");
+    const json_t *behind = json_object_get(status, "bytesBehind");
+    if (json_is_integer(behind)) status_size_print(json_number_value(behind), out);
+    rt_buf_print(out, json_is_integer(behind) ? " of the cut that is being copied\n" : "unknown\n");
     rt_arena_fini(&arena);
 }
 

@@ -512,6 +512,17 @@ backup:
   daysKept: 7
   bytesPerSecond: 100M
 
+# A primary and its standby cluster: two releases with the same clusterName, which `geminga region standby` pairs
+standby:
+  # A Secret whose entry `key` has at least 32 random characters, the same in both releases. It gives access to all data.
+  keySecret: ""
+  # The name of this release in `geminga region`, such as east
+  regionName: ""
+  # A new release becomes the standby. One that has data or a role ignores this.
+  startAsStandby: false
+  # Time between two cuts, such as 5s. Without it, 1s
+  interval: ""
+
 auth:
   authentication:
     enabled: false

@@ -20,6 +20,9 @@ struct broker_service;
 // /api/v1/bookie, or the pair of clusters below /admin/v2/standby.
 struct broker_admin_guest {
     void (*answer)(struct broker_admin_guest *guest, struct rt_http_request *request);
+    // Of a pair only, as standby_pair_report and standby_pair_metrics_print.
+    void (*report)(struct broker_admin_guest *guest, struct rt_http_request *request);
+    void (*metrics_print)(struct broker_admin_guest *guest, struct rt_buf *out);
 };
 
 struct broker_admin_options {

@@ -31,6 +31,7 @@ enum { PIECE_SIZE = 64 << 10, SLICE = 200 };  // SLICE: topics that are collecte
 enum { SCRAPES_MAX = 64 };
 #define STALLED_NS (RT_NS_PER_S / 2)   // then a client that does not read gives way to a new one
 #define SCRAPE_NS (300 * RT_NS_PER_S)  // a client that reads more slowly is disconnected
+#define PAGE_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
 struct totals {  // of the broker
     struct admin_metric_sums topics;
@@ -282,6 +283,7 @@ static void process_go_on(struct scrape *scrape) {
         return piece_send(call);
     rt_metrics_scrape_free(scrape->process);
     scrape->process = NULL;
+    if (call->admin->pair) call->admin->pair->metrics_print(call->admin->pair, &scrape->piece);
     if (!has_broker(scrape)) return piece_send(call);
     topics_begin(call);
 }
@@ -319,18 +321,29 @@ static bool is_listed(const char *roles, const char *role, const char *list) {
 }
 
 static bool may_see_names(const struct admin_call *call) {
+    if (!call->site) return false;
     const struct broker_config *config = call->site->config;
     if (!config->authenticates || config->opens_metrics) return true;
     return call->role && (admin_is_superuser(call) ||
                           is_listed(config->metrics_roles, call->role, call->lists.client));
 }
 
+// A standby has no users, so it cannot check the login that its other metrics need.
+static void pair_metrics_reply(struct admin_call *call) {
+    struct rt_buf page = {0};
+    call->admin->pair->metrics_print(call->admin->pair, &page);
+    admin_reply(call, 200, PAGE_TYPE, rt_buf_bytes(&page));
+    rt_buf_fini(&page);
+}
+
 static void get_metrics(struct admin_call *call) {
     struct scrape *scrape = rt_container_of(call, struct scrape, call);
     struct rt_loop *loop = rt_http_loop(call->http);
     // Scripts take any answer as a sign that the admin API is ready, too, so it is refused until
-    // then.
-    if (!call->site) return admin_refuse(call, 503, "The broker is starting");
+    // then. A cluster whose role keeps it from serving is ready as it is.
+    if (!call->site && !call->admin->hindrance)
+        return admin_refuse(call, 503, "The broker is starting");
+    if (!call->site && call->admin->guards_metrics) return pair_metrics_reply(call);
     if (call->admin->scrapes >= SCRAPES_MAX && !stalled_scrape_end(call->admin))
         return admin_refuse(call, 503, "Too many clients read the metrics at the same time");
     call->admin->scrapes++;
@@ -340,7 +353,7 @@ static void get_metrics(struct admin_call *call) {
     scrape->drain.drained = scrape_drained;
     rt_task_init(&scrape->task, scrape_run, "broker.metrics");
     rt_http_on_drained(call->http, &scrape->drain);
-    rt_http_reply_begin(call->http, 200, "text/plain; version=0.0.4; charset=utf-8");
+    rt_http_reply_begin(call->http, 200, PAGE_TYPE);
     rt_defer(loop, &scrape->task);
 }
 

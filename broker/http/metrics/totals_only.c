@@ -8,7 +8,7 @@
 // label cannot leak.
 static const char public_labels[] =
     "cluster, loop, le, quantile, version, listener, success, bookie, bookie_zone, pool, kind, "
-    "type, status, coordinator_id, owner, session, file";
+    "type, status, coordinator_id, owner, session, file, standby_role";
 
 static bool is_public(struct rt_bytes line) {
     const uint8_t *end = line.data + line.size, *at = memchr(line.data, '{', line.size);

@@ -180,7 +180,15 @@ static void get_share(struct admin_call *call) {
     region_visit_start(visit);
 }
 
+static void get_pair(struct admin_call *call) {
+    struct broker_admin_guest *pair = call->admin->pair;
+    if (pair) return pair->report(pair, admin_take_request(call));
+    admin_reply_json(call, json_pack("{s:s}", "role", "unpaired"));
+}
+
 static const struct admin_route routes[] = {
+    {"GET", "/admin/v2/region/pair", ADMIN_SUPERUSER, get_pair,
+     .help = "Get the role of this cluster, and how far its standby is behind"},
     {"GET", "/admin/v2/region/status", ADMIN_SUPERUSER, get_status, sizeof(struct status_call),
      "Get what the loss of this region would cost, and what is not protected"},
     {"GET", REGION_SHARE_PATH, ADMIN_SUPERUSER, get_share, sizeof(struct share_call),

@@ -132,6 +132,21 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "The loss of {{ $labels.cluster }} would cost {{ $labels.namespace }} over 5 minutes of messages, or an unknown amount"}
+      # Only the leading broker has these metrics, and another one may take over.
+      - alert: GemingaStandbyBehind
+        expr: max without (instance, pod) (geminga_standby_problem == 1 unless on (job, instance) geminga_standby_role{standby_role="fenced"})
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The standby of {{ $labels.cluster }} does not follow, or has no recent cut; geminga region status says why"}
+      - alert: GemingaClusterFenced
+        expr: max without (instance, pod) (geminga_standby_role{standby_role="fenced"})
+        labels: {severity: critical}
+        annotations: {summary: "The former primary of {{ $labels.cluster }} is fenced, and may have messages that the promoted cluster lacks"}
+      - alert: GemingaPrimaryWaits
+        expr: max without (instance, pod) (geminga_standby_role{standby_role="waiting"})
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The primary of {{ $labels.cluster }} serves no clients until its standby answers"}
       - alert: GemingaClusterIsCopy
         expr: geminga_cluster_is_copy > 0
         labels: {severity: warning}

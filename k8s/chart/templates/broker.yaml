@@ -37,12 +37,14 @@
 {{- range $key, $value := .Values.pulsar_metadata }}
 {{- if hasPrefix "metadataStore" $key }}{{ $_ := set $own $key $value }}{{ end }}
 {{- end }}
-{{- range list "brokerTls" "authenticationSettings" "authorizationSettings" "offloadSettings" "backupSettings" "workerAddress" "packageSettings" "kafkaSettings" "mqttSettings" "amqpSettings" "rocketmqSettings" }}
+{{- range list "brokerTls" "authenticationSettings" "authorizationSettings" "offloadSettings" "backupSettings" "standbySettings" "workerAddress" "packageSettings" "kafkaSettings" "mqttSettings" "amqpSettings" "rocketmqSettings" }}
 {{- $_ := mergeOverwrite $own (include (printf "geminga.%s" .) $ | fromYaml) }}
 {{- end }}
 {{- if not (include "geminga.offersPlain" (list . "broker")) }}{{ $_ := set $own "brokerServicePort" "" }}{{ end }}
 {{- if include "geminga.hasMetricsToken" . }}{{ $_ := set $own "metricsRoles" "metrics" }}{{ end }}
 {{- $probed := dict "port" "http" }}
+{{- /* A standby answers /status.html with 503, but its partner must reach it through the Service. */}}
+{{- $readyPath := ternary "/ready" "/status.html" (eq (include "geminga.hasStandbyKey" .) "yes") }}
 {{- if .Values.secure }}
 {{- $probed = dict "port" "https" "scheme" "HTTPS" }}
 {{- $_ := mergeOverwrite $own (dict "authenticateMetricsEndpoint" true "tlsHostnameVerificationEnabled" true "geminga.firstUsersFile" "/administrator/first-users.json") }}
@@ -165,7 +167,7 @@ spec:
           {{- include "geminga.probes" (dict "tier" $tier "probes" (dict
                 "liveness" (dict "httpGet" (merge (dict "path" "/") $probed))
                 "startup" (dict "httpGet" (merge (dict "path" "/") $probed))
-                "readiness" (dict "httpGet" (merge (dict "path" "/status.html") $probed)))) | nindent 10 }}
+                "readiness" (dict "httpGet" (merge (dict "path" $readyPath) $probed)))) | nindent 10 }}
           volumeMounts:
             {{- include "geminga.mounts" $call | nindent 12 }}
             {{- if include "geminga.hasPackages" . }}
@@ -176,6 +178,9 @@ spec:
             {{- end }}
             {{- if (.Values.backup).url }}
             - {name: backup, mountPath: /backup, readOnly: true}
+            {{- end }}
+            {{- if include "geminga.hasStandbyKey" . }}
+            - {name: standby, mountPath: /standby, readOnly: true}
             {{- end }}
             {{- if $googleSecret }}
             - {name: offload, mountPath: /offload, readOnly: true}
@@ -190,6 +195,9 @@ spec:
         {{- end }}
         {{- if (.Values.backup).url }}
         - {name: backup, secret: {secretName: {{ .Values.backup.keySecret }}, defaultMode: 0440}}
+        {{- end }}
+        {{- if include "geminga.hasStandbyKey" . }}
+        - {name: standby, secret: {secretName: {{ .Values.standby.keySecret }}, defaultMode: 0440}}
         {{- end }}
         {{- with $googleSecret }}
         - {name: offload, secret: {secretName: {{ . }}, defaultMode: 0440}}

@@ -10,6 +10,7 @@ networkPolicy: {enabled: true}
 volumes: {local_storage: true}
 job: {ttl: {enabled: true}}
 backup: {url: "s3://backups", keySecret: key}
+standby: {keySecret: key, regionName: east}
 restoreFrom: {url: "s3://backups", keySecret: key}
 pulsar_metadata: {configurationStore: shared}
 tls:

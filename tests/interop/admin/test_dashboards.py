@@ -41,8 +41,9 @@ class Dashboards(AdminCase):
         # tests/interop/amqp/test_amqp_management.py for AMQP's, and wide/broker/test_prometheus.py for Kafka's.
         # tests/interop/rocketmq/test_rocketmq_operating.py looks for RocketMQ's.
         # tests/interop/cli/test_network_defaults.py looks for those of TLS.
+        # tests/interop/cli/test_region_commands.py looks for those of a standby.
         elsewhere = ("geminga_canary_", "geminga_kafka_", "geminga_mqtt_", "geminga_amqp_", "geminga_rocketmq_",
-                     "geminga_tls_")
+                     "geminga_tls_", "geminga_standby_")
         self.assertEqual({name for name in without - OF_CLUSTERS if not name.startswith(elsewhere)}, set())
 
     def test_names_are_escaped(self):

@@ -1,17 +1,25 @@
-"""`geminga region standby`, `status`, `switch` and `promote` on two standalones."""
+"""`geminga region standby`, `status`, `switch` and `promote` with real servers, and the metrics of a pair."""
 
+import base64
 import datetime
 import json
+import math
 import os
 import re
 import signal
 import subprocess
 import tempfile
 import unittest
+import urllib.request
 from pathlib import Path
 
-from tests.interop.support.listener_servers import ListenerStandalone
-from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
+from tests.interop.listeners.test_pulsar_access import SECRET, token
+from tests.interop.support.bookies import Cluster
+from tests.interop.support.brokers import CLUSTER, Address, Broker
+from tests.interop.support.certificates import Certificates
+from tests.interop.support.kafka_servers import ONE_COPY
+from tests.interop.support.listener_servers import ListenerBrokers, ListenerStandalone
+from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program, wait_until
 
 
 class Side(ListenerStandalone):
@@ -22,6 +30,16 @@ class Side(ListenerStandalone):
         line = self.process.stdout.readline()
         assert " is ready " in line, self.whole_log()[-4000:]
         self.meta = re.search(r" meta=(\S+)", line)[1]
+
+
+def pair_metrics(url):
+    """The values by the end of their names; `role` is the label."""
+    with urllib.request.urlopen(f"{url}/metrics", timeout=START_TIMEOUT_S) as answer:
+        page = answer.read().decode()
+    found = {name: float(value) for name, value in re.findall(r"^geminga_standby_(\w+){.*} (\S+)$", page, re.MULTILINE)}
+    if found:
+        found["role"] = re.search(r'geminga_standby_role{cluster="[^"]+",standby_role="(\w+)"} 1\n', page)[1]
+    return found
 
 
 class Pair(unittest.TestCase):
@@ -50,6 +68,12 @@ class Pair(unittest.TestCase):
     def pair_of(self, server):
         return self.region(server, "status", "--json", status=None)["pair"]
 
+    def check_metrics(self, server, role, has_problem, has_cut):
+        found = pair_metrics(server.http)
+        self.assertEqual((found["role"], found["problem"], math.isfinite(found["cut_age_seconds"])),
+                         (role, has_problem, has_cut))
+        return found
+
     def publish(self, server, *payloads):
         self.run_tool("produce", "t", "--url", server.url, text="\n".join(payloads))
 
@@ -61,6 +85,8 @@ class Pair(unittest.TestCase):
         east, west = self.cluster("east"), self.cluster("west", "geminga.startAsStandby=true")
         self.publish(east, "a")
         self.assertIn("has no primary", self.region(west, "status", status=1))
+        self.assertEqual(pair_metrics(east.http), {})
+        self.assertTrue(math.isnan(self.check_metrics(west, "standby", True, False)["behind_bytes"]))
         self.assertIn("seed is not finished", self.region(west, "promote", status=1))
         self.assertIn("has everything that was confirmed before", self.region(west, "standby", "--active", east.http))
         self.assertRegex(self.region(west, "standby"), r"west, standby, serves no clients\n.* east, primary")
@@ -68,6 +94,12 @@ class Pair(unittest.TestCase):
         wait_until("the primary knows of the cut", lambda: not self.pair_of(east)["problem"])
         self.assertNotIn("were lost now", self.region(east, "status"))
 
+        self.check_metrics(east, "primary", False, True)
+        self.assertGreaterEqual(self.check_metrics(west, "standby", False, True)["behind_bytes"], 0)
+        self.assertIn("west, standby", self.run_tool("region", "status", "--url", east.http).stdout)
+        with urllib.request.urlopen(f"{east.http}/admin/v2/region/pair") as answer:
+            self.assertEqual([name for name in answer.headers if "Standby" in name], [])
+        self.assertIn("--standby-key-file", self.run_tool("region", "status", "--url", west.http, status=1).stderr)
         problem, = json.loads(self.run_tool("status", "--json", "--url", west.http, status=1).stdout)["problems"]
         self.assertIn("its state is: standby", problem["text"])
 
@@ -86,6 +118,8 @@ class Pair(unittest.TestCase):
         self.publish(east, "b")
         self.assertIn("Now west is the primary", self.region(west, "switch", "--to", "west"))
         self.assertEqual(self.read(west), ["a", "b"])
+        wait_until("east follows", lambda: not self.pair_of(east)["problem"])
+        self.check_metrics(east, "standby", False, True)
         self.assertIn("since it is the primary", self.region(east, "switch", "--to", "west", "--abort", status=1))
         self.assertTrue(self.region(west, "switch", "--to", "east", "--json")["serves"])
 
@@ -101,10 +135,12 @@ class Pair(unittest.TestCase):
         self.assertEqual(self.read(west), ["a", "b", "c"])
         self.assertIn(cut, self.region(west, "promote"))
         self.assertIn("Last cut:      none", self.region(west, "status", status=1))
+        self.check_metrics(west, "primary", True, False)
 
         east.start()
         wait_until("east is fenced", lambda: self.pair_of(east)["role"] == "fenced")
         self.assertIn("geminga region export", self.region(east, "status", status=1))
+        self.check_metrics(east, "fenced", True, False)
         self.assertIn("is fenced", self.region(west, "switch", "--to", "east", status=1))
         self.assertIn("--discard", self.region(east, "standby", "--active", west.http, status=1))
         self.assertEqual(self.region(east, "standby", "--active", west.http, "--discard", "--json")["role"], "standby")
@@ -135,9 +171,48 @@ class Pair(unittest.TestCase):
         west.end(signal.SIGTERM)
         east.start()
         self.assertIn("until its standby answers", self.region(east, "status", status=1))
+        self.check_metrics(east, "waiting", True, True)
         self.assertIn("Its data are unchanged", self.region(east, "promote"))
         self.publish(east, "a")
         west.start()
+
+    def test_each_broker_of_a_secure_primary_tells_a_superuser_and_one_exports_metrics(self):
+        files = Certificates(self.folder)
+        ports = free_ports(3)
+        *east_urls, west_url = (f"https://127.0.0.1:{port}" for port in ports)
+        secure = ["authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=admin",
+                  "authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
+                  f"tokenSecretKey=data:;base64,{base64.b64encode(SECRET).decode()}",
+                  "brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
+                  f"brokerClientAuthenticationParameters=token:{token({'sub': 'admin'})}",
+                  f"tlsCertificateFilePath={files.path('server.pem')}", f"tlsKeyFilePath={files.path('server.key')}",
+                  f"brokerClientTrustCertsFilePath={files.path('ca.pem')}", f"geminga.standbyKeyFile={self.key}"]
+        storage = Cluster(1)
+        brokers = [Broker(storage, Address(), [*secure, *ONE_COPY, f"webServicePortTls={port}"]) for port in ports[:2]]
+        self.enterContext(ListenerBrokers(storage, brokers))
+        west = self.enterContext(Side(CLUSTER, [*secure, f"webServicePortTls={ports[2]}", "geminga.startAsStandby=true",
+                                                "authenticateMetricsEndpoint=true"]))
+        trust = ["--tls-trust-certs-file-path", files.path("ca.pem")]
+        pairing = ["region", "standby", "--active", east_urls[1], "--url", west_url, "--standby-key-file", self.key]
+        self.assertIn("certificate is refused", self.run_tool(*pairing, status=1).stderr)
+        self.assertIn("https", self.region(west, "standby", status=1))
+        self.run_tool(*pairing, *trust)
+
+        for url in east_urls:
+            command = ["region", "status", "--json", "--url", url, *trust]
+            login = ["--token", token({"sub": "admin"})]
+            wait_until("it is healthy", lambda words=command + login: not self.run_tool(*words, status=None).returncode)
+            pair = json.loads(self.run_tool(*command, *login, status=None).stdout)["pair"]
+            self.assertEqual((pair["role"], pair["partner"]["role"]), ("primary", "standby"))
+            for words in ([], ["--token", token({"sub": "other"})]):
+                self.assertEqual(self.run_tool(*command, *words, status=1).stdout, "")
+            with_key = self.run_tool(*command, "--standby-key-file", self.key, status=None)
+            self.assertEqual(list(json.loads(with_key.stdout)), ["pair"])
+        found = [pair_metrics(f"http://127.0.0.1:{broker.address.http_port}").get("role") for broker in brokers]
+        self.assertCountEqual(found, ["primary", None])
+        self.assertEqual(pair_metrics(west.http)["role"], "standby")
+        with urllib.request.urlopen(f"{west.http}/metrics") as answer:
+            self.assertEqual([line for line in answer if b"geminga_standby_" not in line], [])
 
     def test_keys_and_clusters_that_do_not_fit_are_refused(self):
         east, used = self.cluster("east"), self.cluster("west")
