@@ -319,6 +319,7 @@ rt_err broker_admin_open(struct rt_loop *loop, const struct broker_admin_options
     admin->version = rt_strdup(options->version);
     admin->guest = options->guest;
     admin->stop = options->stop;
+    admin->has_standby_key = options->config && options->config->standby.key_file[0];
     admin->guards_metrics =
         options->config && options->config->authenticates && options->config->guards_metrics;
     admin->is_loopback =

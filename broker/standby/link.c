@@ -11,6 +11,7 @@
 
 #define GREETING_HEADER "X-Geminga-Standby"
 #define RELAYED_HEADER "X-Geminga-Standby-Relayed"
+#define TLS_ADVICE "; in each cluster, brokerClientTrustCertsFilePath needs the CAs of both"
 
 // An answer has a batch of entries, the last of which may be of the largest size.
 enum { SILENCE_MS = 15000, ANSWER_SIZE_MAX = 2 * BACKUP_PIECE_BYTES_MAX };
@@ -103,7 +104,7 @@ static void request_send(struct standby_pair *pair, struct rt_http_client *http,
     request.headers = (const char *)headers.data;
     request.tls = &pair->tls;
     request.first_host = rt_random_below(rt_loop_random(pair->loop), 1 << 16);
-    request.silence_ms = SILENCE_MS;
+    if (!request.silence_ms) request.silence_ms = SILENCE_MS;
     request.body_size_max = ANSWER_SIZE_MAX;
     pair->holds++;
     rt_http_client_start(http, pair->loop, &request);
@@ -143,8 +144,8 @@ static void on_answered(struct rt_http_client *http, rt_err err) {
     struct standby_pair *pair = call->pair;
     rt_list_remove(&call->link);
     if (err)
-        err = rt_why_set(&call->why, err == RT_EAGAIN ? RT_EUNREACHABLE : err, "%.300s: %s",
-                         call->url, rt_err_text(err));
+        err = rt_why_set(&call->why, err == RT_EAGAIN ? RT_EUNREACHABLE : err, "%.200s: %s%s",
+                         call->url, rt_err_text(err), err == RT_ETLS ? TLS_ADVICE : "");
     else
         err = answer_take(call);
     struct rt_http_response response = http->response;  // `done` may use the call again
@@ -169,7 +170,8 @@ void standby_call_start(struct standby_pair *pair, struct standby_call *call, co
         .method = "POST",
         .url = call->url,
         .target = rt_arena_print(&arena, STANDBY_ROUTES "%s", route),
-        .body = body};
+        .body = body,
+        .silence_ms = call->is_nested ? SILENCE_MS / 2 : SILENCE_MS};
     request_send(pair, &call->http, request,
                  rt_arena_print(&arena, GREETING_HEADER ": %s\r\n", (const char *)greeting.data));
     rt_buf_fini(&greeting);

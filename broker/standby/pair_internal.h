@@ -20,6 +20,7 @@ struct standby_greeting {
 // been heard. RT_EAGAIN: ask again.
 struct standby_call {
     void (*done)(struct standby_call *call, rt_err err);
+    bool is_nested;  // a call of the partner waits for this one, which therefore gives up first
     // ---- Valid in `done`.
     struct rt_bytes body;
     struct standby_greeting greeting;

@@ -84,31 +84,54 @@ static void status_get(struct order *self) {
 
 // PAIRING. The standby asks the primary, which stores the pair first.
 
-static void join(struct order *self) {
-    struct standby_role *role = &self->pair->role;
-    const struct standby_role *partner = &self->partner.role;
-    const char *url = url_of(self, "url"), *cluster = self->pair->options.config->cluster;
-    if (!url) return;
+// Returns false after refusing the order.
+static bool join_admit(struct order *self) {
+    const struct standby_role *role = &self->pair->role, *partner = &self->partner.role;
+    const char *cluster = self->pair->options.config->cluster;
     if (strncmp(self->partner.cluster, cluster, STANDBY_NAME_SIZE - 1) != 0)
-        return REFUSE(self, 409, "both clusters need the same clusterName, not %s and %s", cluster,
-                      self->partner.cluster);
-    if (role->state != STANDBY_UNPAIRED && role->state != STANDBY_PRIMARY)
-        return state_refuse(self, "a primary");
-    if (role->state == STANDBY_PRIMARY && role->pair != partner->pair)
-        return REFUSE(self, 409,
-                      "this cluster has the standby %s; end that pairing with "
-                      "`geminga region standby --off`",
-                      role->partner_url);
-    if (role->state == STANDBY_UNPAIRED && (partner->last_cut || partner->epoch > 1))
-        return REFUSE(self, 409,
-                      "the standby has the data of another pairing, or this cluster was restored "
-                      "or emptied. Promote the standby to keep its data, or empty it");
-    if (role->state == STANDBY_UNPAIRED && self->pair->activity != STANDBY_SERVING)
-        return REFUSE(self, 503, "this cluster does not serve yet; try again");
+        REFUSE(self, 409, "both clusters need the same clusterName, not %s and %s", cluster,
+               self->partner.cluster);
+    else if (role->state != STANDBY_UNPAIRED && role->state != STANDBY_PRIMARY)
+        state_refuse(self, "a primary");
+    else if (role->state == STANDBY_PRIMARY && role->pair != partner->pair)
+        REFUSE(self, 409,
+               "this cluster has the standby %s; end that pairing with "
+               "`geminga region standby --off`",
+               role->partner_url);
+    else if (role->state == STANDBY_UNPAIRED && (partner->last_cut || partner->epoch > 1))
+        REFUSE(self, 409,
+               "the standby has the data of another pairing, or this cluster was restored "
+               "or emptied. Promote the standby to keep its data, or empty it");
+    else if (role->state == STANDBY_UNPAIRED && self->pair->activity != STANDBY_SERVING)
+        REFUSE(self, 503, "this cluster does not serve yet; try again");
+    else
+        return true;
+    return false;
+}
+
+static void on_join_greeted(struct standby_call *call, rt_err err) {
+    struct order *self = rt_container_of(call, struct order, call);
+    struct standby_role *role = &self->pair->role;
+    const struct standby_role *partner = &self->partner.role, *greeted = &call->greeting.role;
+    if (err) return REFUSE(self, 409, "the primary cannot reach the standby: %s", call->why.text);
+    if (greeted->pair != partner->pair || greeted->state != partner->state)
+        return REFUSE(self, 409, "from the primary, %s leads to another cluster than the standby",
+                      call->url);
+    if (!join_admit(self)) return;
     if (role->state == STANDBY_UNPAIRED)
         *role = (struct standby_role){.state = STANDBY_PRIMARY, .pair = partner->pair, .epoch = 1};
-    snprintf(role->partner_url, sizeof(role->partner_url), "%s", url);
+    snprintf(role->partner_url, sizeof(role->partner_url), "%s", call->url);
     order_store(self);
+}
+
+// The copy needs only the standby's calls. So without this greeting, a primary that cannot call its
+// standby would look sound until its brokers restart, or a switch is due.
+static void join(struct order *self) {
+    const char *url = url_of(self, "url");
+    if (!url || !join_admit(self)) return;
+    self->call.done = on_join_greeted;
+    self->call.is_nested = true;
+    standby_call_start(self->pair, &self->call, url, "hello", (struct rt_bytes){0});
 }
 
 // The bookies may still have entries of deleted ledgers, so no id may name two ledgers. The seed

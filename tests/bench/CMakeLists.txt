@@ -30,6 +30,7 @@ gem_bench(instructions SOURCES bench_client.c bench_instructions.c DEPENDS gem_r
 gem_bench(baseline SOURCES bench_client.c bench_baseline.c DEPENDS gem_runtime)
 gem_bench(backup SOURCES bench_client.c bench_backup.c DEPENDS gem_runtime)
 gem_bench(cut SOURCES bench_client.c bench_cut.c DEPENDS gem_broker_standby gem_ledger gem_runtime)
+gem_bench(standby SOURCES bench_client.c bench_standby.c DEPENDS gem_runtime)
 gem_bench(filters SOURCES bench_client.c bench_filters.c DEPENDS gem_runtime)
 gem_bench(neighbours SOURCES bench_client.c bench_neighbours.c DEPENDS gem_runtime)
 gem_bench(users SOURCES bench_client.c bench_users.c DEPENDS gem_runtime)

@@ -5,7 +5,7 @@
 `geminga perf` publishes 1 KiB to --busy topics that each have a consumer, at --rate and flat out. Each round has a turn
 without cuts and one with them, in alternating order. The rounds are repeated after idle topics with a message each have
 brought the number to --topics. The figures are medians over the rounds; the first cut, which reads all metadata, is
-timed apart. At the end all servers restart one after the other under load.
+timed apart. At the end all servers restart one after the other under load. No standby runs: `./bench standby` has one.
 """
 
 import argparse
@@ -19,7 +19,6 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Iterator
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
@@ -29,14 +28,12 @@ from tests.bench import with_clients  # noqa: E402
 with_clients.enter("BENCH_CUT")
 
 from tests.bench.compare import cpu_s, wait_quiet  # noqa: E402
-from tests.interop.support.servers import program, wait_until  # noqa: E402
+from tests.bench.many_topics import WARM_UP_S, fill, full_size, paced, perf, publish, running, touch, verdict  # noqa: E402
+from tests.interop.support.servers import wait_until  # noqa: E402
 from tests.interop.support.tiers import Tiers  # noqa: E402
 
-WARM_UP_S, PATIENCE_S, FILL_TOPICS = 2, 600, 10000
+PATIENCE_S = 600
 THROUGHPUT_GOAL, P99_GOAL_MS, AT_ONCE_GOAL, CPU_GOAL = 0.95, 5, 0.99, 2
-# The keys with which tests make their servers small.
-SMALL = ("managedLedgerCacheSizeMB", "maxMessagePublishBufferSizeInMB", "journalPreAllocSizeMB",
-         "geminga.journalSegmentMB", "bookkeeperNumberOfChannelsPerBookie")
 
 
 class Series:
@@ -63,40 +60,15 @@ class Series:
         self.process.wait()
 
 
-def perf(tiers: Tiers, *words: object) -> list[str]:
-    url = "pulsar://" + ",".join(broker.url.removeprefix("pulsar://") for broker in tiers.brokers)
-    return [program(), "perf", *map(str, words), f"--url={url}", "--json", "--report-interval=3600"]
-
-
-@contextlib.contextmanager
-def running(command: list[str]) -> Iterator[None]:
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
-        try:
-            yield
-        finally:
-            process.kill()
-
-
-def publish(tiers: Tiers, topic: str, *flags: str) -> dict:
-    command = perf(tiers, "produce", topic, "--payload-kind=random", *flags)
-    return json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout.splitlines()[-1])
-
-
 def turn(tiers: Tiers, options: argparse.Namespace, series: Series | None) -> dict:
     """Only the cutting process and the metadata servers have so little else to do that the cost of cuts shows."""
     cutting = [meta.process for meta in tiers.metas] + ([series.process] if series else [])
-    everything = cutting + [server.process for server in tiers.bookies + tiers.brokers]
-    flags = f"--num-topics={options.busy}", f"--warmup-time={WARM_UP_S}"
-    began, before = time.monotonic(), [sum(map(cpu_s, group)) for group in (cutting, everything)]
-    paced = publish(tiers, "busy", *flags, f"--rate={options.rate}", f"--test-duration={options.seconds + WARM_UP_S}")
-    cut_ms, all_ms = ((sum(map(cpu_s, group)) - start) * 1000 / (time.monotonic() - began)
-                      for group, start in zip((cutting, everything), before, strict=True))
-    flat = publish(tiers, "busy", *flags, "--rate=0", "--max-outstanding=4", f"--test-duration={options.seconds // 2}")
-    return {"p99": paced["latencyMs"]["p99"], "rate": flat["messagesPerSecond"], "cut_ms": cut_ms, "all_ms": all_ms}
-
-
-def verdict(is_met: bool) -> str:
-    return "met" if is_met else "NOT MET"
+    began, before = time.monotonic(), sum(map(cpu_s, cutting))
+    p99 = paced(tiers, options)
+    cut_ms = (sum(map(cpu_s, cutting)) - before) * 1000 / (time.monotonic() - began)
+    flat = publish(tiers, "busy", f"--num-topics={options.busy}", f"--warmup-time={WARM_UP_S}", "--rate=0",
+                   "--max-outstanding=4", f"--test-duration={options.seconds // 2}")
+    return {"p99": p99, "rate": flat["messagesPerSecond"], "cut_ms": cut_ms}
 
 
 def rounds_measure(tiers: Tiers, options: argparse.Namespace, topics: int) -> float:
@@ -117,8 +89,7 @@ def rounds_measure(tiers: Tiers, options: argparse.Namespace, topics: int) -> fl
     def both(key: str) -> tuple[float, float]:
         return statistics.median(row[key] for row in plain), statistics.median(row[key] for row in cutting)
 
-    (rate, cut_rate), (p99, cut_p99), (idle_ms, cut_ms), (all_ms, all_cut_ms) = map(
-        both, ("rate", "p99", "cut_ms", "all_ms"))
+    (rate, cut_rate), (p99, cut_p99), (idle_ms, cut_ms) = map(both, ("rate", "p99", "cut_ms"))
     at_once = sum(cut["ok"] and cut["attempts"] == 1 for cut in cuts) / len(cuts)
     pauses = statistics.quantiles((cut["pause_ms"] for cut in cuts), n=100, method="inclusive")
     print(f"{options.busy:,} busy topics among {topics:,}, a cut every {options.interval_ms} ms\n"
@@ -131,7 +102,7 @@ def rounds_measure(tiers: Tiers, options: argparse.Namespace, topics: int) -> fl
           f"  {at_once:.1%} of {len(cuts)} cuts at the first attempt; goal {AT_ONCE_GOAL:.0%}: "
           f"{verdict(at_once >= AT_ONCE_GOAL)}\n"
           f"  from the call to pause to the last end: p50 {pauses[49]:.0f} ms, p99 {pauses[98]:.0f} ms\n"
-          f"  CPU ms a second: {cut_ms - idle_ms:.1f} for cuts; all processes {all_ms:.0f}, {all_cut_ms:.0f}\n"
+          f"  CPU ms a second: {cut_ms - idle_ms:.1f} for cuts\n"
           f"  first cut: {statistics.median(cut['took_ms'] for cut in firsts):,.0f} ms for "
           f"{firsts[-1]['nodes']:,} nodes and {firsts[-1]['ends']:,} ends", flush=True)
     return cut_ms - idle_ms
@@ -160,15 +131,11 @@ def main() -> None:
         parser.add_argument(f"--{name}", type=int, default=default)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(Tiers(folder, 3, 3, 3)) as tiers:
-        for server in tiers.bookies + tiers.brokers:
-            server.keys |= dict.fromkeys(SMALL)
-        tiers.start()
-        publish(tiers, "busy", f"--num-topics={options.busy}", f"--num-messages={options.busy}", "--rate=0")
+        full_size(tiers).start()
+        touch(tiers, "busy", options.busy)
         with running(perf(tiers, "consume", "busy", f"--num-topics={options.busy}")):
             few_ms = rounds_measure(tiers, options, options.busy)
-            for first in range(options.busy, options.topics, FILL_TOPICS):
-                count = min(FILL_TOPICS, options.topics - first)
-                publish(tiers, f"idle{first}", f"--num-topics={count}", f"--num-messages={count}", "--rate=0")
+            fill(tiers, options.topics - options.busy)
             ratio = rounds_measure(tiers, options, options.topics) / few_ms
             print(f"CPU time of cuts, the larger case to the smaller: {ratio:.2f}; goal {CPU_GOAL}: "
                   f"{verdict(ratio <= CPU_GOAL)}", flush=True)

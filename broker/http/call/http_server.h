@@ -43,6 +43,7 @@ struct broker_admin {
     uint64_t opened_ns;
     struct rt_task *detached, *closed;
     bool is_closing;
+    bool has_standby_key;  // so `pair` is NULL only while the process starts or stops
     bool guards_metrics;  // /metrics needs a login
     bool is_loopback;  // the ports listen on a loopback address
 };

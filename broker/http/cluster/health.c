@@ -78,6 +78,8 @@ static void any_bookie(struct admin_call *call) {
 // The pair checks its own key, since a standby has no users yet.
 static void any_pair(struct admin_call *call) {
     struct broker_admin_guest *pair = call->admin->pair;
+    if (!pair && call->admin->has_standby_key)
+        return admin_refuse(call, 503, "The broker is starting or stopping");
     if (!pair) return admin_refuse(call, 412, "This broker has no geminga.standbyKeyFile");
     pair->answer(pair, admin_take_request(call));
 }

@@ -1,7 +1,11 @@
 """`geminga region standby`, `status`, `switch` and `promote` with real servers, and the metrics of a pair."""
 
 import base64
+import contextlib
 import datetime
+import hashlib
+import hmac
+import http.client
 import json
 import math
 import os
@@ -11,6 +15,7 @@ import subprocess
 import tempfile
 import unittest
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.interop.listeners.test_pulsar_access import SECRET, token
@@ -64,6 +69,15 @@ class Pair(unittest.TestCase):
     def region(self, server, *words, status=0):
         done = self.run_tool("region", *words, "--url", server.http, "--standby-key-file", self.key, status=status)
         return json.loads(done.stdout) if "--json" in words else done.stdout + done.stderr
+
+    def request(self, server, route, body=None):
+        proof = hmac.new(hashlib.sha256(self.key.read_bytes()).digest(), b"standbyrequest", "sha256").hexdigest()
+        with contextlib.closing(http.client.HTTPConnection(server.http.removeprefix("http://"),
+                                                           timeout=START_TIMEOUT_S)) as peer:
+            peer.request("POST" if body else "GET", f"/admin/v2/standby/{route}", body and json.dumps(body),
+                         {"X-Geminga-Standby-Token": proof})
+            answer = peer.getresponse()
+            return answer.status, answer.read().decode()
 
     def pair_of(self, server):
         return self.region(server, "status", "--json", status=None)["pair"]
@@ -175,6 +189,27 @@ class Pair(unittest.TestCase):
         self.assertIn("Its data are unchanged", self.region(east, "promote"))
         self.publish(east, "a")
         west.start()
+
+    def test_a_standby_that_its_primary_cannot_reach_is_not_paired(self):
+        east, west = self.cluster("east"), self.cluster("west", "geminga.startAsStandby=true")
+        for url, reason in (f"http://127.0.0.1:{free_ports(1)[0]}", "refused"), (east.http, "another cluster"):
+            status, text = self.request(west, "pair", {"activeUrl": east.http, "url": url})
+            self.assertEqual(status, 409, text)
+            self.assertIn(reason, text)
+            self.assertIn("has no standby", self.region(east, "standby"))
+        self.region(west, "standby", "--active", east.http)
+        self.assertEqual(self.request(west, "pair", {"activeUrl": east.http, "url": east.http})[0], 409)
+        self.assertEqual(self.pair_of(east)["partnerUrl"], west.http)
+
+    def test_a_server_that_starts_or_stops_does_not_deny_its_key(self):
+        east, statuses = self.cluster("east"), set()
+        with ThreadPoolExecutor(1) as pool:
+            restarts = pool.submit(lambda: [east.restart(signal.SIGTERM) for _ in range(3)])
+            while not restarts.done():
+                with contextlib.suppress(OSError, http.client.HTTPException):
+                    statuses.add(self.request(east, "status")[0])
+            restarts.result()
+        self.assertLessEqual(statuses, {200, 503})
 
     def test_each_broker_of_a_secure_primary_tells_a_superuser_and_one_exports_metrics(self):
         files = Certificates(self.folder)

@@ -6,10 +6,12 @@ import threading
 
 
 class Balancer:
-    """Forwards each connection to the next of `targets`, pairs of host and port, that accepts it."""
+    """Forwards each connection to the next of `targets`, pairs of host and port, that accepts it. `forwarded`
+    counts the bytes of both directions."""
 
     def __init__(self, targets, port=0):
         self.targets, self.loop, self.writers = targets, asyncio.new_event_loop(), set()
+        self.forwarded = 0
         self.server = self.loop.run_until_complete(asyncio.start_server(self.serve, "127.0.0.1", port))
         self.port = self.server.sockets[0].getsockname()[1]
         self.thread = threading.Thread(target=self.loop.run_forever, daemon=True)
@@ -28,6 +30,7 @@ class Balancer:
         self.writers.add(writer)
         with contextlib.suppress(OSError):
             while data := await reader.read(1 << 16):
+                self.forwarded += len(data)
                 writer.write(data)
                 await writer.drain()
         self.writers.remove(writer)

@@ -18,27 +18,39 @@ def geminga(*words):
 
 
 class HostCluster(contextlib.ExitStack):
-    def __init__(self):
+    """`counts` says on how many of the first hosts a kind of server runs, if not on all."""
+
+    def __init__(self, hosts=HOSTS, **counts):
         super().__init__()
         self.folder = Path(self.enter_context(tempfile.TemporaryDirectory()))
-        self.processes = {}
+        self.hosts, self.processes = hosts, {}
+        self.servers = [(host, server) for server in FILES for host in hosts[:counts.get(server)]]
 
     def start(self, *flags, settings=()):
         """`flags` go to `geminga init`, and `settings` are further lines of broker.conf."""
-        for host in HOSTS:
-            done = geminga("init", "--hosts", ",".join(HOSTS), "--host", host, "--all-protocols",
+        for host in self.hosts:
+            done = geminga("init", "--hosts", ",".join(self.hosts), "--host", host, "--all-protocols",
                            "--config-dir", self.folder / host, "--data-dir", self.folder / host / "data", *flags)
             assert done.returncode == 0, done.stderr
             with open(self.folder / host / FILES["broker"], "a") as file:
                 file.writelines(f"{line}\n" for line in settings)
-            for server in FILES:
-                self._launch(host, server)
-        wait_until("the metadata service has a leader", lambda: self._is_ready(HOSTS[0], "meta"))
-        done = geminga("init", "--if-missing", "--config", self.folder / HOSTS[0] / FILES["bookie"],
+        self.launch_all()
+        wait_until("the metadata service has a leader", lambda: self._is_ready(self.hosts[0], "meta"))
+        done = geminga("init", "--if-missing", "--config", self.folder / self.hosts[0] / FILES["bookie"],
                        f"--timeout={START_TIMEOUT_S}s")
         assert done.returncode == 0, done.stderr
-        for host, server in self.processes:
+        self.wait_ready()
+
+    def launch_all(self):
+        for host, server in self.servers:
+            self._launch(host, server)
+
+    def wait_ready(self):
+        for host, server in self.servers:
             wait_until(f"{server} on {host} is ready", lambda host=host, server=server: self._is_ready(host, server))
+
+    def log(self, host, server):
+        return (self.folder / host / f"{server}.log").read_text(errors="replace")
 
     def _launch(self, host, server):
         with open(self.folder / host / f"{server}.log", "wb") as log:
@@ -48,7 +60,7 @@ class HostCluster(contextlib.ExitStack):
         self.callback(process.kill)
 
     def _is_ready(self, host, server):
-        log = (self.folder / host / f"{server}.log").read_text()
+        log = self.log(host, server)
         assert self.processes[host, server].poll() is None, log
         return f"geminga {server} is ready" in log
 
