@@ -109,9 +109,9 @@ void standby_head_read(struct rt_reader *r, struct standby_head *head) {
 // PATHS
 
 bool standby_path_is_copied(struct rt_bytes path, const char *ledgers_root) {
-    const char *const local[] = {ledgers_root,   "/zookeeper",    BACKUP_RECORDS,
-                                 "/loadbalance", "/bookies",      "/admin/ledger-instance",
-                                 "/namespace",   "/admin/restore"};
+    const char *const local[] = {ledgers_root,   "/zookeeper",     BACKUP_RECORDS,
+                                 "/loadbalance", "/bookies",       "/admin/ledger-instance",
+                                 "/namespace",   "/admin/restore", "/pulsar/migration-coordinator"};
     for (size_t i = 0; i < sizeof(local) / sizeof(local[0]); i++) {
         if (meta_path_is_within(path, rt_bytes_of(local[i]))) return false;
     }

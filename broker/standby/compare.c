@@ -76,7 +76,8 @@ static bool is_same_node(const struct backup_node *local, const struct backup_re
     const struct proto_zk_stat *a = &local->stat, *b = &node->stat;
     return a->czxid == b->czxid && a->mzxid == b->mzxid && a->pzxid == b->pzxid &&
            a->version == b->version && a->aversion == b->aversion && a->ctime_ms == b->ctime_ms &&
-           creates_of(a) == creates_of(b) && rt_bytes_equal(rt_buf_bytes(&local->data), node->data);
+           a->mtime_ms == b->mtime_ms && creates_of(a) == creates_of(b) &&
+           rt_bytes_equal(rt_buf_bytes(&local->data), node->data);
 }
 
 // The nodes of the survey that a whole cut names leave the list of its changes.

@@ -17,7 +17,8 @@ void standby_promotion_begin(struct standby_pair *pair, int64_t epoch, bool is_f
 // acknowledged last.
 static bool higher_epoch_hear(struct standby_pair *pair, const struct standby_role *partner) {
     struct standby_role *role = &pair->role;
-    if (role->state == STANDBY_FENCED || standby_has_bug(pair, STANDBY_BUG_IGNORES_EPOCH))
+    if (role->state == STANDBY_FENCED) return false;
+    if (role->state == STANDBY_PRIMARY && standby_has_bug(pair, STANDBY_BUG_IGNORES_EPOCH))
         return false;
     if (role->state != STANDBY_FOLLOWING) {
         rt_log_warn("standby",

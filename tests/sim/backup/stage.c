@@ -21,6 +21,7 @@ struct host_process {
     struct rt_task run_closed;
     struct rt_timer poll;
     struct meta_record_op registration, record;
+    struct rt_arena arena;
     bool is_registering, is_registered, is_busy, is_replacing;
     unsigned step;
     struct ledger *ledger;
@@ -30,7 +31,8 @@ struct host_process {
     uint64_t paused_ns, polled_ns;
 };
 
-static const struct proto_ledger_custom store_id = {.value = {(const uint8_t *)"store", 5}};
+static char store_text[MANAGED_STORE_ID_SIZE];
+static struct proto_ledger_custom store_id;  // empty until a host has read the root of topics
 
 // THE RELAY
 
@@ -224,6 +226,21 @@ static void poll_fire(struct rt_timer *timer) {
     if (is_idle || rt_random_below(rt_loop_random(self->loop), 16) == 0) backup_follow(self);
 }
 
+static void on_root_read(struct meta_record_op *op, rt_err err) {
+    struct host_process *self = rt_container_of(op, struct host_process, record);
+    if (err) return rt_sim_fail(stage.world.sim, "the root of topics: %s", rt_err_name(err));
+    managed_store_id_print(store_text, op->made_ms, op->made_zxid, false);
+    store_id.value = rt_bytes_of(store_text);
+    rt_timer_after(&self->poll, 0);
+}
+
+static void on_root_created(struct meta_record_op *op, rt_err err) {
+    struct host_process *self = rt_container_of(op, struct host_process, record);
+    (void)err;  // another host may have created it
+    meta_record_read(self->storage.context.records, op, RT_BYTES_LITERAL(BROKER_TOPICS_ROOT),
+                     &self->arena, NULL, on_root_read);
+}
+
 static void host_boot(struct rt_sim_program *program, struct rt_machine *machine) {
     struct host *host = rt_container_of(program, struct host, program);
     struct host_process *self = host->process = RT_NEW(struct host_process);
@@ -244,7 +261,9 @@ static void host_boot(struct rt_sim_program *program, struct rt_machine *machine
                                          .ended = on_ended};
     backup_member_open(&self->storage.access, host->id, 0, 1);
     rt_timer_init(&self->poll, self->loop, poll_fire, "test.poll");
-    rt_timer_after(&self->poll, 0);
+    if (store_id.value.size) return rt_timer_after(&self->poll, 0);
+    meta_record_create(self->storage.context.records, &self->record,
+                       RT_BYTES_LITERAL(BROKER_TOPICS_ROOT), RT_BYTES("", 0), on_root_created);
 }
 
 static void host_crashed(struct rt_sim_program *program) {
@@ -336,6 +355,7 @@ void stage_begin(uint64_t seed) {
         .seed = seed, .log_to_stderr = getenv("GEMINGA_TEST_LOG"), .skips_file_hashes = true};
     struct world *world = &stage.world;
     memset(&stage, 0, sizeof(stage));
+    store_id.value.size = 0;
     stage.entry_size = 100;
     stage.ledger_entries = 20;
     stage.spared_ledger = -1;

@@ -43,8 +43,6 @@ static struct cutter {
     int64_t left_open;
 } cutter;
 
-static const struct rt_bytes store_id = {(const uint8_t *)"store", 5};
-
 // THE COPY
 
 static void node_apply(const struct backup_node *node) {
@@ -138,8 +136,7 @@ static void on_created(struct ledger_open *open, rt_err err) {
 }
 
 static void series_init(void) {
-    cutter.series =
-        (struct standby_series){.access = &cutter.access, .store_id = &store_id, .done = on_cut};
+    cutter.series = (struct standby_series){.access = &cutter.access, .done = on_cut};
     rt_timer_after(&cutter.timer, 0);
 }
 

@@ -15,9 +15,10 @@ gem_sim_test(system
         rocketmq/acts.c rocketmq/consumers.c rocketmq/link.c rocketmq/orders.c rocketmq/producers.c
         rocketmq/test_rocketmq.c
         scripts/plan_text.c scripts/script.c scripts/test_backups.c scripts/test_schemas.c
+        standby/acts.c standby/compare.c standby/pair.c standby/test_standby.c
         together/amqp_guest.c together/mqtt_guest.c together/search.c together/setup.c together/test_together.c
         together/test_bugs.c together/test_survivors.c together/trends.c
-    DEPENDS gem_broker_service_planted gem_broker_topic_planted
+    DEPENDS gem_broker_service_planted gem_broker_topic_planted gem_broker_standby_planted
         gem_broker_node gem_broker_amqp gem_broker_mqtt gem_broker_fetch gem_broker_rpc gem_broker_proxy
         gem_broker_config gem_client gem_autorecovery gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_move gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
@@ -32,7 +33,7 @@ if(TARGET sim_system)
     endforeach()
     foreach(name broker_spill_read proto_amqp_method_decode search_payload_matches trend_table_add
             ledger_client_fullest managed_draft_delete managed_ledger_bytes_behind
-            broker_recovery_of)
+            broker_recovery_of rt_conn_dial)
         target_link_options(sim_system PRIVATE -Wl,--wrap=${name})
     endforeach()
 endif()

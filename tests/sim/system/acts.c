@@ -365,7 +365,7 @@ void back_up_running(const struct step *step) {
     if (uses(OTHER_STORES)) return;
     limits_lift(step->region);
     oracle_back_up(step->region);
-    offsets_back_up(step->region);
+    offsets_back_up(step->region, now_ns());
     machines_back_up(step->region);
     last_values_back_up(step->region);
     has_backup[step->region] = backup_take(step->region);

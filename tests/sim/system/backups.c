@@ -6,9 +6,7 @@
 #include "meta/server/node/zoo_config.h"
 #include "tests/sim/system/system.h"
 
-#define KEY_TEXT "0123456789abcdef0123456789abcdef"
 #define LONG_IDS_AGE_MS (200 * 86400000ULL)  // a backup this old gets ledger ids of 63 bits
-#define KEY_FILE "backup.key"
 enum { POLL_MS = 100, BACKUP_S = 120, FAILING_CALLS = 60 };
 
 static struct {

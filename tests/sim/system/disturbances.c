@@ -89,9 +89,10 @@ void disturbance_read_log(const char *line) {
         if (!strstr(line, node_suffix)) continue;
         if (eviction) {
             const char *name = eviction + strlen(evicted);
-            oracle_eviction(region, RT_BYTES(name, strcspn(name, " ")), last_evicted(name));
+            oracle_eviction(site_of(region), RT_BYTES(name, strcspn(name, " ")),
+                            last_evicted(name));
         } else {
-            move_note(region, move + strlen(moved));
+            move_note(site_of(region), move + strlen(moved));
         }
     }
 }

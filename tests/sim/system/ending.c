@@ -232,7 +232,7 @@ void everything_delete(void) {
     }
 }
 
-void ending_run(void) {
+void ending_deliver(void) {
     trace("ENDING");
     faults_repair_all();
     kafka_switch_on();
@@ -245,6 +245,10 @@ void ending_run(void) {
     deliveries_await(false);
     backup_await_copies();
     deliveries_await(true);
+}
+
+void ending_run(void) {
+    ending_deliver();
     for (unsigned r = 0; r < run.regions; r++) features_check(r);
     (uses(TOGETHER) ? together_finish : everything_delete)();
 }

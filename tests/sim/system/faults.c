@@ -113,6 +113,7 @@ static void brokers_reset(const struct step *step) {
 }
 
 static void connections_reset(const struct step *step) {
+    if (step->region >= run.regions) return;  // a standby has no clients
     clients_disconnect(step->region);
     for (unsigned i = 0; i < region_broker_count(); i++) {
         struct rt_sim_node *broker = region_broker(step->region, i);
@@ -239,6 +240,7 @@ static void fault_repair(struct fault *fault) {
     if (fault->is_over) return;
     trace("REPAIR %s in %s", fault->step.act->name, region_names[fault->step.region]);
     fault->is_over = true;
+    if (fault->until_ns > now_ns() && has_trait(STANDBY)) fault->until_ns = now_ns();
     fault->step.act->repair(&fault->step);
 }
 
@@ -302,6 +304,21 @@ bool faults_hit_bookies_since(unsigned region, uint64_t time_ns) {
             return true;
     }
     return false;
+}
+
+uint64_t faults_end(unsigned region) {
+    uint64_t end_ns = 0;
+    for (const struct fault *fault = faults; fault < faults + fault_count; fault++) {
+        if ((fault->step.region == region || !fault->step.act->is_local) &&
+            fault->until_ns > end_ns)
+            end_ns = fault->until_ns;
+    }
+    return end_ns;
+}
+
+void faults_swap_regions(void) {
+    for (struct fault *fault = faults; fault < faults + fault_count; fault++)
+        fault->step.region = !fault->step.region;
 }
 
 uint64_t regions_outage_end(void) {

@@ -22,7 +22,7 @@ unsigned region_member_count(void) {
 }
 
 struct rt_sim_node *region_member(unsigned region, unsigned number) {
-    return members[region][number % region_member_count()].sim_node;
+    return members[site_of(region)][number % region_member_count()].sim_node;
 }
 
 
@@ -31,7 +31,7 @@ const char *region_metadata_address(unsigned region) {
         {"m1.east:2181", "m1.east:2181,m2.east:2181,m3.east:2181"},
         {"m1.west:2181", "m1.west:2181,m2.west:2181,m3.west:2181"},
         {"m1.north:2181", "m1.north:2181,m2.north:2181,m3.north:2181"}};
-    return addresses[region][has_trait(PRODUCTION)];
+    return addresses[site_of(region)][has_trait(PRODUCTION)];
 }
 
 static void restart_run(struct rt_sim_event *event, struct rt_sim *sim) {
@@ -70,7 +70,7 @@ static void config_fill(struct member *self) {
     config->values.snap_count = SNAPSHOT_ENTRIES;
     for (; config->member_count < MEMBERS_MAX; config->member_count++) {
         struct meta_member *member = &config->members[config->member_count];
-        const char *host = rt_sim_node_name(region_member(self->region, config->member_count));
+        const char *host = rt_sim_node_name(members[self->region][config->member_count].sim_node);
         member->id = config->member_count + 1;
         snprintf(member->address, sizeof(member->address), "%s:2888:3888:participant;%s:2181", host,
                  host);
@@ -116,7 +116,7 @@ static void member_crashed(struct rt_sim_program *program) {
 
 struct rt_sim_program *region_member_program(unsigned region, unsigned number) {
     assert(number < region_member_count());
-    return &members[region][number].program;
+    return &members[site_of(region)][number].program;
 }
 
 void region_members_create(unsigned region) {

@@ -181,6 +181,19 @@ static void receipt_check_time(const struct message *message) {
                 message_text(message), (unsigned long long)(now_ns() / RT_NS_PER_MS));
 }
 
+// A promotion closes all ledgers, and the ids of new ones jump.
+static void receipt_check_ledger(struct message *message, const struct client_id *id) {
+    message->receipt = (struct position){id->ledger, id->entry, id->ledger >= 0};
+    message->promotions = run.verdict->standby_reached[PAIR_PROMOTED];
+    EACH_MESSAGE(m) {
+        if (m->receipt.is_known && m->receipt.ledger == id->ledger &&
+            m->promotions != message->promotions)
+            rule_broken("a position names one message",
+                        "ledger %lld has message %d, and after a promotion %s",
+                        (long long)id->ledger, (int)(m - messages), message_text(message));
+    }
+}
+
 void oracle_receipt(struct message *message, client_result result, const struct client_id *id) {
     trace("receipt of message %d: %s", (int)(message - messages), client_result_name(result));
     receipt_check_time(message);
@@ -190,6 +203,7 @@ void oracle_receipt(struct message *message, client_result result, const struct 
                     client_result_name(result));
     if (result) return;
     run.verdict->confirmed[message->protocol]++;
+    if (has_trait(STANDBY)) receipt_check_ledger(message, id);
     struct position *position = &message->in[message->region].position;
     message->confirmed_ns = now_ns();
     message->partition = id->partition;
@@ -585,6 +599,15 @@ void oracle_backup_ends(unsigned region) {
             saved->fates[a].is_excused |= now->fates[a].is_done;
             if (now->fates[a].txn) saved->fates[a].txn = now->fates[a].txn;  // it may hold it there
         }
+    }
+}
+
+void oracle_cut(unsigned region, uint64_t time_ns) {
+    oracle_back_up(region);
+    facts[region].backup_ns = time_ns;
+    EACH_MESSAGE(m) {
+        facts[region].backup[m - messages].is_excused |=
+            m->confirmed_ns >= time_ns || (m->txn && m->txn->committed_ns >= time_ns);
     }
 }
 

@@ -53,7 +53,7 @@ bool audience_next(struct audience_place *place, unsigned *cursor);
 struct transaction {
     // ASKED: a commit was asked for, and its outcome is not known.
     enum { TXN_OPEN, TXN_ASKED, TXN_COMMITTED, TXN_ABORTED } state;
-    uint64_t began_ns;
+    uint64_t began_ns, committed_ns;
     bool may_be_saved;  // its end was asked for before the last backup ended
     bool is_cut;        // a restore has taken some of it, or has fenced its producer
 };
@@ -136,6 +136,8 @@ struct message {
     const struct transaction *txn;
     uint64_t queued_ns, sent_ns, confirmed_ns;
     int32_t partition;
+    struct position receipt;
+    unsigned promotions;  // of a standby, before the receipt
     struct presence in[REGIONS];
 };
 
@@ -207,6 +209,8 @@ void oracle_log_replaced(unsigned region, unsigned topic, bool drops_unsent);
 void oracle_sent_back(struct message *message, struct audience_place place);  // its dead letter
 void oracle_back_up(unsigned region);
 void oracle_backup_ends(unsigned region);  // of one during which clients have gone on
+// In place of the two: the region goes back to a cut, which has all that was confirmed before then.
+void oracle_cut(unsigned region, uint64_t time_ns);
 void oracle_restore(unsigned region);
 
 // Policies of a region that excuse something while they are set.

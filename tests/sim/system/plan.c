@@ -28,7 +28,8 @@ const char *const trait_names[TRAIT_COUNT] = {"production's shape",
                                               "cumulative acknowledgements",
                                               "compression",
                                               "rebalances",
-                                              "clients that outlive restores"};
+                                              "clients that outlive restores",
+                                              "a standby"};
 
 static const struct act *row_find(const struct act *rows, unsigned count, const char *name) {
     for (const struct act *act = rows; act < rows + count; act++) {
@@ -150,6 +151,11 @@ unsigned plan_regions(const struct plan *plan) {
     return plan->traits & THIRD_REGION ? 3 : 2;
 }
 
+// Only faults hit a standby.
+unsigned step_region(const struct plan *plan, const struct step *step) {
+    return step->region % (plan->traits & STANDBY && step->act->repair ? 2 : plan_regions(plan));
+}
+
 void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_count) {
     struct choice choice = {.count = 0};
     struct rt_random random;
@@ -198,8 +204,11 @@ void plan_print(const struct plan *plan, FILE *out) {
     fputc('\n', out);
     for (unsigned i = 0; i < plan->step_count; i++) {
         const struct step *step = &plan->steps[i];
-        unsigned region = step->region % plan_regions(plan);
-        fprintf(out, "  %2u. %s: %s (", i + 1, region_names[region], step->act->name);
+        const unsigned region = step_region(plan, step);
+        const char *name = !(plan->traits & STANDBY) ? region_names[region]
+                           : region                  ? "standby"
+                                                     : "primary";
+        fprintf(out, "  %2u. %s: %s (", i + 1, name, step->act->name);
         if (step->act->repair)
             fprintf(out, "for %u ms", step->duration_ms);
         else if (act_listener(step->act) == WITH(AMQP))

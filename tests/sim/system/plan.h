@@ -99,7 +99,8 @@ enum trait {
     COMPRESSION = 1 << 12,
     KAFKA_REBALANCES = 1 << 13,  // Kafka's group has two dynamic members instead of a static one
     SURVIVORS = 1 << 14,         // never drawn: clients keep running across restores
-    TRAIT_COUNT = 15
+    STANDBY = 1 << 15,           // never drawn: the only region has a standby cluster
+    TRAIT_COUNT = 16
 };
 extern const char *const trait_names[TRAIT_COUNT];
 
@@ -254,6 +255,20 @@ enum elastic_reached {
 
 enum protocol { BY_PULSAR, BY_NNG, BY_KAFKA, BY_MQTT, BY_AMQP, PROTOCOLS };
 
+// The same for the rules of a standby.
+enum standby_reached {
+    PAIR_COMPARED,
+    PAIR_SWITCHED,
+    PAIR_NOT_SWITCHED,
+    PAIR_PROMOTED,
+    PAIR_FORKED_MESSAGE,
+    PAIR_FENCED,
+    PAIR_DISCARDED,
+    PAIR_LONG_OUTAGE,
+    PAIR_ROLLED_BACK,
+    PAIR_REACHED_KINDS
+};
+
 // What a run waits for once the faults are repaired.
 enum recovery { OF_ADMIN_CALLS, OF_RECEIPTS, OF_DELIVERIES, OF_BACKLOGS, OF_DELETIONS, RECOVERIES };
 
@@ -270,7 +285,7 @@ struct verdict {
     unsigned direct_entries;  // that the bookies have written directly since their last start
     unsigned reached[REACHED_KINDS], kafka_reached[KAFKA_REACHED_KINDS];
     unsigned mqtt_reached[MQTT_REACHED_KINDS], amqp_reached[AMQP_REACHED_KINDS];
-    unsigned console_reached[CONSOLE_REACHED_KINDS];
+    unsigned console_reached[CONSOLE_REACHED_KINDS], standby_reached[PAIR_REACHED_KINDS];
     unsigned elastic_reached[ELASTIC_REACHED_KINDS], rocketmq_reached[ROCKETMQ_REACHED_KINDS];
     unsigned confirmed[PROTOCOLS], passed[PROTOCOLS][PROTOCOLS];  // from a sender to a receiver
 };
@@ -301,6 +316,7 @@ void plan_draw_variants(struct plan *plan);
 void plan_remove_feature(struct plan *plan, enum feature feature);  // with all that need it
 void plan_remove_trait(struct plan *plan, unsigned trait);
 unsigned plan_regions(const struct plan *plan);
+unsigned step_region(const struct plan *plan, const struct step *step);  // in which it takes effect
 void plan_print(const struct plan *plan, FILE *out);
 
 // shrink.c: each run has a process of its own, so a failed assertion is a verdict, too.

@@ -7,8 +7,10 @@
 #include "tests/sim/system/oracle.h"
 #include "tests/sim/system/registry.h"
 #include "tests/sim/system/roles.h"
+#include "tests/sim/system/standby/pair.h"
 
 enum { ANSWER_SIZE = 256 << 10, PATH_SIZE = 400, HOPS_MAX = 5, PATIENCE_S = 70 };
+enum { PAIR_PATIENCE_S = 32 };  // beyond the longest pause; a host without power never answers
 enum { ADMIN_PORT = 8080, REGISTRY_PORT = 8081 };
 
 static struct {
@@ -68,15 +70,15 @@ static int exchange(const char *host, const char *method, const char *path, cons
     snprintf(http.address, sizeof(http.address), "tcp://%s", host);
     snprintf(http.request, sizeof(http.request),
              "%s %s HTTP/1.0\r\nHost: %s\r\nContent-Type: application/json\r\n"
-             "%sContent-Length: %zu\r\n\r\n%s",
-             method, path, host,
+             "%s%sContent-Length: %zu\r\n\r\n%s",
+             method, path, host, has_trait(STANDBY) ? pair_token_header() : "",
              has_trait(AUTHORIZATION) ? "Authorization: Bearer " ADMIN_TOKEN "\r\n" : "",
              strlen(body), body);
     http.size = 0;
     http.is_done = false;
     rt_task_init(&http.dial, dial_run, "test.dial");
     rt_post(http.loop, &http.dial);
-    if (!flag_await(&http.is_done, SECONDS(PATIENCE_S))) {
+    if (!flag_await(&http.is_done, SECONDS(has_trait(STANDBY) ? PAIR_PATIENCE_S : PATIENCE_S))) {
         rt_sim_crash(http.node, RT_SIM_KILL);
         http.is_up = false;
         http.size = 0;

@@ -8,6 +8,7 @@
 #include "tests/sim/system/mqtt/acts.h"
 #include "tests/sim/system/rocketmq/acts.h"
 #include "tests/sim/system/oracle.h"
+#include "tests/sim/system/standby/pair.h"
 #include "tests/sim/system/together/together.h"
 
 enum { POLL_MS = 20, HASTY_S = 8 };
@@ -66,6 +67,10 @@ bool has_trait(enum trait trait) {
 
 unsigned region_next(unsigned region) {
     return (region + 1) % run.regions;
+}
+
+unsigned site_of(unsigned region) {
+    return region ^ run.are_sites_swapped;
 }
 
 unsigned partition_count(unsigned topic) {
@@ -151,6 +156,7 @@ bool flag_await(const bool *flag, uint64_t limit_ns) {
 static void system_build(void) {
     store_open();
     for (unsigned r = 0; r < run.regions; r++) region_create(r);
+    if (has_trait(STANDBY)) pair_create();
     for (unsigned r = 0; r < run.regions; r++) region_found(r);
     for (unsigned r = 0; r < run.regions; r++) space_prepare(r);
     if (has_trait(ROCKETMQ)) return rocketmq_prepare();
@@ -170,7 +176,7 @@ static void step_run(const struct step *planned) {
     if ((step.act->needs | act_listener(step.act)) & ~run.plan->features) return;
     if (step.act->traits & ~run.plan->traits) return;
     run.has_used_mqtt_or_amqp |= act_listener(step.act) != 0;
-    step.region %= run.regions;
+    step.region = step_region(run.plan, &step);
     trace("STEP %s in %s, %s, number %u", step.act->name, region_names[step.region],
           topic_names[step.topic], step.number);
     if (step.act->repair)
@@ -190,6 +196,7 @@ void run_plan(const struct run *options) {
                                                   .skips_file_hashes = true,
                                                   .on_log_line = disturbance_read_log});
     system_build();
+    if (has_trait(STANDBY)) pair_found();
     for (unsigned i = 0; i < run.plan->step_count; i++) step_run(&run.plan->steps[i]);
     if (has_trait(ROCKETMQ))
         rocketmq_ending_run();

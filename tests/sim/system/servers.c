@@ -4,7 +4,7 @@
 
 #include "bookie/client/autorecovery/autorecovery.h"
 #include "broker/node/listener_table.h"
-#include "broker/node/node.h"
+#include "broker/node/supervisor.h"
 #include "tests/sim/ledger/world.h"
 #include "tests/sim/system/amqp/acts.h"
 #include "tests/sim/system/elasticity.h"
@@ -13,21 +13,23 @@
 #include "tests/sim/system/mqtt/acts.h"
 #include "tests/sim/system/registry.h"
 #include "tests/sim/system/roles.h"
+#include "tests/sim/system/standby/pair.h"
 
 enum { FLAGS_MAX = 96 };
 
 struct broker {
     struct rt_sim_program program;
     struct rt_sim_node *sim_node;
-    unsigned region;
+    unsigned region;  // its site
     struct broker_config config;
     struct broker_node *node;
     struct broker_node_owner owner;
+    struct broker_supervisor supervisor;  // with a standby, in place of the two
     const struct rt_machine *machine;
     struct rt_loop *loop;
     struct rt_task stop, stopped;
     struct rt_sim_event restart;
-    bool is_serving, is_stopping, is_over;
+    bool is_ready, is_serving, is_stopping, is_over;
 };
 
 static struct region {
@@ -42,7 +44,18 @@ static struct region {
 
 bool has_registry;
 
+// One cluster of a pair has a broker less, and no spare bookies.
+static bool is_smaller(unsigned region) {
+    return has_trait(STANDBY) && site_of(region) == run.plan->seed / 2 % 2;
+}
+
 // BROKERS
+
+// Higher numbers name the same brokers again. The faults of links need two.
+static unsigned broker_count(unsigned region) {
+    const unsigned count = region_broker_count();
+    return count - (is_smaller(region) && count > 1U + uses(LINKS));
+}
 
 static void restart_run(struct rt_sim_event *event, struct rt_sim *sim) {
     struct broker *self = rt_container_of(event, struct broker, restart);
@@ -60,7 +73,26 @@ static void on_failed(struct broker_node *node, rt_err err, const char *what) {
 }
 
 static void on_serving(struct broker_node *node) {
-    rt_container_of(broker_node_owner(node), struct broker, owner)->is_serving = true;
+    struct broker *self = rt_container_of(broker_node_owner(node), struct broker, owner);
+    self->is_ready = self->is_serving = true;
+}
+
+static void on_supervisor_failed(struct broker_supervisor *supervisor, rt_err err,
+                                 const char *what) {
+    const struct broker *self = rt_container_of(supervisor, struct broker, supervisor);
+    rule_broken("brokers do not give up", "%s: %s: %s", rt_sim_node_name(self->sim_node), what,
+                rt_err_name(err));
+}
+
+static void on_ready(struct broker_supervisor *supervisor, const char *hindrance) {
+    struct broker *self = rt_container_of(supervisor, struct broker, supervisor);
+    self->is_ready = true;
+    self->is_serving = !hindrance;
+}
+
+const struct broker_supervisor *region_supervisor(unsigned region, unsigned number) {
+    const struct broker *self = &regions[site_of(region)].brokers[number % broker_count(region)];
+    return self->machine ? &self->supervisor : NULL;
 }
 
 static void on_stopped(struct rt_task *task) {
@@ -72,19 +104,20 @@ static void on_stopped(struct rt_task *task) {
 static void stop_run(struct rt_task *task) {
     struct broker *self = rt_container_of(task, struct broker, stop);
     rt_task_init(&self->stopped, on_stopped, "test.stopped");
+    if (has_trait(STANDBY)) return broker_supervisor_close(&self->supervisor, &self->stopped);
     broker_node_close(self->node, &self->stopped);
 }
 
 void region_broker_stop(unsigned region, unsigned number) {
-    struct broker *self = &regions[region].brokers[number % region_broker_count()];
-    if (!self->node || self->is_stopping || self->is_over) return;
+    struct broker *self = &regions[site_of(region)].brokers[number % broker_count(region)];
+    if (!self->machine || self->is_stopping || self->is_over) return;
     self->is_stopping = true;
     rt_task_init(&self->stop, stop_run, "test.stop");
     rt_post(self->loop, &self->stop);
 }
 
 bool region_broker_is_serving(unsigned region, unsigned number) {
-    const struct broker *self = &regions[region].brokers[number % region_broker_count()];
+    const struct broker *self = &regions[site_of(region)].brokers[number % broker_count(region)];
     return self->is_serving && !self->is_stopping && !self->is_over;
 }
 
@@ -148,9 +181,10 @@ static void config_load(struct broker *self, struct rt_machine *machine) {
     char cluster[32], servers[64];
     const char *flags[FLAGS_MAX] = {cluster, servers};
     int count = 2;
-    snprintf(cluster, sizeof(cluster), "--clusterName=%s", region_names[self->region]);
+    snprintf(cluster, sizeof(cluster), "--clusterName=%s",
+             region_names[self->region % run.regions]);
     snprintf(servers, sizeof(servers), "--metadataStoreUrl=%s",
-             region_metadata_address(self->region));
+             region_metadata_address(site_of(self->region)));
     for (unsigned i = 0; i < COUNT_OF(usual); i++) flags[count++] = usual[i];
     for (unsigned i = 0; uses(OFFLOAD) && !uses(OFFLOAD_BY_POLICY) && i < COUNT_OF(store); i++)
         flags[count++] = store[i];
@@ -158,9 +192,10 @@ static void config_load(struct broker *self, struct rt_machine *machine) {
     if (has_trait(ROCKETMQ)) flags[count++] = "--rocketmqListeners=rocketmq://0.0.0.0:9876/" SPACE;
     if (has_registry) flags[count++] = "--geminga.schemaRegistryPort=8081";
     count += trait_flags_add(flags + count);
-    count += backup_flags_add(self->region, machine, flags + count);
+    count += backup_flags_add(self->region % run.regions, machine, flags + count);
+    if (has_trait(STANDBY)) count += pair_flags_add(self->region, flags + count);
     count += amqp_flags_add(flags + count);
-    count += mqtt_flags_add(self->region, flags + count);
+    count += mqtt_flags_add(self->region % run.regions, flags + count);
     for (unsigned f = 0; f < FEATURES; f++) {
         if (uses((enum feature)f) && feature_rows[f].flag) flags[count++] = feature_rows[f].flag;
     }
@@ -197,13 +232,19 @@ static void broker_boot(struct rt_sim_program *program, struct rt_machine *machi
                                                 .admin = admin,
                                                 .test_listener = listener_row(),
                                                 .planted_bugs = run.planted_bugs};
-    if (!err) err = broker_node_open(machine, &options, &self->node, &why);
+    self->supervisor = (struct broker_supervisor){
+        .ready = on_ready, .failed = on_supervisor_failed, .planted_bugs = pair_planted_bugs};
+    if (!err)
+        err = has_trait(STANDBY)
+                  ? broker_supervisor_open(&self->supervisor, machine, &options, &why)
+                  : broker_node_open(machine, &options, &self->node, &why);
     if (err) rule_broken("servers start", "the broker does not start: %s", why.text);
 }
 
 static void broker_crashed(struct rt_sim_program *program) {
     struct broker *self = rt_container_of(program, struct broker, program);
-    self->is_serving = self->is_stopping = self->is_over = false;
+    self->supervisor = (struct broker_supervisor){.ready = NULL};
+    self->is_ready = self->is_serving = self->is_stopping = self->is_over = false;
     self->node = NULL;
     if (self->machine) store_disown_late(self->machine);
     self->machine = NULL;
@@ -213,8 +254,8 @@ static void broker_crashed(struct rt_sim_program *program) {
 
 // BOOKIES
 
-static bool has_several_bookies(void) {
-    return uses(SPARE_BOOKIES) || has_trait(PRODUCTION);
+static bool has_several_bookies(unsigned region) {
+    return (uses(SPARE_BOOKIES) && !is_smaller(region)) || has_trait(PRODUCTION);
 }
 
 static void (*plain_bookie_boot)(struct rt_sim_program *program, struct rt_machine *machine);
@@ -224,7 +265,7 @@ static void bookie_boot(struct rt_sim_program *program, struct rt_machine *machi
     struct world_bookie *self = rt_container_of(program, struct world_bookie, program);
     disk_boot(machine, self->sim_node);
     plain_bookie_boot(program, machine);
-    if (self->has_failed && !disk_has_failed_call(self->sim_node))
+    if (self->has_failed && !run.has_full_disk && !disk_has_failed_call(self->sim_node))
         rule_broken("servers start", "%s: %s", rt_sim_node_name(self->sim_node), self->why.text);
 }
 
@@ -256,19 +297,19 @@ unsigned region_broker_choices(void) {
 }
 
 struct rt_sim_node *region_broker(unsigned region, unsigned number) {
-    return regions[region].brokers[number % region_broker_count()].sim_node;
+    return regions[site_of(region)].brokers[number % broker_count(region)].sim_node;
 }
 
 unsigned region_bookie_count(unsigned region) {
-    return regions[region].bookie_count;
+    return regions[site_of(region)].bookie_count;
 }
 
 struct rt_sim_node *region_bookie(unsigned region, unsigned number) {
-    return regions[region].bookies[number % regions[region].bookie_count];
+    return regions[site_of(region)].bookies[number % regions[site_of(region)].bookie_count];
 }
 
 struct rt_sim_node *region_bookie_named(unsigned region, unsigned number) {
-    const struct region *self = &regions[region];
+    const struct region *self = &regions[site_of(region)];
     for (unsigned i = 0; i < self->bookie_count; i++) {
         if (self->bookies[i] == self->base.sim_nodes[number]) return self->bookies[i];
     }
@@ -276,7 +317,7 @@ struct rt_sim_node *region_bookie_named(unsigned region, unsigned number) {
 }
 
 void region_bookie_retire(unsigned region, struct rt_sim_node *bookie) {
-    struct region *self = &regions[region];
+    struct region *self = &regions[site_of(region)];
     unsigned at = 0;
     while (self->bookies[at] != bookie) at++;
     self->bookies[at] = self->bookies[--self->bookie_count];
@@ -293,11 +334,11 @@ const char *region_brokers_url(unsigned region) {
 }
 
 void region_direct_count(unsigned region) {
-    run.verdict->direct_entries += (unsigned)world_direct_entries(&regions[region].base);
+    run.verdict->direct_entries += (unsigned)world_direct_entries(&regions[site_of(region)].base);
 }
 
 void region_create(unsigned region) {
-    struct region *self = &regions[region];
+    struct region *self = &regions[site_of(region)];
     static const char *const suffixes[REGIONS] = {".east", ".west", ".north"};
     static const char *const broker_names[BROKERS_MAX] = {"x1", "x2", "x3"};
     self->base.suffix = suffixes[region];
@@ -308,7 +349,7 @@ void region_create(unsigned region) {
     self->base.options.writes_directly = uses(DIRECT_WRITES);
     snprintf(self->base.servers, sizeof(self->base.servers), "%s", region_metadata_address(region));
     region_members_create(region);
-    self->bookie_count = has_several_bookies() ? BOOKIES_MAX : 1;
+    self->bookie_count = has_several_bookies(region) ? BOOKIES_MAX : 1;
     for (unsigned i = 0; i < self->bookie_count; i++) {
         world_bookie_init(&self->base, i);
         self->bookies[i] = self->base.sim_nodes[i];
@@ -318,7 +359,7 @@ void region_create(unsigned region) {
     self->recovery_program.boot = recovery_boot;
     self->recovery_node =
         rt_sim_node_add(run.sim, world_name(&self->base, "r"), 1, &self->recovery_program);
-    for (unsigned i = 0; i < region_broker_count(); i++) {
+    for (unsigned i = 0; i < broker_count(region); i++) {
         struct broker *broker = &self->brokers[i];
         broker->region = region;
         broker->program = (struct rt_sim_program){broker_boot, broker_crashed};
@@ -331,7 +372,7 @@ void region_create(unsigned region) {
 }
 
 void region_kill(unsigned region, enum rt_sim_crash_kind kind) {
-    struct region *self = &regions[region];
+    struct region *self = &regions[site_of(region)];
     for (unsigned i = 0; i < region_broker_count(); i++)
         rt_sim_crash(region_broker(region, i), kind);
     for (unsigned i = 0; i < self->bookie_count; i++) rt_sim_crash(self->bookies[i], kind);
@@ -340,15 +381,25 @@ void region_kill(unsigned region, enum rt_sim_crash_kind kind) {
         rt_sim_crash(region_member(region, i), kind);
 }
 
+void region_clocks_jump(unsigned region, int64_t wall_ns) {
+    struct region *self = &regions[site_of(region)];
+    for (unsigned i = 0; i < broker_count(region); i++)
+        rt_sim_clock_jump(region_broker(region, i), wall_ns);
+    for (unsigned i = 0; i < self->bookie_count; i++) rt_sim_clock_jump(self->bookies[i], wall_ns);
+    rt_sim_clock_jump(self->recovery_node, wall_ns);
+    for (unsigned i = 0; i < region_member_count(); i++)
+        rt_sim_clock_jump(region_member(region, i), wall_ns);
+}
+
 static void members_start(unsigned region) {
     for (unsigned i = 0; i < region_member_count(); i++) rt_sim_start(region_member(region, i));
 }
 
 static void storage_start(unsigned region) {
-    struct region *self = &regions[region];
+    struct region *self = &regions[site_of(region)];
     members_start(region);
     for (unsigned i = 0; i < self->bookie_count; i++) rt_sim_start(self->bookies[i]);
-    if (has_several_bookies()) rt_sim_start(self->recovery_node);
+    if (has_several_bookies(region)) rt_sim_start(self->recovery_node);
 }
 
 void region_start(unsigned region) {
@@ -362,9 +413,9 @@ void region_found(unsigned region) {
     tool_found(region);
     storage_start(region);
     time_pass(MILLISECONDS(200));
-    for (unsigned i = 0; i < region_broker_count(); i++) {
+    for (unsigned i = 0; i < broker_count(region); i++) {
         rt_sim_start(region_broker(region, i));
-        if (!flag_await(&regions[region].brokers[i].is_serving, SECONDS(60)))
+        if (!flag_await(&regions[site_of(region)].brokers[i].is_ready, SECONDS(60)))
             rule_broken("servers start", "a new broker does not serve");
     }
 }
@@ -393,7 +444,7 @@ static void rescue_run(struct rt_sim_node *node, struct rt_sim_program *program)
 }
 
 void region_disks(unsigned region, enum disk_job job) {
-    struct world *base = &regions[region].base;
+    struct world *base = &regions[site_of(region)].base;
     region_kill(region, RT_SIM_KILL);
     rescue.job = job;
     for (unsigned i = 0; i < region_member_count(); i++)

@@ -122,7 +122,7 @@ static bool features_remove(struct shrinking *self) {
     for (unsigned t = 0; t < TRAIT_COUNT; t++) {
         struct plan candidate = *self->plan;
         plan_remove_trait(&candidate, 1U << t);
-        if (!(1U << t & (ROCKETMQ | SURVIVORS)) && candidate.traits != self->plan->traits)
+        if (!(1U << t & (ROCKETMQ | SURVIVORS | STANDBY)) && candidate.traits != self->plan->traits)
             has_shrunk |= candidate_try(self, &candidate);
     }
     for (unsigned f = FEATURES; f-- > 0;) {

@@ -44,7 +44,9 @@ struct run {
     struct rt_sim_node *mqtt_node, *amqp_node,
         *rocketmq_node;          // of their clients; NULL: there are none
     bool has_used_mqtt_or_amqp;  // in a step
+    bool has_full_disk;          // of a bookie, now or earlier
     unsigned regions;
+    bool are_sites_swapped;       // see site_of
     uint64_t grown_ns;            // when a partition was last added
     unsigned partitions[TOPICS];  // 0: not partitioned
 };
@@ -59,6 +61,9 @@ _Noreturn void rule_broken(const char *rule, const char *format, ...) RT_PRINTF(
 bool uses(enum feature feature);
 bool has_trait(enum trait trait);
 unsigned region_next(unsigned region);  // another one, if the run has several
+// With a standby, EAST is the cluster that clients use, and WEST the other one. Their SITES are the
+// servers, which keep their names. Also returns the region of a site.
+unsigned site_of(unsigned region);
 uint64_t now_ns(void);
 void time_pass(uint64_t duration_ns);
 void time_pass_until(uint64_t time_ns);
@@ -127,6 +132,8 @@ void faults_await_begin(void);  // Some faults begin a few milliseconds after th
 void faults_await_repair(unsigned region);  // local ones
 void faults_repair_all(void);
 bool faults_hit_bookies_since(unsigned region, uint64_t time_ns);
+uint64_t faults_end(unsigned region);      // of its local faults, and of all others; 0: none
+void faults_swap_regions(void);            // so that each stays at its site
 void regions_separate(bool are_separate);  // besides the fault that does this
 uint64_t regions_outage_end(void);         // of the faults that separate them now; 0: none
 
@@ -147,6 +154,8 @@ bool log_has_awaited(void);        // whether a server has logged it since
 
 // servers.c
 
+struct broker_supervisor;
+
 void region_create(unsigned region);
 void region_kill(unsigned region, enum rt_sim_crash_kind kind);
 void region_start(unsigned region);
@@ -159,6 +168,9 @@ unsigned region_broker_choices(void);
 struct rt_sim_node *region_broker(unsigned region, unsigned number);
 void region_broker_stop(unsigned region, unsigned number);        // orderly; it then starts again
 bool region_broker_is_serving(unsigned region, unsigned number);  // and is not stopping
+// With a standby only. NULL: the broker is down.
+const struct broker_supervisor *region_supervisor(unsigned region, unsigned number);
+void region_clocks_jump(unsigned region, int64_t wall_ns);
 struct rt_sim_node *region_bookie(unsigned region, unsigned number);  // one that is in service
 // The same bookie throughout a run. NULL: it is out of service.
 struct rt_sim_node *region_bookie_named(unsigned region, unsigned number);
@@ -195,6 +207,8 @@ void disk_directories_copy(struct rt_machine *machine, const char *from, const c
 
 #define BACKUP_STORE "http://store9:9000"
 #define BACKUP_BUCKET "backups"
+#define KEY_FILE "backup.key"  // each broker has it
+#define KEY_TEXT "0123456789abcdef0123456789abcdef"
 int backup_flags_add(unsigned region, struct rt_machine *machine, const char **flags);
 bool backup_take(unsigned region);  // while it runs; only a fault lets it fail
 // Restores its last backup to its erased disks. `number` decides whether a first attempt fails.
@@ -262,6 +276,7 @@ void store_erase_backups(void);
 const char *store_find_leftover(void);  // a key, or NULL
 
 // ending.c
+void ending_deliver(void);  // the part of ending_run in which all that is owed arrives
 void ending_run(void);
 void everything_delete(void);  // the namespace, which must leave nothing behind
 

@@ -62,11 +62,16 @@ void oracle_txn_outcome(struct transaction *txn, unsigned region, client_result 
     run.verdict->cut_transactions += result && txn->is_cut;
     if (result || txn->state != TXN_ASKED) return;
     txn->state = TXN_COMMITTED;
+    txn->committed_ns = now_ns();
     txn_apply_acks(txn, region);
 }
 
 bool oracle_txn_shows(const struct transaction *txn) {
-    if (txn->state == TXN_ASKED) transactions[txn - transactions].state = TXN_COMMITTED;
+    struct transaction *own = &transactions[txn - transactions];
+    if (txn->state == TXN_ASKED) {
+        own->state = TXN_COMMITTED;
+        own->committed_ns = now_ns();
+    }
     return txn->state == TXN_COMMITTED;
 }
 

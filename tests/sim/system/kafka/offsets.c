@@ -245,10 +245,11 @@ void offsets_forget(unsigned region, unsigned topic) {
     }
 }
 
-void offsets_back_up(unsigned region) {
+void offsets_back_up(unsigned region, uint64_t time_ns) {
     for (struct commit *c = commits; c < commits + commit_count; c++) {
         if (c->region == region)
-            c->is_saved = c->txn ? c->txn->state == TXN_COMMITTED : c->confirmed_ns != 0;
+            c->is_saved = c->txn ? c->txn->state == TXN_COMMITTED && c->txn->committed_ns <= time_ns
+                                 : c->confirmed_ns && c->confirmed_ns <= time_ns;
     }
 }
 

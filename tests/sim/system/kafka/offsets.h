@@ -35,7 +35,7 @@ bool offsets_may_be_purged(const struct channel *channel, int64_t first, int64_t
 // The topic was deleted or restored. Its offsets begin anew, and its applications use new groups.
 void offsets_forget(unsigned region, unsigned topic);
 // For a restore that clients outlive. They keep their groups, and no offset is used again.
-void offsets_back_up(unsigned region);
+void offsets_back_up(unsigned region, uint64_t time_ns);  // of what was confirmed before then
 void offsets_restore(unsigned region);     // behind oracle_restore()
 
 // COMMITS

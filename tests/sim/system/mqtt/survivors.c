@@ -14,6 +14,7 @@ static struct device devices[DEVICES];
 static struct note {
     bool is_owed, is_saved, may_repeat;
     bool has_come[DEVICES];
+    uint64_t confirmed_ns;
 } notes[STEPS_MAX * BURST_MAX];
 static unsigned note_count;
 static bool is_subscribed;
@@ -36,7 +37,10 @@ static void on_connected(struct device *device) {
 static void on_answered(struct device *device, struct device_request *request) {
     if (proto_mqtt_code_is_failure(request->code))
         on_violated(device, "no valid request is refused", proto_mqtt_code_text(request->code));
-    if (request->type == PROTO_MQTT_PUBLISH) ((struct note *)request->context)->is_owed = true;
+    if (request->type != PROTO_MQTT_PUBLISH) return;
+    struct note *note = request->context;
+    note->is_owed = true;
+    note->confirmed_ns = now_ns();
 }
 
 static void on_received(struct device *device, const struct device_delivery *delivery) {
@@ -113,6 +117,13 @@ void survivors_back_up(const struct step *step) {
     devices_subscribe();
     EACH_NOTE(note) note->is_saved = note->is_owed;
     back_up_running(step);
+}
+
+void survivors_cut(uint64_t time_ns) {
+    EACH_NOTE(note) {
+        note->is_owed &= note->confirmed_ns < time_ns;
+        note->may_repeat = true;
+    }
 }
 
 void survivors_restore(const struct step *step) {

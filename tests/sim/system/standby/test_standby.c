@@ -1,0 +1,246 @@
+// The plans of a region with a standby cluster, and a planted bug for each rule.
+#include <criterion/criterion.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "broker/standby/pair.h"
+#include "tests/lib/seeds.h"
+#include "tests/sim/system/amqp/acts.h"
+#include "tests/sim/system/clients.h"
+#include "tests/sim/system/kafka/acts.h"
+#include "tests/sim/system/mqtt/survivors.h"
+#include "tests/sim/system/rocketmq/acts.h"
+#include "tests/sim/system/standby/pair.h"
+
+enum { SMALL_SEEDS = 100, PROTOCOL_SEEDS = 12, SEEDS_FOR_A_BUG = 40 };
+enum { SMALL_STEPS = 6, LARGE_STEPS = 32, OUTAGE_SEEDS = 50, SMALL_FAULT_MS = 8000 };
+
+#define SHAPES (WITH(TWO_BROKERS) | WITH(PARTITIONS) | WITH(RETENTION) | WITH(SPARE_BOOKIES))
+#define PAYLOADS (WITH(BATCHES) | WITH(CHUNKS) | WITH(DEDUPLICATION) | WITH(KEY_SHARED))
+
+// Draws `count` steps from `own`, the pair's acts and the faults. Each second one is a client's.
+static void steps_draw(struct plan *plan, const struct act *own, unsigned own_count,
+                       unsigned count) {
+    struct choice clients = {.count = 0}, operators = {.count = 0};
+    struct rt_random random;
+    acts_choose(&clients, plan, own, own_count, ACT_PERCENT);
+    acts_choose(&operators, plan, pair_act_rows, pair_act_row_count, ACT_PERCENT);
+    acts_choose(&operators, plan, fault_rows, fault_row_count, FAULT_PERCENT);
+    acts_choose(&operators, plan, replica_fault_rows, replica_fault_row_count, FAULT_PERCENT);
+    rt_random_split(&random, plan->seed, "steps");
+    for (plan->step_count = 0; plan->step_count < count; plan->step_count++) {
+        struct step *step = &plan->steps[plan->step_count];
+        *step = step_draw(plan->step_count % 2 ? &operators : &clients, &random);
+        step->region = (unsigned)rt_random_below(&random, 2);
+    }
+    if (plan->seed % OUTAGE_SEEDS == 0) plan->steps[3].act = &pair_act_rows[PAIR_OUTAGE_ROW];
+}
+
+static void step_add(struct plan *plan, const struct act *act) {
+    plan->steps[plan->step_count++] = (struct step){act, .number = (unsigned)(plan->seed % 1000)};
+}
+
+// PULSAR AND KAFKA
+
+static void publish(const struct step *step) {
+    producer_publish(EAST, step->topic, step->number, false);
+}
+
+static void consume(const struct step *step) {
+    consumer_grant((struct audience_place){EAST, step->topic, step->number % 2 ? SHARED : ORDERED},
+                   step->number / 2 % 2 ? 1 + step->number / 30 : ALL_MESSAGES);
+}
+
+static void transact(const struct step *step) {
+    worker_transact(EAST, step->topic, step->number);
+}
+
+static const struct act client_acts[] = {
+    {"publish", publish, .weight = 4, .is_usual = true},
+    {"consume", consume, .weight = 4, .is_usual = true},
+    {"work in a transaction", transact, WITH(TRANSACTIONS), .weight = 8, .is_usual = true},
+    {"publish by Kafka", publish_by_kafka, WITH(KAFKA), .weight = 4, .is_usual = true},
+    {"consume by Kafka", consume_by_kafka, WITH(KAFKA), .weight = 4, .is_usual = true},
+    {"work in a transaction of Kafka", transact_by_kafka, WITH(KAFKA_TRANSACTIONS), .weight = 6,
+     .is_usual = true}};
+
+static void consumers_find_lack(struct lack *lack) {
+    struct audience_place place;
+    for (unsigned i = 0; audience_next(&place, &i);) {
+        if (place.audience == READER) continue;
+        consumer_grant(place, ALL_MESSAGES);
+        const struct message *missing = oracle_find_owed(place);
+        if (missing)
+            lack_note(lack, "running consumers go on", "%s lacks %s; %s", audience_text(place),
+                      message_text(missing), consumer_trouble(place));
+    }
+}
+
+// The usual end of a run starts new consumers.
+static void consumers_catch_up(const struct step *step) {
+    (void)step;
+    lack_await(consumers_find_lack);
+}
+
+// Idle time is most of the cost of a run, so an open transaction is ended, and nothing is deleted.
+static void small_end(const struct step *step) {
+    enum { COMMITS = 183 };
+    if (uses(TRANSACTIONS)) worker_transact(EAST, 0, COMMITS);
+    consumers_catch_up(step);
+    ending_deliver();
+    _exit(0);
+}
+
+static void small_plan_draw(struct plan *plan, uint64_t seed) {
+    static const struct act end = {.name = "let the consumers catch up, and end", .run = small_end};
+    plan_draw_features(plan, seed, 0);
+    plan->features &= (SHAPES | PAYLOADS) & ~WITH(TWO_BROKERS);
+    if (seed % 11 < 6) plan->features |= WITH(TWO_BROKERS);
+    if (seed % 7 < 4) plan->features |= WITH(TRANSACTIONS);
+    plan->traits = STANDBY | SURVIVORS;
+    steps_draw(plan, client_acts, COUNT_OF(client_acts), SMALL_STEPS);
+    for (struct step *step = plan->steps; step < plan->steps + plan->step_count; step++) {
+        if (step->duration_ms > SMALL_FAULT_MS) step->duration_ms = 300;
+        if (step->pause_ms > 2000) step->pause_ms = 600;
+    }
+    step_add(plan, seed % OUTAGE_SEEDS == OUTAGE_SEEDS / 2 ? &pair_rollback_act : &pair_end_act);
+    step_add(plan, &end);
+}
+
+// The link between clusters with authentication needs TLS, which the simulator lacks.
+static void large_features_draw(struct plan *plan, uint64_t seed, uint64_t given,
+                                uint64_t allowed) {
+    plan_draw_features(plan, seed, given);
+    plan->features &= SHAPES | WITH(TWO_LOOPS) | given | allowed;
+    plan->traits = (plan->traits & (PRODUCTION | THREE_REPLICAS)) | STANDBY | SURVIVORS;
+    plan_draw_variants(plan);
+}
+
+static void kafka_plan_draw(struct plan *plan, uint64_t seed) {
+    static const struct act end = {.name = "let the consumers catch up", .run = consumers_catch_up};
+    large_features_draw(plan, seed, 0, PAYLOADS);
+    plan->features |= WITH(KAFKA) | WITH(KAFKA_TRANSACTIONS);
+    if (seed % 3) plan->features |= WITH(TRANSACTIONS);
+    steps_draw(plan, client_acts, COUNT_OF(client_acts), LARGE_STEPS);
+    step_add(plan, &pair_end_act);
+    step_add(plan, &end);
+}
+
+// MQTT
+
+static void devices_plan_draw(struct plan *plan, uint64_t seed) {
+    static const struct act acts[] = {
+        {"publish with QoS 2", survivors_publish, .weight = 12, .is_usual = true},
+        {"withhold or send PUBREC", survivors_hold_acks, .weight = 6, .is_usual = true},
+        {"close a connection", survivors_leave, .weight = 2}};
+    static const struct act end = {.name = "let the devices catch up", .run = survivors_end};
+    large_features_draw(plan, seed, WITH(MQTT) | WITH(LINKS),
+                        WITH(MQTT_SHARDS) | WITH(MQTT_CHECKPOINTS) | WITH(MQTT_SMALL_CACHE));
+    steps_draw(plan, acts, COUNT_OF(acts), LARGE_STEPS);
+    plan->steps[1].act = &pair_end_act;  // so the sessions are in each cut that is promoted
+    step_add(plan, &pair_end_act);
+    step_add(plan, &end);
+}
+
+// AMQP AND ROCKETMQ. Their oracles know no client that outlives a cut, so the roles only switch.
+// The last act of RocketMQ, a restore, is left out.
+
+static void switching_plan_draw(struct plan *plan, uint64_t seed, uint64_t features,
+                                unsigned traits, const struct act *acts, unsigned count) {
+    large_features_draw(plan, seed, features | WITH(LINKS), 0);
+    plan->features &= ~(WITH(PARTITIONS) | WITH(RETENTION));
+    plan->traits = (plan->traits & ~(unsigned)SURVIVORS) | traits;
+    steps_draw(plan, acts, count, LARGE_STEPS);
+    step_add(plan, &pair_end_act);
+}
+
+// The usual acts with nearly all features, and switches. Backups and drains name sites as regions.
+static void features_plan_draw(struct plan *plan, uint64_t seed) {
+    static const enum feature lacking[] = {REPLICATION, OTHER_STORES, PROXY,
+                                           FETCHES,     MACHINES,     SPARE_BOOKIES};
+    const struct act *backup = act_find("make a backup, or restore the one that exists");
+    plan_draw_features(plan, seed, seed % 12 < 6 ? WITH(QUEUES) : WITH(KAFKA));
+    for (unsigned i = 0; i < COUNT_OF(lacking); i++) plan_remove_feature(plan, lacking[i]);
+    plan->traits = (plan->traits & (PRODUCTION | THREE_REPLICAS | SMALL_PAGES)) | STANDBY;
+    steps_draw(plan, act_rows, act_row_count, LARGE_STEPS);
+    for (struct step *step = plan->steps; step < plan->steps + plan->step_count; step++) {
+        if (step->act == backup) step->act = &pair_act_rows[PAIR_SWITCH_ROW];
+    }
+    step_add(plan, &pair_end_act);
+}
+
+static void protocols_plan_draw(struct plan *plan, uint64_t seed) {
+    switch (seed % 6) {
+    case 5: return features_plan_draw(plan, seed);
+    case 0: return devices_plan_draw(plan, seed);
+    case 2:
+        return switching_plan_draw(plan, seed, WITH(AMQP), 0, amqp_act_rows, amqp_act_row_count);
+    case 4:
+        return switching_plan_draw(plan, seed, 0, ROCKETMQ, rocketmq_act_rows,
+                                   rocketmq_act_row_count - 1);
+    default: kafka_plan_draw(plan, seed);
+    }
+}
+
+// TESTS
+
+static void seeds_judge(void (*draw)(struct plan *plan, uint64_t seed), struct test_seeds seeds,
+                        unsigned kinds_required) {
+    static const char *const names[PAIR_REACHED_KINDS] = {
+        "comparisons", "switches", "aborted switches", "promotions", "messages after the cut",
+        "fences",      "discards", "long outages",     "rollbacks"};
+    unsigned reached[PAIR_REACHED_KINDS] = {0}, failures = 0;
+    for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
+        struct plan plan;
+        draw(&plan, seed);
+        plan_narrow(&plan);
+        struct verdict verdict = plan_judge(&plan, 0, true);
+        for (unsigned i = 0; i < PAIR_REACHED_KINDS; i++) reached[i] += verdict.standby_reached[i];
+        failures += verdict.rule[0] != 0;
+        if (verdict.rule[0] && !plan_report_failure(&plan, &verdict)) break;
+    }
+    for (unsigned i = 0; i < PAIR_REACHED_KINDS; i++) {
+        fprintf(stderr, "%8u %s\n", reached[i], names[i]);
+        cr_expect(reached[i] || i >= kinds_required || !seeds_must_cover(seeds.count), "no %s",
+                  names[i]);
+    }
+    recoveries_print();
+    cr_expect_eq(failures, 0, "%u seeds have broken a rule", failures);
+}
+
+Test(sim_system, standby_keeps_its_rules_in_small_clusters, .timeout = 100000,
+     .description = TEST_SEEDED) {
+    seeds_judge(small_plan_draw, test_seeds_begin(SMALL_SEEDS, NULL, 0), PAIR_REACHED_KINDS);
+}
+
+Test(sim_system, standby_keeps_its_rules_with_all_protocols, .timeout = 100000,
+     .description = TEST_SEEDED) {
+    seeds_judge(protocols_plan_draw, test_seeds_begin(PROTOCOL_SEEDS, NULL, 0), PAIR_NOT_SWITCHED);
+}
+
+// Tries seeds from `first` on until the bug breaks a rule, in a run that passes without it.
+static void expect_found(void (*draw)(struct plan *plan, uint64_t seed), uint64_t first,
+                         unsigned bug, const char *rule) {
+    for (uint64_t seed = first; seed < first + SEEDS_FOR_A_BUG; seed++) {
+        struct plan plan;
+        draw(&plan, seed);
+        pair_planted_bugs = bug;
+        const struct verdict verdict = plan_judge(&plan, 0, true);
+        pair_planted_bugs = 0;
+        if (verdict.rule[0])
+            fprintf(stderr, "bug %u, run %u: %s\n", bug, (unsigned)seed, verdict.rule);
+        if (strcmp(verdict.rule, rule) == 0 && !plan_judge(&plan, 0, true).rule[0]) return;
+    }
+    cr_expect_fail("bug %u does not break \"%s\"", bug, rule);
+}
+
+Test(sim_system, standby_bugs_are_found, .timeout = 900) {
+    expect_found(small_plan_draw, 1, STANDBY_BUG_SKIPS_DELETIONS,
+                 "the standby has the primary's data");
+    expect_found(small_plan_draw, 1, STANDBY_BUG_REUSES_IDS, "a position names one message");
+    expect_found(small_plan_draw, 1, STANDBY_BUG_EARLY_HANDOVER,
+                 "one cluster serves during a switch");
+    expect_found(small_plan_draw, 1, STANDBY_BUG_IGNORES_EPOCH, "a former primary is fenced");
+    expect_found(small_plan_draw, OUTAGE_SEEDS, STANDBY_BUG_KEEPS_PIN,
+                 "a dead standby fills no bookie");
+}
