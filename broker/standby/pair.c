@@ -50,10 +50,10 @@ static void worker_review(struct standby_pair *pair) {
 static void on_greeted(struct standby_call *call, rt_err err) {
     struct standby_pair *pair = rt_container_of(call, struct standby_pair, hello);
     pair->is_greeting = false;
-    if (!err && call->greeting.role.pair != pair->stored.pair)
+    if (!err && !standby_is_partner(pair, &call->greeting.role))
         err = rt_why_set(&call->why, RT_EREFUSED,
-                         "the cluster at %s is not the partner of this one: it was emptied, "
-                         "restored, or has ended the pairing",
+                         "the cluster at %s is not the partner of this one: it is this one, or "
+                         "was emptied, restored, or has ended the pairing",
                          call->url);
     if (err && !pair->link_problem.text[0])
         rt_log_warn("standby", "the partner cannot be reached: %s", call->why.text);

@@ -142,6 +142,7 @@ void standby_membership_reset(struct standby_pair *pair);  // the session has ch
 void standby_membership_fini(struct standby_pair *pair);
 
 // transitions.c: what the partner's greeting and the time do to the role.
+bool standby_is_partner(const struct standby_pair *pair, const struct standby_role *other);
 void standby_hear(struct standby_pair *pair, const struct standby_greeting *greeting);
 void standby_time_pass(struct standby_pair *pair);
 void standby_promotion_begin(struct standby_pair *pair, int64_t epoch, bool is_forced);

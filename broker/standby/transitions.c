@@ -41,9 +41,20 @@ static bool standby_return_hear(struct standby_pair *pair, const struct standby_
     return true;
 }
 
+static bool ships(const struct standby_role *role) {
+    return role->state == STANDBY_PRIMARY || role->state == STANDBY_STOPPING;
+}
+
+// No two primaries of a pair have the same epoch, so such a greeting is this cluster's own.
+bool standby_is_partner(const struct standby_pair *pair, const struct standby_role *other) {
+    const struct standby_role *own = &pair->stored;
+    return own->state != STANDBY_UNPAIRED && other->pair == own->pair &&
+           !(ships(own) && ships(other) && other->epoch == own->epoch);
+}
+
 void standby_hear(struct standby_pair *pair, const struct standby_greeting *greeting) {
     const struct standby_role *partner = &greeting->role;
-    if (pair->stored.state == STANDBY_UNPAIRED || partner->pair != pair->stored.pair) return;
+    if (!standby_is_partner(pair, partner)) return;
     pair->partner = *greeting;
     pair->has_partner = true;
     pair->heard_ns = rt_loop_now(pair->loop);

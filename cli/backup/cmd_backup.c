@@ -52,8 +52,8 @@ static uint64_t number_of(const json_t *run, const char *name) {
     return (uint64_t)json_integer_value(json_object_get(run, name));
 }
 
-static const char *path_of(const struct backup_flags *flags) {
-    return flags->standby_key_file[0] ? STANDBY_ROUTES "backups" : "backups";
+static const char *path_of(const struct admin_session *session) {
+    return session->own_headers ? STANDBY_ROUTES "backups" : "backups";
 }
 
 static void progress_print(const json_t *run) {
@@ -108,7 +108,7 @@ static int follow(struct admin_session *session, const struct backup_flags *flag
     for (; now_ms(session) - seen_ms < UNSEEN_MS;
          pause_ms += pause_ms < POLL_MS ? pause_ms / 4 : 0) {
         cli_pause_now(session->machine, pause_ms);
-        json_t *status = admin_get(session, path_of(flags), true);
+        json_t *status = admin_get(session, path_of(session), true);
         if (!status) return CLI_FAILED;
         const json_t *running = json_object_get(status, "running");
         const json_t *result = result_find(status, number);
@@ -126,12 +126,26 @@ static int follow(struct admin_session *session, const struct backup_flags *flag
     return CLI_FAILED;
 }
 
+// The key may come from the environment or a context, and the cluster may be the primary by now.
+static bool key_drop_if_serving(struct admin_session *session) {
+    json_t *status = NULL;
+    if (!session->own_headers) return true;
+    if (!admin_ask(session, "GET", STANDBY_ROUTES "status", RT_BYTES(NULL, 0))) return false;
+    if (broker_json_parse(RT_BYTES(session->body, session->body_size), &status, NULL))
+        status = NULL;
+    const bool has_no_key = session->status == 404 || session->status == 412;
+    if (has_no_key || json_is_true(json_object_get(status, "serves"))) session->own_headers = NULL;
+    json_decref(status);
+    return true;
+}
+
 static int take(struct admin_session *session, const struct backup_flags *flags,
                 struct rt_bytes body) {
     json_t *run = NULL;
-    if (!admin_ask(session, "POST", path_of(flags), body)) return CLI_FAILED;
+    if (!key_drop_if_serving(session) || !admin_ask(session, "POST", path_of(session), body))
+        return CLI_FAILED;
     const struct rt_bytes answer = RT_BYTES(session->body, session->body_size);
-    if (session->status == 404 && !flags->standby_key_file[0]) {
+    if (session->status == 404 && !session->own_headers) {
         pulsar_complain("backup", "this broker takes no backups: it needs Geminga 0.4");
         return CLI_FAILED;
     }

@@ -44,7 +44,7 @@ struct broker_admin {
     struct rt_task *detached, *closed;
     bool is_closing;
     bool has_standby_key;  // so `pair` is NULL only while the process starts or stops
-    bool guards_metrics;  // /metrics needs a login
+    bool guards_metrics;   // /metrics needs a login
     bool is_loopback;  // the ports listen on a loopback address
 };
 

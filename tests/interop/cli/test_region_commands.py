@@ -70,13 +70,14 @@ class Pair(unittest.TestCase):
         done = self.run_tool("region", *words, "--url", server.http, "--standby-key-file", self.key, status=status)
         return json.loads(done.stdout) if "--json" in words else done.stdout + done.stderr
 
-    def request(self, server, route, body=None):
+    def request(self, server, route, body=None, greeting=None):
         proof = hmac.new(hashlib.sha256(self.key.read_bytes()).digest(), b"standbyrequest", "sha256").hexdigest()
         with contextlib.closing(http.client.HTTPConnection(server.http.removeprefix("http://"),
                                                            timeout=START_TIMEOUT_S)) as peer:
             peer.request("POST" if body else "GET", f"/admin/v2/standby/{route}", body and json.dumps(body),
-                         {"X-Geminga-Standby-Token": proof})
+                         {"X-Geminga-Standby-Token": proof, "X-Geminga-Standby": greeting or "null"})
             answer = peer.getresponse()
+            self.greeting = answer.getheader("X-Geminga-Standby")
             return answer.status, answer.read().decode()
 
     def pair_of(self, server):
@@ -184,6 +185,9 @@ class Pair(unittest.TestCase):
         east.end(signal.SIGTERM)
         west.end(signal.SIGTERM)
         east.start()
+        # The standby's URL may have become an alias of the primary.
+        self.request(east, "status")
+        self.assertEqual(self.request(east, "hello", {"a": 1}, self.greeting)[0], 200)
         self.assertIn("until its standby answers", self.region(east, "status", status=1))
         self.check_metrics(east, "waiting", True, True)
         self.assertIn("Its data are unchanged", self.region(east, "promote"))
