@@ -135,9 +135,8 @@ class StandbyBackup(unittest.TestCase):
         self.east.ask("PUT", f"persistent/{TOPIC}/offload", {"ledgerId": ledgers[-1], "entryId": 0})
         wait_until("the offload", lambda: not on_bookies(self.east.meta, ledgers[:-1]))
         self.pair()
-        self.assertIn("is no standby", self.drill(self.east, check=False).stderr)
         self.assertIn("not that of", self.backup(self.west, "--standby-key-file", self.key, check=False).stderr)
-        self.backup(self.east)
+        self.drill(self.east)  # an ordinary backup, since east serves
         east = self.instance(self.east)
         backups = {path: data for path, data in files_in(self.place).items() if east in str(path)}
         objects = files_in(self.store, "*-ledger-*")
