@@ -22,6 +22,7 @@ struct survey {
     struct standby_call call;
     struct standby_role promoted;
     struct rt_buf ends;  // struct ledger_cut_end, by id
+    json_t *fronts;      // the oldest ledger of each managed ledger at the cut
     struct meta_record_op instance;
     struct backup_tree tree;
     struct rt_timer poll;
@@ -37,6 +38,7 @@ static void survey_end(struct survey *self, int status, const char *problem, jso
     struct standby_pair *pair = self->pair;
     struct rt_buf text = {0};
     rt_buf_fini(&self->ends);
+    json_decref(self->fronts);
     rt_arena_fini(&self->scratch);
     broker_json_print(answer, &text);
     json_decref(answer);
@@ -66,6 +68,54 @@ static const struct ledger_cut_end *end_find(const struct survey *self, int64_t 
     json_array_append_new((self)->list, broker_json_text(rt_bytes_of( \
                                             rt_arena_print(&(self)->scratch, __VA_ARGS__))))
 
+// Returns NULL unless the ledger has entries of a managed ledger.
+static const char *log_name(const struct proto_ledger_metadata *metadata, struct rt_arena *arena) {
+    if (!rt_bytes_equal(managed_custom_value(metadata, "component"),
+                        RT_BYTES_LITERAL("managed-ledger")) ||
+        managed_custom_value(metadata, "pulsar/cursor").size)
+        return NULL;
+    return rt_arena_text(arena, managed_custom_value(metadata, "pulsar/managed-ledger"));
+}
+
+void standby_fork_fronts_write(const struct backup_tree *tree, struct rt_buf *out) {
+    json_t *fronts = json_object();
+    struct rt_arena arena = {0};
+    const char *name;
+    const json_t *front;
+    for (const struct backup_node *node = tree->nodes; node; node = node->hh.next) {
+        struct proto_ledger_metadata metadata;
+        struct rt_why why;
+        int64_t id;
+        rt_arena_clear(&arena);
+        if (!node->exists ||
+            !standby_path_is_ledger(rt_bytes_of(node->path), tree->ledgers_root, &id) ||
+            proto_ledger_metadata_decode(rt_buf_bytes(&node->data), &arena, &metadata, &why))
+            continue;
+        name = log_name(&metadata, &arena);
+        if (!name || !*name) continue;
+        front = json_object_get(fronts, name);
+        if (!front || id < json_integer_value(front))
+            json_object_set_new(fronts, name, json_integer(id));
+    }
+    json_object_foreach(fronts, name, front) {
+        const struct standby_change change = {
+            .kind = STANDBY_LEDGER,
+            .node = {.kind = BACKUP_RECORD_LEDGER, .data = rt_bytes_of(name)},
+            .end = {.id = json_integer_value(front), .last_entry = -1}};
+        standby_change_write(out, &change);
+    }
+    json_decref(fronts);
+    rt_arena_fini(&arena);
+}
+
+static bool is_on_bookies(struct survey *self, int64_t id) {
+    char path[PROTO_LEDGER_PATH_SIZE];
+    proto_ledger_path(id, path);
+    const struct backup_node *node = backup_tree_find(
+        &self->tree, rt_arena_print(&self->scratch, "%s%s", self->tree.ledgers_root, path));
+    return node && node->exists;
+}
+
 // A ledger names its topic itself, so one that the topic has trimmed but not deleted is found, too.
 static void ledger_note(struct survey *self, const struct backup_node *node, int64_t id) {
     const struct ledger_cut_end *end = end_find(self, id);
@@ -78,16 +128,14 @@ static void ledger_note(struct survey *self, const struct backup_node *node, int
         if (first >= 0) TEXT_ADD(self, lost, "ledger %" PRId64 ": %s", id, why.text);
         return;
     }
-    const char *name =
-        rt_arena_text(&self->scratch, managed_custom_value(&metadata, "pulsar/managed-ledger"));
-    if (!rt_bytes_equal(managed_custom_value(&metadata, "component"),
-                        RT_BYTES_LITERAL("managed-ledger")) ||
-        managed_custom_value(&metadata, "pulsar/cursor").size)
-        return;
+    const char *name = log_name(&metadata, &self->scratch);
+    if (!name) return;
+    const json_t *front = json_object_get(self->fronts, name);
     if (metadata.state == PROTO_LEDGER_CLOSED && first > metadata.last_entry) first = -1;
     if (!json_object_get(self->logs, name)) json_object_set_new(self->logs, name, json_array());
     json_array_append_new(json_object_get(self->logs, name),
-                          json_pack("[I, I]", (json_int_t)id, (json_int_t)first));
+                          json_pack("[I, I, b]", (json_int_t)id, (json_int_t)first,
+                                    front && !is_on_bookies(self, json_integer_value(front))));
 }
 
 static void whole_logs_drop(struct survey *self) {
@@ -115,11 +163,7 @@ static bool is_row_beyond(const struct survey *self, const struct proto_ml_ledge
 static void rows_check(struct survey *self, const char *record, const struct proto_ml_info *rows) {
     for (size_t i = 0; i < rows->ledger_count; i++) {
         const struct proto_ml_ledger *row = &rows->ledgers[i];
-        char path[PROTO_LEDGER_PATH_SIZE];
-        if (row->ledger < 0 || !is_row_beyond(self, row)) continue;
-        proto_ledger_path(row->ledger, path);
-        if (!backup_tree_find(
-                &self->tree, rt_arena_print(&self->scratch, "%s%s", self->tree.ledgers_root, path)))
+        if (row->ledger >= 0 && is_row_beyond(self, row) && !is_on_bookies(self, row->ledger))
             TEXT_ADD(self, lost, "ledger %" PRId64 " of %s: %s", row->ledger, record,
                      row->offload.complete ? "only object storage has it" : "it does not exist");
     }
@@ -236,8 +280,15 @@ static void poll_fire(struct rt_timer *timer) {
 
 static bool ends_take(struct survey *self, struct rt_reader r) {
     struct standby_change change;
-    while (standby_change_read(&r, &self->scratch, &change))
-        rt_buf_append(&self->ends, RT_BYTES(&change.end, sizeof(change.end)));
+    self->fronts = json_object();
+    while (standby_change_read(&r, &self->scratch, &change)) {
+        if (change.kind != STANDBY_LEDGER) return false;
+        if (change.node.data.size)
+            json_object_set_new(self->fronts, rt_arena_text(&self->scratch, change.node.data),
+                                json_integer(change.end.id));
+        else
+            rt_buf_append(&self->ends, RT_BYTES(&change.end, sizeof(change.end)));
+    }
     if (self->ends.size)
         qsort(self->ends.data, self->ends.size / sizeof(change.end), sizeof(change.end),
               end_compare);

@@ -2,11 +2,13 @@
 // state between requests, and change nothing but for recovering ledgers that were left open.
 //
 // fork    asked by the fenced cluster of the promoted one. The answer has the STANDBY_LEDGER
-//         changes (changes.h) of the ledgers that were open at the cut
+//         changes (changes.h) of the ledgers that were open at the cut. Then come the fronts: for
+//         each managed ledger such a change with its oldest ledger, and its name as the data
 // export  answers with JSON:
 //           forkMs   the time of the cut; with `pair` and `epoch` it identifies the fork
 //           logs     for each managed ledger that may have entries beyond the fork, all its ledgers
-//                    as [id, first entry beyond the fork]; -1: it has none
+//                    as [id, first entry beyond the fork or -1, whether the front has left the
+//                    bookies]
 //           lost     a text for each ledger or record that cannot be read
 //           lacking  has a member for each managed ledger that `lost` is about
 //           changed  the paths that have changed; "PATH/*" if children were created or deleted
@@ -19,11 +21,15 @@
 #ifndef GEMINGA_BROKER_STANDBY_EXPORT_H
 #define GEMINGA_BROKER_STANDBY_EXPORT_H
 
+#include "broker/backup/tree.h"
 #include "broker/standby/pair_internal.h"
 
 void standby_fork_answer(struct standby_pair *pair, struct rt_http_request *request);
 void standby_export_answer(struct standby_pair *pair, struct rt_http_request *request);
 void standby_tail_answer(struct standby_pair *pair, struct rt_http_request *request);
+
+// Appends the fronts of the tree of a standby that is being promoted.
+void standby_fork_fronts_write(const struct backup_tree *tree, struct rt_buf *out);
 
 // Returns false after refusing the request.
 bool standby_export_admit(struct standby_pair *pair, struct rt_http_request *request);

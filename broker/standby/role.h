@@ -11,7 +11,7 @@
 //   leader      ephemeral: "ID URL" of the broker that ships or follows
 //   serving/ID  ephemeral: the broker serves clients, or is about to
 //   journal/N   parts of the last cuts (changes.h)
-//   fork/N      after a forced promotion: the ends of the ledgers that were open at its cut
+//   fork/N      after a forced promotion: what an export needs of its cut (export.h)
 #ifndef GEMINGA_BROKER_STANDBY_ROLE_H
 #define GEMINGA_BROKER_STANDBY_ROLE_H
 

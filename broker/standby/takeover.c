@@ -5,6 +5,7 @@
 // and offsets jump and the recovery record is written, as in a restore.
 
 #include "broker/recovery.h"
+#include "broker/standby/export.h"
 #include "broker/standby/follower.h"
 #include "broker/storage/backup/jump.h"
 #include "broker/storage/log/pages/walk.h"
@@ -93,7 +94,7 @@ static void recovery_make(struct standby_follower *self, int64_t seconds) {
 }
 
 // Returns the next ledger id. Deletions are applied before puts, so new parts of the fork stay.
-static int64_t jump(struct standby_follower *self, struct rt_bytes ends, struct rt_arena *arena) {
+static int64_t jump(struct standby_follower *self, struct rt_buf *ends, struct rt_arena *arena) {
     const struct standby_cut *cut = &self->pair->role.complete;
     const int64_t seconds =
         standby_has_bug(self->pair, STANDBY_BUG_REUSES_IDS)
@@ -107,7 +108,8 @@ static int64_t jump(struct standby_follower *self, struct rt_bytes ends, struct 
         rt_arena_clear(arena);
     }
     recovery_make(self, seconds);
-    standby_parts_write(self, &self->changes, STANDBY_FORK_PATH, 0, ends);
+    standby_fork_fronts_write(&self->tree, ends);
+    standby_parts_write(self, &self->changes, STANDBY_FORK_PATH, 0, rt_buf_bytes(ends));
     return (int64_t)backup_jump_ledger((uint64_t)cut->next_ledger, seconds);
 }
 
@@ -155,8 +157,7 @@ static void changes_make(struct standby_follower *self) {
     struct rt_buf ends = {0};
     rt_buf_clear(&self->changes);
     ledgers_end(self, &ends, &arena);
-    self->next_ledger =
-        role->is_forced ? jump(self, rt_buf_bytes(&ends), &arena) : role->complete.next_ledger;
+    self->next_ledger = role->is_forced ? jump(self, &ends, &arena) : role->complete.next_ledger;
     counter_set(self, self->next_ledger, &arena);
     custody_take(self);
     rt_buf_fini(&ends);

@@ -9,6 +9,7 @@
 #include "cli/backup/backup_parts.h"
 #include "cli/shared/pause.h"
 #include "cli/shared/pulsar_run.h"
+#include "cli/shared/standby_key.h"
 #include "cli/status/status.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
@@ -181,14 +182,11 @@ static int body_make(struct admin_session *session, const struct backup_flags *f
 // `header` gets the token of a standby, and has to last as long as the session is used.
 static int token_make(struct admin_session *session, const struct backup_flags *flags,
                       struct rt_buf *header) {
-    struct backup_key key;
-    struct rt_why why = {{0}};
+    struct standby_tokens tokens;
     if (!flags->standby_key_file[0]) return CLI_OK;
-    if (backup_key_read_now(session->machine, flags->standby_key_file, &key, &why)) {
-        pulsar_complain("backup", "--standby-key-file: %s", why.text);
-        return CLI_FAILED;
-    }
-    const struct standby_tokens tokens = standby_tokens_of(&key);
+    const int status =
+        cli_standby_key_load(session->machine, "backup", flags->standby_key_file, &tokens);
+    if (status) return status;
     rt_buf_print(header, STANDBY_TOKEN_HEADER ": %s\r\n%c", tokens.request, 0);
     session->own_headers = (const char *)header->data;
     return CLI_OK;

@@ -247,6 +247,7 @@ static void topics_export(struct export *self, const json_t *plan, struct rt_buf
            " aborted and %" PRIu64 " delayed ones.\n",
            self->run->flags.to, totals[EXPORT_MESSAGES], totals[EXPORT_UNCOMMITTED],
            totals[EXPORT_ABORTED], totals[EXPORT_DELAYED]);
+    printf("Messages that this cluster had already trimmed are neither saved nor counted.\n");
 }
 
 // THE COMMAND

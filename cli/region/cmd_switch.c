@@ -132,7 +132,9 @@ static int primary_confirm(struct switching *self) {
                     "%s was the primary, and waits for an answer of its standby; see "
                     "`geminga region status`",
                     to);
-    pair_say(self->run, "Nothing to do: %s is the primary already.", to);
+    pair_say(self->run, "Nothing to do: %s is the primary already.%s", to,
+             self->source->value ? ""
+                                 : " Its partner does not answer, and may have been promoted.");
     return pair_succeed(self->run, self->target->value);
 }
 

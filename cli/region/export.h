@@ -39,6 +39,6 @@ const char *export_ask(struct export *self, const char *route, struct rt_bytes b
 // export_topic.c. `topic` is the full name of a partition, or of a topic that has none; `ledgers`
 // is its member of `logs` in broker/standby/export.h. Returns the number of entries beyond the
 // fork. Those of a system topic are only counted.
-uint64_t export_topic(struct export *self, const char *topic, const json_t *ledgers);
+uint64_t export_topic(struct export *export, const char *topic, const json_t *ledgers);
 
 #endif

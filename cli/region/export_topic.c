@@ -23,13 +23,14 @@ enum { UNREADABLE_MAX = 10000, FREE_SLAB_BYTES = 16 << 20 };
 
 struct span {
     int64_t ledger, fork;  // the first entry beyond the fork; -1: none
+    bool lacks_front;
 };
 
 struct topic {
     struct export *export;
     const char *name;
     enum export_kind plain_kind;  // of messages outside transactions
-    bool is_writing, needs_past;
+    bool is_writing, needs_past, has_commit;
     uint64_t entries;  // beyond the fork
     // By the bytes of the id, of what has entries beyond the fork. Transactions: whether they have
     // committed. Chunked messages: whether they have begun before the fork.
@@ -76,6 +77,7 @@ static void entry_survey(struct topic *self, struct rt_bytes entry,
     if (facts->has_txn && facts->is_marker && !note_find(self->outcomes, txn)) {
         note_set(self->outcomes, txn, commits);
         self->needs_past |= commits;
+        self->has_commit |= commits;
     }
     if (!facts->is_chunk || entry_open(self, entry) || note_find(self->chunked, metadata->uuid))
         return;
@@ -243,12 +245,19 @@ uint64_t export_topic(struct export *export, const char *topic, const json_t *le
     for (size_t i = 0; i < count; i++) {
         const json_t *pair = json_array_get(ledgers, i);
         spans[i] = (struct span){json_integer_value(json_array_get(pair, 0)),
-                                 json_integer_value(json_array_get(pair, 1))};
+                                 json_integer_value(json_array_get(pair, 1)),
+                                 json_is_true(json_array_get(pair, 2))};
     }
     qsort(spans, count, sizeof(*spans), span_compare);
     for (size_t i = 0; i < count; i++) ledger_scan(&self, spans[i]);
     self.is_writing = self.entries && !broker_name_is_system(&name);
     for (size_t i = 0; self.is_writing && i < count; i++) ledger_scan(&self, spans[i]);
+    // No entry says where a transaction has begun.
+    if (self.is_writing && self.has_commit && spans[0].lacks_front)
+        export_gap(export,
+                   "%s: a transaction that committed after the cut may have begun before ledger "
+                   "%" PRId64 ", in one that is trimmed or only in object storage",
+                   topic, spans[0].ledger);
     rt_free(spans);
     topic_fini(&self);
     return self.entries;

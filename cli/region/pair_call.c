@@ -4,25 +4,15 @@
 
 #include "cli/shared/pause.h"
 #include "cli/shared/pulsar_run.h"
+#include "cli/shared/standby_key.h"
 #include "runtime/digest/password_hash.h"
 
 enum { PAUSE_MS = 100, STATUS_SILENCE_MS = 10000, ELECTION_MS = 5000 };
 enum { ANSWER_SIZE_MAX = 256 << 20 };  // an export reads entries of the largest size
 
 int pair_key_load(struct region_run *run) {
-    struct backup_key key;
-    struct rt_why why = {{0}};
-    if (!run->flags.key_file[0]) {
-        pulsar_complain(run->session.command,
-                        "--standby-key-file is needed: the file of geminga.standbyKeyFile");
-        return CLI_USAGE;
-    }
-    if (backup_key_read_now(run->session.machine, run->flags.key_file, &key, &why)) {
-        pulsar_complain(run->session.command, "--standby-key-file: %s", why.text);
-        return CLI_USAGE;
-    }
-    run->tokens = standby_tokens_of(&key);
-    return CLI_OK;
+    return cli_standby_key_load(run->session.machine, run->session.command, run->flags.key_file,
+                                &run->tokens);
 }
 
 static void answer_take(const struct region_run *run, struct pair_call *call, const char *url) {

@@ -115,18 +115,25 @@ class PairCase(unittest.TestCase):
         cls.done = cls.export(cls.out)
 
 
-class Offloaded(PairCase):
-    def test_only_an_offloaded_ledger_beyond_the_fork_is_reported(self):
-        path = f"persistent/{SPACE}/cold"
+class DeletedLedgers(PairCase):
+    def test_an_offloaded_ledger_beyond_the_fork_and_the_trimmed_start_of_a_transaction_are_reported(self):
+        path, paid = f"persistent/{SPACE}/cold", f"persistent/{SPACE}/paid-partition-0"
 
-        def ledgers():
+        def ledgers(path=path):
             return [row["ledgerId"] for row in self.east.ask("GET", f"{path}/internalStats")["ledgers"]]
 
         def is_deleted(ledger):
             done = run("zk", "--server", self.east.meta, "stat", f"/ledgers/00/0000/L{ledger:04}")
             return done.returncode != 0
 
-        with PulsarClient(self.east, f"{SPACE}/cold") as client:
+        options = {"transactional.id": "spanning", "message.timeout.ms": 60000}
+        with (PulsarClient(self.east, f"{SPACE}/cold") as client,
+              KafkaClient(self.east, f"{SPACE}/paid", **options) as kafka):
+            kafka.producer.init_transactions(START_TIMEOUT_S)
+            kafka.producer.begin_transaction()
+            kafka.send(*messages("first half"))
+            [trimmed] = ledgers(paid)
+            self.east.ask("PUT", f"{paid}/unload")
             client.send(*messages("copied"))
             self.east.ask("PUT", f"{path}/unload")
             client.send(*messages("copied, too"))
@@ -137,10 +144,20 @@ class Offloaded(PairCase):
             _, forked, last = ledgers()
             self.assertFalse(is_deleted(forked))
             self.east.ask("PUT", f"{path}/offload", {"ledgerId": last, "entryId": 0})
+            kafka.send(*messages("second half"))
+            kafka.producer.commit_transaction(START_TIMEOUT_S)
+            self.east.ask("POST", f"persistent/{SPACE}/paid/retention",
+                          {"retentionTimeInMinutes": 0, "retentionSizeInMB": 0})
             wait_until("the bookie's copy is deleted", lambda: is_deleted(forked))
+            wait_until("the first half is trimmed", lambda: is_deleted(trimmed))
         self.fail_over()
-        self.assertEqual((self.done.returncode, (self.out / "not-exported.txt").read_text()), (1, (
-            f"ledger {forked} of /managed-ledgers/{SPACE}/persistent/cold: only object storage has it\n")))
+        gaps = (self.out / "not-exported.txt").read_text().splitlines()
+        self.assertEqual((self.done.returncode, len(gaps)), (1, 2), gaps)
+        self.assertEqual(gaps[0],
+                         f"ledger {forked} of /managed-ledgers/{SPACE}/persistent/cold: only object storage has it")
+        self.assertRegex(gaps[1], rf"\Apersistent://{SPACE}/paid-partition-0: a transaction .* may have begun")
+        rest = (self.out / "messages/public.default.paid.json.incomplete").read_text()
+        self.assertEqual(contents(lines_of(rest)), ["second half"])
         rest = (self.out / "messages/public.default.cold.json.incomplete").read_text()
         self.assertEqual(contents(lines_of(rest)), ["on the bookie"])
 
