@@ -174,9 +174,7 @@ static void call_begin(struct rt_http_request *request) {
         if (is_early(admin)) return early_request_hold(admin, request);
         const char *why = admin->is_closing ? "The broker is stopping" : "The broker is starting";
         if (admin->hindrance)
-            why = rt_arena_print(rt_http_arena(request),
-                                 "This cluster serves no clients (%s); see `geminga region status`",
-                                 admin->hindrance);
+            why = rt_arena_print(rt_http_arena(request), ADMIN_HINDRANCE_FORMAT, admin->hindrance);
         rt_http_reply_reason(request, 503, why);
         return;
     }

@@ -12,6 +12,8 @@ struct admin_port {
     struct rt_http_closing closing;
 };
 
+#define ADMIN_HINDRANCE_FORMAT "This cluster serves no clients (%s); see `geminga region status`"
+
 struct broker_admin {
     struct rt_loop *loop;
     char *host, *version;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/http/call/call.h"
+#include "broker/http/call/http_server.h"
 #include "broker/parts/queues/shared/figures.h"
 #include "runtime/digest/crc32c.h"
 
@@ -29,7 +30,9 @@ static void file_reply(struct admin_call *call, const struct console_file *file)
 
 // The configuration is known when the broker serves. Before that, the page could show nothing.
 static bool is_served(struct admin_call *call) {
-    if (!call->site)
+    if (!call->site && call->admin->hindrance)
+        admin_refuse(call, 503, ADMIN_HINDRANCE_FORMAT, call->admin->hindrance);
+    else if (!call->site)
         admin_refuse(call, 503, "The broker is starting");
     else if (!call->site->config->has_console)
         admin_refuse(call, 404, "The console is turned off by consoleEnabled=false");

@@ -28,7 +28,7 @@ from tests.interop.support.servers import freeze, wait_until
 
 HTTP_PORT = 8443
 CLIENT_PORTS = {6651, 9093, 8883, 8084, 5671, 15671, 9876, 8085}
-AUDIT_MESSAGES, RECEIPTS = 1030, 5
+AUDIT_MESSAGES, RECEIPTS = 1030, 3
 SPACE, TOPICS = "/admin/v2/namespaces/public/default", "/admin/v2/persistent/public/default"
 SETTINGS = ("rocketmqListeners=rocketmq+ssl://:9876", "geminga.schemaRegistryPortTls=8085", "numIOThreads=2",
             "geminga.amqpStatisticsIntervalMs=500",
@@ -187,6 +187,7 @@ class Drill(Case):
         self.region("standby", "--active", self.east.url, "--url", self.west.url)
         self.wait_cut(self.west)
         self.assertIn("geminga_standby_cut_age_seconds", self.metric_names(self.west))
+        self.assertIn("serves no clients (standby)", self.request(self.west.brokers[0], "GET", "/console")[1])
 
     def switch(self, source, target):
         self.region("switch", "--to", target.name, "--url", source.url)
@@ -227,11 +228,17 @@ class Drill(Case):
             self.assertNotIn("is ready broker=", former.log(host, "broker"))
 
     def exported(self, former):
-        words = ("export", "--to", self.folder / "export", "--url", former.url)
-        wait_until("the killed brokers' sessions expire", lambda: "try again" not in self.region(*words, status=None))
-        self.region(*words)
-        return {json.loads(line).get("payload") for file in self.folder.glob("export/messages/*.json")
-                for line in file.read_text().splitlines()}
+        def has_succeeded():
+            try:
+                self.region("export", "--to", self.folder / "export", "--url", former.url)
+            except AssertionError as failure:
+                self.assertIn("session not expired", str(failure))
+                return False
+            return True
+        wait_until("the sessions of the killed brokers expire", has_succeeded)
+        # A commit may be confirmed before the topics have its markers.
+        return {json.loads(line)["content"] for kind in ("messages", "uncommitted")
+                for file in self.folder.glob(f"export/{kind}/*.json") for line in file.read_text().splitlines()}
 
     def shut_down(self):
         for traffic in self.traffics:

@@ -22,7 +22,7 @@ import pulsar
 from tests.interop.support.rocketmq_wire import Wire
 from tests.interop.support.servers import START_TIMEOUT_S, wait_until
 
-PACE_S, RETRY_S = 0.03, 0.2
+PACE_S, RETRY_S = 0.1, 0.2
 PATIENCE_S = START_TIMEOUT_S
 # librdkafka 2.16 does not always return to its bootstrap addresses when all brokers that it knows are gone. A producer
 # that waits so long is replaced.
@@ -170,9 +170,12 @@ class KafkaTraffic(Traffic):
             raise confluent_kafka.KafkaException(error)
         return message.offset()
 
-    def read(self, topic=None):
+    def read(self):
+        return self.records(self.name)
+
+    def records(self, topic):
         with self.consumer() as consumer:
-            consumer.assign([confluent_kafka.TopicPartition(topic or self.name, 0, confluent_kafka.OFFSET_BEGINNING)])
+            consumer.assign([confluent_kafka.TopicPartition(topic, 0, confluent_kafka.OFFSET_BEGINNING)])
             while True:
                 got = consumer.poll(PATIENCE_S)
                 assert got is not None and not got.error(), got and got.error()
@@ -194,14 +197,14 @@ class Transfers(KafkaTraffic):
         producer.begin_transaction()
         for topic in self.topics:
             producer.produce(topic, payload)
-            if producer.flush(STALL_S):  # so that a cut can fall between the two
+            if producer.flush(STALL_S):
                 raise confluent_kafka.KafkaException("no receipt")
+            time.sleep(PACE_S)  # so that most cuts fall within a transaction
         producer.commit_transaction(STALL_S)
 
-    def read(self, topic=None):
+    def read(self):
         with contextlib.ExitStack() as stack:
-            debits, credits = [stack.enter_context(contextlib.closing(KafkaTraffic.read(self, name)))
-                               for name in self.topics]
+            debits, credits = [stack.enter_context(contextlib.closing(self.records(name))) for name in self.topics]
             for (debit, _), (credit, _) in zip(debits, credits, strict=True):
                 assert debit == credit, f"a torn transaction: the debit {debit} stands beside the credit {credit}"
                 yield debit, None
