@@ -116,12 +116,22 @@ static bool is_on_bookies(struct survey *self, int64_t id) {
     return node && node->exists;
 }
 
+// The partner has handed over to this cluster, and was then promoted at that same cut.
+static bool is_fork_at_takeover(const struct survey *self) {
+    return self->promoted.handover_cut == self->promoted.complete.number;
+}
+
+// The nodes of copied ledgers have this cluster's own zxids, but its ids go on from the cut.
+static bool is_created_later(const struct survey *self, const struct backup_node *node,
+                             int64_t id) {
+    if (is_fork_at_takeover(self)) return id >= self->promoted.complete.next_ledger;
+    return node->stat.czxid > self->promoted.fork_zxid;
+}
+
 // A ledger names its topic itself, so one that the topic has trimmed but not deleted is found, too.
 static void ledger_note(struct survey *self, const struct backup_node *node, int64_t id) {
     const struct ledger_cut_end *end = end_find(self, id);
-    int64_t first = end                                           ? end->last_entry + 1
-                    : node->stat.czxid > self->promoted.fork_zxid ? 0
-                                                                  : -1;
+    int64_t first = end ? end->last_entry + 1 : is_created_later(self, node, id) ? 0 : -1;
     struct proto_ledger_metadata metadata;
     struct rt_why why = {{0}};
     if (proto_ledger_metadata_decode(rt_buf_bytes(&node->data), &self->scratch, &metadata, &why)) {
@@ -303,14 +313,16 @@ static const char *fork_refusal(const struct standby_role *own, const struct sta
     return NULL;
 }
 
-// The zxids and ledger ends of a cut mean something only in the cluster that has taken it.
+// The zxids and ledger ends of a cut mean something only in the cluster that has taken it, or has
+// taken over at it.
 static void on_instance(struct meta_record_op *op, rt_err err) {
     struct survey *self = rt_container_of(op, struct survey, instance);
     struct standby_pair *pair = self->pair;
     const struct standby_cut *cut = &self->promoted.complete;
     if (err) return survey_end(self, 503, "the instance id could not be read; try again", NULL);
-    if (!rt_bytes_equal(op->data, rt_bytes_of(cut->instance)) ||
-        pair->stored.last_cut < cut->number)
+    const bool has_cut =
+        is_fork_at_takeover(self) || rt_bytes_equal(op->data, rt_bytes_of(cut->instance));
+    if (!has_cut || pair->stored.last_cut < cut->number)
         return survey_end(self, 409,
                           "the partner was promoted at a cut that is not from this cluster's data",
                           NULL);

@@ -38,6 +38,7 @@ static const struct field {
               FIELD("journalFirst", NUMBER, journal_first),
               FIELD("journalLast", NUMBER, journal_last),
               FIELD("journalNext", NUMBER, journal_next),
+              FIELD("handoverCut", NUMBER, handover_cut),
               FIELD("isForced", FLAG, is_forced),
               FIELD("isPrepared", FLAG, is_prepared),
               FIELD("forkMs", NUMBER, fork_ms),

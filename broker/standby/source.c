@@ -373,6 +373,7 @@ static void hand_over(struct source *self, const struct standby_cut *acknowledge
     role->state = STANDBY_FOLLOWING;
     role->epoch++;
     role->complete = *acknowledged;
+    role->handover_cut = acknowledged->number;
     role->complete.local_ms = acknowledged->wall_ms;
     role->journal_first = role->journal_last = role->journal_next;
     standby_role_store(self->pair, NULL);

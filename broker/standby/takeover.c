@@ -13,6 +13,8 @@
 
 // A larger record of a topic is compressed.
 enum { PLAIN_RECORD_BYTES = 512 << 10 };
+// The former primary is assumed to have changed its metadata no more often since the cut.
+enum { ZXIDS_PER_S = 256 };
 
 static void node_make(struct standby_follower *self, const char *path, struct rt_bytes data,
                       int32_t creates) {
@@ -81,6 +83,8 @@ static void topic_jump(struct standby_follower *self, const struct backup_node *
     rt_buf_fini(&data);
 }
 
+// The record's zxid lifts the later ones above those that the former primary has used since the
+// cut. The epochs of owners are zxids, and Kafka's clients ignore a leader with a lower one.
 static void recovery_make(struct standby_follower *self, int64_t seconds) {
     const struct backup_node *node = backup_tree_find(&self->tree, BROKER_RECOVERY_PATH);
     struct broker_recovery earlier = {0};
@@ -89,17 +93,27 @@ static void recovery_make(struct standby_follower *self, int64_t seconds) {
     broker_recovery_encode(backup_jump_recovery(earlier, seconds, standby_wall_ms(self->pair),
                                                 self->pair->role.complete.next_ledger),
                            &data);
-    node_make(self, BROKER_RECOVERY_PATH, rt_buf_bytes(&data), 0);
+    struct proto_zk_stat stat = node ? node->stat : standby_stat_make(self);
+    stat.mzxid = self->pair->role.complete.zxid + seconds * ZXIDS_PER_S;
+    standby_node_write(&self->changes, RT_BYTES_LITERAL(BROKER_RECOVERY_PATH), rt_buf_bytes(&data),
+                       &stat, node ? node->acl : NULL);
     rt_buf_fini(&data);
+}
+
+// A partner that has not heard of a handover may have been promoted at the same cut, and has then
+// jumped itself.
+static int64_t jump_seconds(const struct standby_pair *pair) {
+    const struct standby_role *role = &pair->role;
+    const int64_t seconds =
+        backup_jump_seconds((uint64_t)role->complete.local_ms, (uint64_t)standby_wall_ms(pair));
+    if (standby_has_bug(pair, STANDBY_BUG_REUSES_IDS)) return 0;
+    return role->handover_cut == role->complete.number ? 2 * seconds : seconds;
 }
 
 // Returns the next ledger id. Deletions are applied before puts, so new parts of the fork stay.
 static int64_t jump(struct standby_follower *self, struct rt_buf *ends, struct rt_arena *arena) {
     const struct standby_cut *cut = &self->pair->role.complete;
-    const int64_t seconds =
-        standby_has_bug(self->pair, STANDBY_BUG_REUSES_IDS)
-            ? 0
-            : backup_jump_seconds((uint64_t)cut->local_ms, (uint64_t)standby_wall_ms(self->pair));
+    const int64_t seconds = jump_seconds(self->pair);
     for (const struct backup_node *node = self->tree.nodes; node; node = node->hh.next) {
         const struct rt_bytes path = rt_bytes_of(node->path);
         if (node->exists && broker_record_is_topic(path)) topic_jump(self, node, seconds, arena);

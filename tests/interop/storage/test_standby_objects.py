@@ -143,7 +143,7 @@ class Deletions(PairCase):
         objects = self.offloaded(east, "t")
         meta = self.enterContext(metadata_of(east))
         role = dict.fromkeys(("cutMs", "cutLocalMs", "cutZxid", "cutNextLedger", "deadlineMs", "journalFirst",
-                              "journalLast", "journalNext", "forkMs", "forkZxid", "forkLedger"), 0)
+                              "journalLast", "journalNext", "handoverCut", "forkMs", "forkZxid", "forkLedger"), 0)
         role |= dict.fromkeys(("cutHoldsCustody", "isPartnerAway", "isForced", "isPrepared"), False)
         role |= {"state": "primary", "pair": 1, "epoch": 1, "partnerUrl": "", "cutInstance": "", "lastCut": 5, "cut": 0}
         # The role is that of a seed. This broker has no standby key, so it only reads the role.

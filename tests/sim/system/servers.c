@@ -218,8 +218,11 @@ static void broker_boot(struct rt_sim_program *program, struct rt_machine *machi
     self->machine = machine;
     self->loop = rt_machine_loop(machine, 0);
     config_load(self, machine);
-    const struct broker_admin_options admin_options = {
-        .listen = "tcp://0.0.0.0:8080", .host = host, .version = "simulated"};
+    const struct broker_admin_options admin_options = {.listen = "tcp://0.0.0.0:8080",
+                                                       .host = host,
+                                                       .version = "simulated",
+                                                       .config = has_trait(STANDBY) ? &self->config
+                                                                                    : NULL};
     rt_err err = broker_admin_open(self->loop, &admin_options, &admin, &why);
     const struct broker_node_options options = {.listen = "tcp://0.0.0.0:6650",
                                                 .host = host,

@@ -2,9 +2,10 @@
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/standby/pair.h"
 
-enum { TRANSFER_MS = 300, OUTAGE_S = 38, FAULT_DELAY_MS = 1500 };
+enum { TRANSFER_MS = 300, OUTAGE_S = 38, FAULT_DELAY_MS = 1500, NOT_LISTED = -2 };
 
 #define FORK_RULE "a former primary is fenced"
+#define EXPORT_RULE "later messages are exported"
 #define FENCE_RULE "fenced data stay"
 #define PROGRESS_RULE "the standby catches up"
 
@@ -120,6 +121,38 @@ static bool has_joined(void) {
     return pair_join(true) == 200;
 }
 
+// Returns the first entry of the ledger that the last answer exports. -1: none.
+static json_int_t first_exported(int64_t id) {
+    json_t *logs = rest_json("logs", NULL);
+    for (void *at = json_object_iter(logs); at; at = json_object_iter_next(logs, at)) {
+        const json_t *ledgers = json_object_iter_value(at);
+        for (size_t i = 0; i < json_array_size(ledgers); i++) {
+            const json_t *row = json_array_get(ledgers, i);
+            if (json_integer_value(json_array_get(row, 0)) == id)
+                return json_integer_value(json_array_get(row, 1));
+        }
+    }
+    return NOT_LISTED;
+}
+
+// Without retention, a ledger whose messages were acknowledged may be gone.
+static void export_check(void) {
+    const unsigned promotions = run.verdict->standby_reached[PAIR_PROMOTED];
+    if (pair_insist(site_of(WEST), "export", "{}") != 200 ||
+        json_array_size(rest_json("lost", NULL)))
+        rule_broken(EXPORT_RULE, "%.500s", rest_text());
+    for (const struct message *m = messages; m < messages + message_count; m++) {
+        if (!m->receipt.is_known || m->promotions + 1 != promotions ||
+            m->queued_ns <= pairing.completed_ns)
+            continue;
+        const json_int_t first = first_exported(m->receipt.ledger);
+        if (first == NOT_LISTED ? uses(RETENTION) : first < 0 || first > m->receipt.entry)
+            rule_broken(EXPORT_RULE, "%lld:%lld is not in %.500s", (long long)m->receipt.ledger,
+                        (long long)m->receipt.entry, rest_text());
+        run.verdict->standby_reached[PAIR_EXPORTED] += first >= 0;
+    }
+}
+
 static void fence_check(const struct step *step) {
     pair_await(are_servers_up, "operators get answers", "a cluster has no leader");
     copy_read(WEST);
@@ -130,6 +163,7 @@ static void fence_check(const struct step *step) {
     time_pass(MILLISECONDS(PAIR_INTERVAL_MS + TRANSFER_MS));
     if (pair_has_open_broker(WEST)) rule_broken(FORK_RULE, "it has an open broker again");
     copy_compare(WEST, FENCE_RULE);
+    if (!uses(OFFLOAD)) export_check();  // it does not read objects
     run.verdict->standby_reached[PAIR_FENCED]++;
 }
 
@@ -140,6 +174,7 @@ static void fail_back(const struct step *step) {
     if (!pairing.is_forked) return;  // it had handed over
     if (step->number % 2) fence_check(step);
     pair_await(has_joined, "a fenced cluster can follow", "it is refused");
+    store_disown();  // what it has offloaded since the cut
     run.verdict->standby_reached[PAIR_DISCARDED]++;
 }
 
@@ -159,6 +194,22 @@ static void promote(unsigned site, bool is_forced, const struct step *step) {
     pair_clients_move();
 }
 
+// The standby does not hear of the handover, so both clusters can be promoted at the same cut.
+static void handover_lose(unsigned primary, const struct step *step) {
+    struct step cut = *step;
+    const uint64_t began_ns = now_ns();
+    while (pairing.roles[primary].state == STANDBY_STOPPING && now_ns() - began_ns < SECONDS(1))
+        time_pass(20 * RT_NS_PER_US);
+    cut.act = &link_fault;
+    cut.number = 1;  // it begins at once
+    fault_begin(&cut);
+    promote(!primary, true, step);
+    if (step->number % 2 || pairing.roles[primary].state != STANDBY_FOLLOWING) return;
+    clients_work(step);
+    time_pass(MILLISECONDS(step->number));
+    promote(primary, true, step);
+}
+
 // The clients move when the standby has taken over, which may be in a later step.
 static void switch_over(const struct step *step) {
     const unsigned variant = step->number / 7 % 10;
@@ -167,12 +218,14 @@ static void switch_over(const struct step *step) {
     if (pair_role(EAST)->state != STANDBY_PRIMARY) return;
     if (!pair_role(WEST)->complete.number) time_pass(MILLISECONDS(PAIR_INTERVAL_MS));
     const unsigned primary = site_of(EAST);
+    const bool loses_handover = variant == 5 && has_trait(SURVIVORS);
     clients_work(step);
-    fault_aim(step);
+    if (!loses_handover) fault_aim(step);
     snprintf(body, sizeof(body), "{\"timeoutMs\":%u}",
              variant == 0 ? 1 + step->number % 300 : 20000);
     pairing.may_switch = true;
     if (pair_ask(primary, "switch", body) != 200) return;
+    if (loses_handover) return handover_lose(primary, step);
     time_pass(MILLISECONDS(step->number % 3 ? step->number % 40 : step->number % 300));
     if (variant == 1 || variant == 2)
         run.verdict->standby_reached[PAIR_NOT_SWITCHED] += pair_ask(primary, "abort", "{}") == 200;

@@ -94,6 +94,7 @@ void pair_clients_move(void) {
     oracle_restore(EAST);
     offsets_back_up(EAST, pairing.cut_ns);
     offsets_restore(EAST);
+    store_disown();
     survivors_cut(pairing.cut_ns);
     for (unsigned t = 0; t < TOPICS; t++) {
         kafka_producers_outlive(EAST, t);
@@ -136,6 +137,7 @@ static void role_note(unsigned site, const struct standby_role *role) {
         pairing.cut_number = role->complete.number;
         pairing.cut_ns = MILLISECONDS(role->complete.wall_ms) - clocks_ahead_ns[!site];
         is_cut_after_stop = !pair_has_open_broker(EAST);
+        pairing.completed_ns = now_ns();
         oracle_txns_back_up();
     }
     if (role->state != STANDBY_PROMOTING && role->state != STANDBY_PRIMARY) return;

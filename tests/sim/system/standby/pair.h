@@ -16,6 +16,7 @@ struct pairing {
     // The last complete cut, in true time. It has all that was confirmed before.
     int64_t cut_number;
     uint64_t cut_ns;
+    uint64_t completed_ns;         // it has nothing that was sent later
     bool may_switch, may_promote;  // an operator has asked for it
     bool is_promoted;   // the standby, by force; the clients are still with the former primary
     bool bars_clients;  // their new connections are refused

@@ -118,7 +118,7 @@ static void large_features_draw(struct plan *plan, uint64_t seed, uint64_t given
 
 static void kafka_plan_draw(struct plan *plan, uint64_t seed) {
     static const struct act end = {.name = "let the consumers catch up", .run = consumers_catch_up};
-    large_features_draw(plan, seed, 0, PAYLOADS);
+    large_features_draw(plan, seed, seed % 4 == 1 ? WITH(OFFLOAD) | WITH(RETENTION) : 0, PAYLOADS);
     plan->features |= WITH(KAFKA) | WITH(KAFKA_TRANSACTIONS);
     if (seed % 3) plan->features |= WITH(TRANSACTIONS);
     steps_draw(plan, client_acts, COUNT_OF(client_acts), LARGE_STEPS);
@@ -156,8 +156,8 @@ static void switching_plan_draw(struct plan *plan, uint64_t seed, uint64_t featu
 
 // The usual acts with nearly all features, and switches. Backups and drains name sites as regions.
 static void features_plan_draw(struct plan *plan, uint64_t seed) {
-    static const enum feature lacking[] = {REPLICATION, OTHER_STORES, PROXY,
-                                           FETCHES,     MACHINES,     SPARE_BOOKIES};
+    static const enum feature lacking[] = {REPLICATION, OTHER_STORES, PROXY,        FETCHES,
+                                           MACHINES,    KAFKA_LATER,  SPARE_BOOKIES};
     const struct act *backup = act_find("make a backup, or restore the one that exists");
     plan_draw_features(plan, seed, seed % 12 < 6 ? WITH(QUEUES) : WITH(KAFKA));
     for (unsigned i = 0; i < COUNT_OF(lacking); i++) plan_remove_feature(plan, lacking[i]);
@@ -186,9 +186,16 @@ static void protocols_plan_draw(struct plan *plan, uint64_t seed) {
 
 static void seeds_judge(void (*draw)(struct plan *plan, uint64_t seed), struct test_seeds seeds,
                         unsigned kinds_required) {
-    static const char *const names[PAIR_REACHED_KINDS] = {
-        "comparisons", "switches", "aborted switches", "promotions", "messages after the cut",
-        "fences",      "discards", "long outages",     "rollbacks"};
+    static const char *const names[PAIR_REACHED_KINDS] = {"comparisons",
+                                                          "switches",
+                                                          "aborted switches",
+                                                          "promotions",
+                                                          "messages after the cut",
+                                                          "fences",
+                                                          "exported messages",
+                                                          "discards",
+                                                          "long outages",
+                                                          "rollbacks"};
     unsigned reached[PAIR_REACHED_KINDS] = {0}, failures = 0;
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
         struct plan plan;
@@ -210,12 +217,30 @@ static void seeds_judge(void (*draw)(struct plan *plan, uint64_t seed), struct t
 
 Test(sim_system, standby_keeps_its_rules_in_small_clusters, .timeout = 100000,
      .description = TEST_SEEDED) {
-    seeds_judge(small_plan_draw, test_seeds_begin(SMALL_SEEDS, NULL, 0), PAIR_REACHED_KINDS);
+    static const uint64_t known[] = {
+        20115};  // the export after a promotion at the cut of a handover
+    seeds_judge(small_plan_draw, test_seeds_begin(SMALL_SEEDS, known, COUNT_OF(known)),
+                PAIR_REACHED_KINDS);
 }
 
 Test(sim_system, standby_keeps_its_rules_with_all_protocols, .timeout = 100000,
      .description = TEST_SEEDED) {
-    seeds_judge(protocols_plan_draw, test_seeds_begin(PROTOCOL_SEEDS, NULL, 0), PAIR_NOT_SWITCHED);
+    static const uint64_t known[] = {211};  // two promotions within seconds, and leader epochs
+    seeds_judge(protocols_plan_draw, test_seeds_begin(PROTOCOL_SEEDS, known, COUNT_OF(known)),
+                PAIR_NOT_SWITCHED);
+}
+
+Test(sim_system, standby_and_primary_can_be_promoted_at_the_same_cut) {
+    enum { LOSES_HANDOVER = 526 };
+    struct plan plan = {.seed = 2, .traits = STANDBY | SURVIVORS, .step_count = 3};
+    plan.steps[0] = (struct step){&pair_act_rows[PAIR_SWITCH_ROW], .number = LOSES_HANDOVER,
+                                  .duration_ms = 8000};
+    plan.steps[1] = (struct step){&client_acts[0], .pause_ms = 3000};
+    plan.steps[2] = (struct step){&pair_end_act, .number = 1};  // with the export
+    const struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_str_empty(verdict.rule, "%s: %s", verdict.rule, verdict.text);
+    cr_expect_eq(verdict.standby_reached[PAIR_PROMOTED], 2);
+    cr_expect_gt(verdict.standby_reached[PAIR_EXPORTED], 0);
 }
 
 // Tries seeds from `first` on until the bug breaks a rule, in a run that passes without it.
