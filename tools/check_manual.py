@@ -22,7 +22,7 @@ BUDGETS = {
     "docs/backup.md": 2565,
     "docs/between-protocols.md": 935,
     "docs/concepts.md": 1080,
-    "docs/failover.md": 1745,
+    "docs/failover.md": 1775,
     "docs/from-kafka.md": 488,
     "docs/from-mqtt.md": 460,
     "docs/from-pulsar.md": 1550,

@@ -45,7 +45,8 @@ static void worker_review(struct standby_pair *pair) {
     pair->worker = ships ? standby_source_open(pair) : standby_follower_open(pair);
 }
 
-// GREETING A SILENT PARTNER. So a former primary hears of a promotion as soon as it can be reached.
+// GREETING the partner after a new epoch, and while it is silent. So a former primary hears of a
+// promotion as soon as it can be reached.
 
 static void on_greeted(struct standby_call *call, rt_err err) {
     struct standby_pair *pair = rt_container_of(call, struct standby_pair, hello);
@@ -64,9 +65,13 @@ static void on_greeted(struct standby_call *call, rt_err err) {
 static void greeting_review(struct standby_pair *pair) {
     const uint64_t now_ns = rt_loop_now(pair->loop);
     const bool is_silent = now_ns - pair->heard_ns >= SILENCE_MS * RT_NS_PER_MS;
+    const bool is_early =
+        pair->greeted_ns && now_ns - pair->greeted_ns < GREETING_MS * RT_NS_PER_MS;
+    const bool is_due = !pair->is_cleared || (pair->leads && (is_silent || !pair->has_partner));
+    const bool has_news = pair->leads && pair->stored.epoch > pair->greeted_epoch;
     if (pair->is_greeting || !pair->stored.partner_url[0]) return;
-    if (pair->greeted_ns && now_ns - pair->greeted_ns < GREETING_MS * RT_NS_PER_MS) return;
-    if (pair->is_cleared && !(pair->leads && (is_silent || !pair->has_partner))) return;
+    if (!has_news && (is_early || !is_due)) return;
+    pair->greeted_epoch = pair->stored.epoch;
     pair->is_greeting = true;
     pair->greeted_ns = now_ns;
     pair->hello.done = on_greeted;

@@ -91,6 +91,7 @@ struct standby_pair {
     struct standby_call hello;
     bool is_greeting;
     uint64_t greeted_ns;
+    int64_t greeted_epoch;
     struct rt_why link_problem;  // of the last hello
 
     struct standby_worker *worker;  // NULL: none

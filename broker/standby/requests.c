@@ -264,6 +264,12 @@ static void on_promotion_greeted(struct standby_call *call, rt_err err) {
     struct order *self = rt_container_of(call, struct order, call);
     const struct standby_role *role = &self->pair->role;
     if (err == RT_ECANCELED) return REFUSE(self, 503, "the broker stops; try again");
+    if (role->state == STANDBY_FOLLOWING && call->has_greeting &&
+        !standby_is_partner(self->pair, &call->greeting.role))
+        return REFUSE(self, 409,
+                      "the cluster at %s is the primary no more: it was emptied, restored, or has "
+                      "ended the pairing. A promotion cannot fence it, so stop it first",
+                      call->url);
     if (role->state == STANDBY_FOLLOWING && call->has_answer)
         return REFUSE(self, 409,
                       "the other cluster answers at %s. `geminga region switch` loses nothing; "
