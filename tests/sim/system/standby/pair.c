@@ -255,9 +255,11 @@ int pair_flags_add(unsigned site, const char **flags) {
     return 3;
 }
 
+// Delays and deadlines follow the clock of the cluster that serves.
 void pair_create(void) {
+    const bool has_deadlines = uses(DELAYS) || uses(TIME_TO_LIVE) || uses(QUEUES);
     region_create(WEST);
-    if (run.plan->seed % 5 < 2)
+    if (run.plan->seed % 5 < 2 && !has_deadlines)
         region_clocks_jump((unsigned)(run.plan->seed % 5), SECONDS(CLOCKS_APART_S));
     watcher.check = watcher_check;
     rt_sim_add_check(run.sim, &watcher);

@@ -24,9 +24,12 @@ static void steps_draw(struct plan *plan, const struct act *own, unsigned own_co
     struct choice clients = {.count = 0}, operators = {.count = 0};
     struct rt_random random;
     acts_choose(&clients, plan, own, own_count, ACT_PERCENT);
-    acts_choose(&operators, plan, pair_act_rows, pair_act_row_count, ACT_PERCENT);
+    // The last row fills a disk, on which no file could then be damaged.
+    const bool damages = plan->traits & PRODUCTION && plan->seed % 7 < 4;
+    acts_choose(&operators, plan, pair_act_rows, pair_act_row_count - damages, ACT_PERCENT);
     acts_choose(&operators, plan, fault_rows, fault_row_count, FAULT_PERCENT);
-    acts_choose(&operators, plan, replica_fault_rows, replica_fault_row_count, FAULT_PERCENT);
+    if (damages)
+        acts_choose(&operators, plan, replica_fault_rows, replica_fault_row_count, FAULT_PERCENT);
     rt_random_split(&random, plan->seed, "steps");
     for (plan->step_count = 0; plan->step_count < count; plan->step_count++) {
         struct step *step = &plan->steps[plan->step_count];
