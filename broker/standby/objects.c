@@ -10,6 +10,10 @@
 // has deleted must go some time.
 enum { MARKS_MAX = 100000, MARK_STALE_S = 24 * 3600, PATIENCE_MS = 2000 };
 
+// An intent ends only when one pass has deleted all its objects, and each pass asks for all of
+// them. So the objects that were deleted last stay permitted.
+enum { SPENT_MAX = 10000 };
+
 struct mark {
     uint64_t id, noted_ns;
     int64_t pair, epoch, last_cut;  // of the role at the first question
@@ -20,6 +24,7 @@ struct guard {
     struct offload_guard face;
     struct offload_storage *storage;
     struct mark *marks;          // the oldest first
+    struct mark *spent;          // likewise; their objects are deleted
     struct rt_list asks, later;  // struct offload_permit: for this read, and for the next
     bool is_reading;
     struct rt_task begin;
@@ -41,7 +46,16 @@ static void mark_remove(struct guard *self, struct mark *mark) {
     rt_free(mark);
 }
 
+static void spent_trim(struct guard *self, unsigned count) {
+    while (self->spent && HASH_COUNT(self->spent) > count) {
+        struct mark *oldest = self->spent;
+        HASH_DEL(self->spent, oldest);
+        rt_free(oldest);
+    }
+}
+
 static void marks_clear(struct guard *self) {
+    spent_trim(self, 0);
     struct mark *mark, *next;
     HASH_ITER (hh, self->marks, mark, next) mark_remove(self, mark);
 }
@@ -64,7 +78,10 @@ static void mark_add(struct guard *self, uint64_t id, const struct standby_role 
 static rt_err verdict_make(struct guard *self, uint64_t id, const struct standby_role *role) {
     if (role->state == STANDBY_UNPAIRED) return RT_OK;
     if (role->state != STANDBY_PRIMARY) return RT_EBUSY;
-    struct mark *mark = mark_find(self, id);
+    struct mark *mark;
+    HASH_FIND(hh, self->spent, &id, sizeof(id), mark);
+    if (mark) return RT_OK;
+    mark = mark_find(self, id);
     if (mark && mark->pair == role->pair && mark->epoch == role->epoch)
         return role->complete.number >= mark->last_cut + 2 ? RT_OK : RT_EBUSY;
     if (mark) mark_remove(self, mark);
@@ -120,7 +137,10 @@ static void guard_ask(struct offload_guard *guard, struct offload_permit *permit
 static void guard_forget(struct offload_guard *guard, uint64_t id) {
     struct guard *self = rt_container_of(guard, struct guard, face);
     struct mark *mark = mark_find(self, id);
-    if (mark) mark_remove(self, mark);
+    if (!mark) return;
+    spent_trim(self, SPENT_MAX - 1);
+    HASH_DEL(self->marks, mark);
+    HASH_ADD(hh, self->spent, id, sizeof(mark->id), mark);
 }
 
 static void guard_destroy(struct offload_guard *guard) {

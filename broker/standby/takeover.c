@@ -15,6 +15,14 @@
 enum { PLAIN_RECORD_BYTES = 512 << 10 };
 // The former primary is assumed to have changed its metadata no more often since the cut.
 enum { ZXIDS_PER_S = 256 };
+// The epoch of an adoption is a time, and the partner's clock may be ahead.
+enum { CLOCKS_APART_MS = 3600000 };
+
+// A partner that has not heard of a handover may have been promoted at the same cut. This promotion
+// must then outdo the partner's jump and adoption.
+static int promotions_at_cut(const struct standby_role *role) {
+    return role->handover_cut == role->complete.number ? 2 : 1;
+}
 
 static void node_make(struct standby_follower *self, const char *path, struct rt_bytes data,
                       int32_t creates) {
@@ -57,8 +65,9 @@ static void custody_take(struct standby_follower *self) {
     if (!node && pair->role.is_forced) record = json_object();
     if (record && pair->role.complete.holds_custody) {
         offload_custody_note_move(record, pair->home, pair->role.complete.instance);
-        if (pair->role.is_forced)
-            offload_custody_note_adoption(record, pair->home, standby_wall_ms(pair));
+        for (int i = 0; pair->role.is_forced && i < promotions_at_cut(&pair->role); i++)
+            offload_custody_note_adoption(record, pair->home,
+                                          standby_wall_ms(pair) + (int64_t)i * CLOCKS_APART_MS);
         broker_json_print(record, &text);
         node_make(self, OFFLOAD_CUSTODY_PATH, rt_buf_bytes(&text), 0);
     }
@@ -100,14 +109,12 @@ static void recovery_make(struct standby_follower *self, int64_t seconds) {
     rt_buf_fini(&data);
 }
 
-// A partner that has not heard of a handover may have been promoted at the same cut, and has then
-// jumped itself.
 static int64_t jump_seconds(const struct standby_pair *pair) {
     const struct standby_role *role = &pair->role;
     const int64_t seconds =
         backup_jump_seconds((uint64_t)role->complete.local_ms, (uint64_t)standby_wall_ms(pair));
     if (standby_has_bug(pair, STANDBY_BUG_REUSES_IDS)) return 0;
-    return role->handover_cut == role->complete.number ? 2 * seconds : seconds;
+    return promotions_at_cut(role) * seconds;
 }
 
 // Returns the next ledger id. Deletions are applied before puts, so new parts of the fork stay.

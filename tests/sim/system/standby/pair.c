@@ -257,7 +257,8 @@ int pair_flags_add(unsigned site, const char **flags) {
 
 // Delays and deadlines follow the clock of the cluster that serves.
 void pair_create(void) {
-    const bool has_deadlines = uses(DELAYS) || uses(TIME_TO_LIVE) || uses(QUEUES);
+    const bool has_deadlines =
+        uses(DELAYS) || uses(TIME_TO_LIVE) || uses(QUEUES) || has_trait(ROCKETMQ);
     region_create(WEST);
     if (run.plan->seed % 5 < 2 && !has_deadlines)
         region_clocks_jump((unsigned)(run.plan->seed % 5), SECONDS(CLOCKS_APART_S));
