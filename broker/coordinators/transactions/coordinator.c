@@ -202,7 +202,9 @@ static void timeout_start(struct txn_run *run) {
     const struct txn *txn = run->txn;
     uint64_t now_ms = wall_ms(run->owner);
     uint64_t timeout_ms = txn->timeout_ms < timeout_max_ms ? txn->timeout_ms : timeout_max_ms;
-    uint64_t end_ms = run->must_abort ? 0 : txn->start_ms + timeout_ms;
+    // The clock of the former coordinator may be ahead.
+    uint64_t start_ms = txn->start_ms < now_ms ? txn->start_ms : now_ms;
+    uint64_t end_ms = run->must_abort ? 0 : start_ms + timeout_ms;
     rt_timer_after(&run->timer, end_ms > now_ms ? (end_ms - now_ms) * RT_NS_PER_MS : 0);
 }
 

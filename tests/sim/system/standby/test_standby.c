@@ -221,7 +221,8 @@ static void seeds_judge(void (*draw)(struct plan *plan, uint64_t seed), struct t
 Test(sim_system, standby_keeps_its_rules_in_small_clusters, .timeout = 100000,
      .description = TEST_SEEDED) {
     static const uint64_t known[] = {
-        20115};  // the export after a promotion at the cut of a handover
+        20115,    // the export after a promotion at the cut of a handover
+        300615};  // a transaction that began by a clock that is ahead
     seeds_judge(small_plan_draw, test_seeds_begin(SMALL_SEEDS, known, COUNT_OF(known)),
                 PAIR_REACHED_KINDS);
 }
