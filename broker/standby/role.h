@@ -63,8 +63,8 @@ struct standby_role {
     // `journal_next`. Those from `journal_last` on may not have been applied.
     int64_t journal_first, journal_last, journal_next;
     int64_t handover_cut;  // the number of the cut at which this cluster last handed over
-    bool is_forced;    // the promotion does not follow a handover
-    bool is_prepared;  // the changes that the promotion makes are in the journal
+    bool is_forced;        // the promotion does not follow a handover
+    bool is_prepared;      // the changes that the promotion makes are in the journal
     // ---- Of the last forced promotion: its cut, and the first ledger id after it.
     int64_t fork_ms, fork_zxid, fork_ledger;
 };
