@@ -30,19 +30,19 @@ static size_t items_make(struct report_item *items) {
         {.kind = REPORT_COMPLETE},
         {REPORT_DELETED, .deletion = {55, 44}},
         // The kinds that only release 0.4 sends.
-        {8, .numbers = {42}},
-        {9, .numbers = {43}},
+        {(enum report_kind)8, .numbers = {42}},
+        {(enum report_kind)9, .numbers = {43}},
         {REPORT_START, {east, {7, 8}, 100}, .numbers = {45}},
-        {11, .bytes = RT_BYTES_LITERAL("g"),
+        {(enum report_kind)11, .bytes = RT_BYTES_LITERAL("g"),
          .subscription = {.class = REPORT_OF_SHARE_GROUP, .epoch = 9}},
-        {12, {east, {7, 9}, 100}, .numbers = {5}},
-        {13, {east, {7, 9}, 100}, .numbers = {5, 30}},
-        {14, .numbers = {20}},
-        {15, {east, {7, 4}, 100}, .numbers = {45}},
-        {16, .numbers = {21}},
-        {17, .numbers = {70}},
-        {18, .numbers = {70}},
-        {19, .numbers = {22, 1}}};
+        {(enum report_kind)12, {east, {7, 9}, 100}, .numbers = {5}},
+        {(enum report_kind)13, {east, {7, 9}, 100}, .numbers = {5, 30}},
+        {(enum report_kind)14, .numbers = {20}},
+        {(enum report_kind)15, {east, {7, 4}, 100}, .numbers = {45}},
+        {(enum report_kind)16, .numbers = {21}},
+        {(enum report_kind)17, .numbers = {70}},
+        {(enum report_kind)18, .numbers = {70}},
+        {(enum report_kind)19, .numbers = {22, 1}}};
     memcpy(items, all, sizeof(all));
     return sizeof(all) / sizeof(all[0]);
 }
