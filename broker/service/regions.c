@@ -97,3 +97,34 @@ void broker_region_watch_end(struct broker_region_watch *watch) {
     rt_list_remove(&watch->inner.link);
     *watch = (struct broker_region_watch){.changed = watch->changed};
 }
+
+// ASKING ABOUT ONE TOPIC
+
+static void on_topic_policies(struct topic_policies_ask *policies, rt_err err) {
+    struct broker_region_ask *ask = rt_container_of(policies, struct broker_region_ask, policies);
+    json_t *record = NULL;
+    if (!err) err = broker_json_parse(rt_buf_bytes(&policies->record), &record, NULL);
+    ask->replicates = json_array_size(json_object_get(record, "replicationClusters")) > 1;
+    json_decref(record);
+    rt_buf_fini(&policies->record);
+    ask->done(ask, err);
+}
+
+static void on_topic_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
+                           rt_err err) {
+    struct broker_region_ask *ask = rt_container_of(wait, struct broker_region_ask, space);
+    struct topic_policies *policies = ask->service->topics->policies;
+    ask->replicates = !err && space->settings.replicates;
+    if (err || ask->replicates || !policies)
+        return ask->done(ask, err == RT_ENOTFOUND ? RT_OK : err);
+    ask->policies =
+        (struct topic_policies_ask){.done = on_topic_policies, .scope = TOPIC_POLICIES_BOTH};
+    topic_policies_get(policies, ask->service->loop, &ask->topic, &ask->policies);
+}
+
+void broker_region_ask(struct broker_service *service, struct broker_region_ask *ask) {
+    ask->service = service;
+    ask->space.done = on_topic_space;
+    broker_namespace_get(&service->topics->spaces, ask->topic.tenant, ask->topic.space,
+                         &ask->space);
+}

@@ -6,6 +6,7 @@
 #define GEMINGA_BROKER_SERVICE_REGIONS_H
 
 #include "broker/catalog/policies/namespaces.h"
+#include "broker/catalog/topic_policies/topic_policies.h"
 #include "broker/service/service.h"
 
 struct broker_region {
@@ -32,5 +33,17 @@ void broker_region_watch_start(struct broker_region_watch *watch, struct broker_
 // Reads the namespace again. A watch does not notice by itself that a deleted one is created anew.
 void broker_region_watch_refresh(struct broker_region_watch *watch);
 void broker_region_watch_end(struct broker_region_watch *watch);  // harmless if it watches nothing
+
+// Asks whether a topic is replicated, by its namespace or by its own policy, without loading it.
+struct broker_region_ask {
+    struct broker_name topic;                                 // borrowed until `done`
+    void (*done)(struct broker_region_ask *ask, rt_err err);  // in a later turn
+    bool replicates;  // the result; false after an error, and in a namespace that does not exist
+
+    struct broker_service *service;  // private from here
+    struct broker_namespace_wait space;
+    struct topic_policies_ask policies;
+};
+void broker_region_ask(struct broker_service *service, struct broker_region_ask *ask);
 
 #endif

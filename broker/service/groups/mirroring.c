@@ -80,17 +80,6 @@ static void on_topic(struct coord_lookup *lookup) {
                              &sending->call);
 }
 
-// On a topic of another namespace the name has the group's namespace, too.
-static struct rt_bytes mirror_name(const struct coord_group *group, struct rt_bytes topic,
-                                   struct rt_arena *arena) {
-    struct rt_buf *name = &group->coordinator->scratch;
-    rt_buf_clear(name);
-    rt_buf_append(name, rt_bytes_of(broker_mirror_traits(group->groups->protocol.family)->prefix));
-    if (memchr(topic.data, '/', topic.size)) rt_buf_print(name, "%s/", group->space);
-    rt_buf_append(name, group->name);
-    return rt_arena_copy(arena, rt_buf_bytes(name));
-}
-
 static void sending_start(struct coord_mirroring *mirroring, const struct coord_stored *stored,
                           enum coord_section section) {
     const struct coord_offset offset = coord_stored_offset(stored, section);
@@ -104,7 +93,8 @@ static void sending_start(struct coord_mirroring *mirroring, const struct coord_
     sending->section = section;
     sending->partition = (uint32_t)offset.partition;
     sending->move = (struct broker_mirror_move){
-        .subscription = mirror_name(group, offset.topic, arena),
+        .subscription = coord_mirror_name(group->groups->protocol.family, group->space, group->name,
+                                          offset.topic, arena),
         .offset = removes ? -1 : offset.offset,
         .born_ms = coord_group_born_ms(group),
         .is_deleted = section == COORD_SECTION_UNMIRRORED && offset.offset >= 0,

@@ -35,3 +35,15 @@ struct rt_bytes coord_offset_topic_name(const char *space, struct rt_bytes given
                        rt_bytes_starts_with(rest, RT_BYTES_LITERAL("/"));
     return is_in_space ? rt_bytes_skip(rest, 1) : given;
 }
+
+struct rt_bytes coord_mirror_name(enum broker_mirror_family family, const char *space,
+                                  struct rt_bytes group, struct rt_bytes topic,
+                                  struct rt_arena *arena) {
+    struct rt_buf name = {0};
+    rt_buf_append(&name, rt_bytes_of(broker_mirror_traits(family)->prefix));
+    if (memchr(topic.data, '/', topic.size)) rt_buf_print(&name, "%s/", space);
+    rt_buf_append(&name, group);
+    const struct rt_bytes kept = rt_arena_copy(arena, rt_buf_bytes(&name));
+    rt_buf_fini(&name);
+    return kept;
+}

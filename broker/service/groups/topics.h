@@ -5,6 +5,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_GROUPS_TOPICS_H
 #define GEMINGA_BROKER_SERVICE_GROUPS_TOPICS_H
 
+#include "broker/mirror_names.h"
 #include "broker/names.h"
 #include "runtime/arena.h"
 
@@ -56,5 +57,11 @@ struct rt_bytes coord_topic_partition_name(const struct coord_topic *topic, uint
                                            struct rt_arena *arena);
 // Returns the name under which the offsets of a topic are stored, which is a part of `given`. Pure.
 struct rt_bytes coord_offset_topic_name(const char *space, struct rt_bytes given);
+
+// The name of a group's mirror on a topic, which is named as in an offset. On a topic of another
+// namespace it has the group's namespace, too.
+struct rt_bytes coord_mirror_name(enum broker_mirror_family family, const char *space,
+                                  struct rt_bytes group, struct rt_bytes topic,
+                                  struct rt_arena *arena);
 
 #endif

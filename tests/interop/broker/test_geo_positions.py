@@ -1,6 +1,7 @@
 """What is consumed in one region is consumed in the other: Kafka's groups, retries and dead letters."""
 
 import contextlib
+import signal
 import unittest
 
 import pulsar
@@ -30,6 +31,8 @@ def result(futures):
 class KafkaSite(Site):
     """Each test has a topic of one partition, and a group of the same name."""
 
+    listens = True
+
     def __init__(self, name, config):
         super().__init__(name, config)
         self.kafka_port, = free_ports(1)
@@ -37,7 +40,7 @@ class KafkaSite(Site):
                       "reconnect.backoff.max.ms": 100}
 
     def command(self):
-        return [*super().command(), "--kafka-port", str(self.kafka_port)]
+        return [*super().command(), *(["--kafka-port", str(self.kafka_port)] if self.listens else [])]
 
     def start(self):
         super().start()
@@ -93,6 +96,31 @@ class KafkaSite(Site):
 class Regions(RegionPair):
     site = KafkaSite
     config = (*RegionPair.config, *QUICK, "geminga.kafkaHeartbeatIntervalMs=100")
+
+
+class LateListener(Regions):
+    def test_a_group_goes_on_in_a_region_whose_listener_starts_after_the_other_is_lost(self):
+        east, west = self.east, self.west
+        names = ["member", "admin"]
+        west.kill()
+        west.listens = False
+        west.start()
+        for name in names:
+            east.create(name)
+            east.write(name, range(10), range(10, 20))
+            east.commit(name, east.offsets(name, 20)[10])
+        wait_until("the positions have arrived",
+                   lambda: all(west.unacknowledged(f"{name}-partition-0", f"kafka.{name}") == 1 for name in names))
+        east.kill()
+        west.end(signal.SIGTERM)
+        west.client.close()
+        west.listens = True
+        west.start()
+        asked = [ConsumerGroupTopicPartitions("admin", [TopicPartition("admin", 0)])]
+        offset = result(west.admin.list_consumer_group_offsets(asked)).topic_partitions[0].offset
+        self.assertEqual(offset, west.offsets("admin", 20)[10])
+        with contextlib.closing(west.member("member")) as member:
+            self.assertEqual(int(member.consume(1, PATIENCE_S)[0].value()), 10)
 
 
 class Groups(Regions):

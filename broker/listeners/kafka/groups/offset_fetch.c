@@ -1,11 +1,12 @@
 // OffsetFetch. A consumer that gets no offset jumps, and one that gets an old offset reads twice.
 // So the coordinator reads its offsets only after an append, which proves that no other broker has
 // taken over. Then the connection's loop leaves out offsets of topics that were deleted or are
-// forbidden.
+// forbidden, and adds those that await their commit (awaited_offsets.h).
 #include <assert.h>
 #include <stdlib.h>
 
 #include "broker/listeners/kafka/core/memory.h"
+#include "broker/listeners/kafka/groups/awaited_offsets.h"
 #include "broker/listeners/kafka/groups/handlers.h"
 #include "broker/listeners/kafka/groups/topic_checks.h"
 #include "broker/service/groups/changes.h"
@@ -25,6 +26,8 @@ struct fetch {
     struct proto_kafka_offset_fetch_request_group only_group;
     struct origins **origins;  // by group and topic
     struct kafka_topic_check *checks;
+    // The answers of the first reading, with awaited offsets. NULL: there is no second reading.
+    const struct proto_kafka_offset_fetch_response_group *first;
 };
 
 static struct proto_kafka_offset_fetch_response_group *answer_of(struct kafka_request *request,
@@ -233,21 +236,59 @@ static size_t topics_to_check(const struct proto_kafka_offset_fetch_response_gro
     return answer->error_code ? 0 : answer->topics_count;
 }
 
-static void on_topics_checked(struct kafka_request *request) {
+static void response_send(struct kafka_request *request) {
     struct proto_kafka_offset_fetch_response *response = request->response;
-    const struct fetch *fetch = request->state;
-    const struct kafka_topic_check *checks = fetch->checks;
-    for (size_t i = 0; i < response->groups_count; i++) {
-        size_t count = topics_to_check(&response->groups[i]);
-        if (count) group_filter(request, i, checks);
-        checks += count;
-    }
     if (request->header.api_version < SEVERAL_GROUPS_SINCE) {
         response->error_code = response->groups->error_code;
         response->topics = response->groups->topics;
         response->topics_count = response->groups->topics_count;
     }
     kafka_request_answer(request);
+}
+
+static void offsets_read(struct kafka_request *request);
+
+// An owner may have no awaited offset because it has just been committed, so the coordinator is
+// asked again.
+static void on_awaited(struct kafka_request *request, bool has_asked) {
+    const struct proto_kafka_offset_fetch_response *response = request->response;
+    struct fetch *fetch = request->state;
+    for (size_t i = 0; i < response->groups_count; i++) {
+        if (response->groups[i].error_code) fetch_fail(request, i, response->groups[i].error_code);
+    }
+    if (!has_asked) return response_send(request);
+    fetch->first = response->groups;
+    offsets_read(request);
+}
+
+// Only named partitions can lack an offset, and both readings have them in the same order.
+static void readings_join(struct kafka_request *request, size_t index) {
+    const struct fetch *fetch = request->state;
+    const struct proto_kafka_offset_fetch_response_group *first = &fetch->first[index];
+    const struct proto_kafka_offset_fetch_response_group *answer = answer_of(request, index);
+    if (answer->error_code || !fetch->groups[index].topics) return;
+    if (first->error_code) return fetch_fail(request, index, first->error_code);
+    for (size_t i = 0; i < answer->topics_count; i++) {
+        for (size_t j = 0; j < answer->topics[i].partitions_count; j++) {
+            struct proto_kafka_offset_fetch_response_partition *partition =
+                &answer->topics[i].partitions[j];
+            if (partition->committed_offset < 0 && !partition->error_code)
+                *partition = first->topics[i].partitions[j];
+        }
+    }
+}
+
+static void on_topics_checked(struct kafka_request *request) {
+    const struct proto_kafka_offset_fetch_response *response = request->response;
+    const struct fetch *fetch = request->state;
+    const struct kafka_topic_check *checks = fetch->checks;
+    for (size_t i = 0; i < response->groups_count; i++) {
+        size_t count = topics_to_check(&response->groups[i]);
+        if (count) group_filter(request, i, checks);
+        if (fetch->first) readings_join(request, i);
+        checks += count;
+    }
+    fetch->first ? response_send(request) : kafka_awaited_offsets_fill(request, on_awaited);
 }
 
 static void fetch_finish(struct kafka_request *request) {
@@ -274,17 +315,27 @@ static void fetch_finish(struct kafka_request *request) {
     kafka_topics_check(request, fetch->checks, count, on_topics_checked);
 }
 
-void kafka_offset_fetch_handle(struct kafka_request *request) {
+static void offsets_read(struct kafka_request *request) {
     static const struct kafka_group_api api = {.operation = BROKER_OP_DESCRIBE,
                                                .run = fetch_run,
                                                .fail = fetch_fail,
                                                .finish = fetch_finish,
                                                .takes_empty_name = true};
+    struct proto_kafka_offset_fetch_response *response = request->response;
+    const struct fetch *fetch = request->state;
+    const size_t count = response->groups_count;
+    struct rt_bytes *names = rt_arena_zero(&request->arena, count + 1, sizeof(*names));
+    response->groups = PROTO_KAFKA_NEW(&request->arena, offset_fetch_response_group, count);
+    for (size_t i = 0; i < count; i++)
+        names[i] = response->groups[i].group_id = fetch->groups[i].group_id;
+    kafka_group_request_run(request, names, count, &api);
+}
+
+void kafka_offset_fetch_handle(struct kafka_request *request) {
     const struct proto_kafka_offset_fetch_request *body = request->body;
     struct proto_kafka_offset_fetch_response *response = request->response;
     bool has_several = request->header.api_version >= SEVERAL_GROUPS_SINCE;
     size_t count = response->groups_count = has_several ? body->groups_count : 1;
-    struct rt_bytes *names = rt_arena_zero(&request->arena, count + 1, sizeof(*names));
     struct fetch *fetch = request->state = rt_arena_alloc(&request->arena, sizeof(*fetch));
     *fetch = (struct fetch){.groups = has_several ? body->groups : &fetch->only_group,
                             .only_group = {.group_id = body->group_id,
@@ -293,8 +344,5 @@ void kafka_offset_fetch_handle(struct kafka_request *request) {
                                            .topics_count = body->topics_count},
                             .origins =
                                 rt_arena_zero(&request->arena, count + 1, sizeof(*fetch->origins))};
-    response->groups = PROTO_KAFKA_NEW(&request->arena, offset_fetch_response_group, count);
-    for (size_t i = 0; i < count; i++)
-        names[i] = response->groups[i].group_id = fetch->groups[i].group_id;
-    kafka_group_request_run(request, names, count, &api);
+    offsets_read(request);
 }

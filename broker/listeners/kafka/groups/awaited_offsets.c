@@ -1,0 +1,167 @@
+#include "broker/listeners/kafka/groups/awaited_offsets.h"
+
+#include "broker/listeners/kafka/core/names.h"
+#include "broker/listeners/kafka/topics/directory.h"
+#include "broker/mirror_names.h"
+#include "broker/service/groups/topics.h"
+#include "broker/service/mirrors/commits.h"
+#include "broker/service/regions.h"
+#include "broker/service/rpc/retry.h"
+#include "proto/kafka/errors.h"
+
+enum { LANES = 32, RETRY_MS = 2000 };
+
+// Asks the owner of one partition after the other.
+struct lane {
+    struct broker_retried_call call;
+    struct filling *filling;
+    struct proto_kafka_offset_fetch_response_partition *partition;
+};
+
+// Takes the topics of the response in turn. Lies in the arena of its request.
+struct filling {
+    struct kafka_request *request;
+    void (*done)(struct kafka_request *request, bool has_asked);
+    struct proto_kafka_offset_fetch_response_group *group, *groups_end;
+    size_t next_topic, next_partition;
+    struct proto_kafka_offset_fetch_response_topic *topic;
+    struct rt_arena arena;  // for this topic
+    struct broker_region_ask region;
+    struct kafka_topic_key key;
+    struct kafka_lookup lookup;
+    struct rt_bytes mirror;
+    struct lane *lanes;
+    unsigned busy;
+    bool has_asked;
+};
+
+static bool lacks_offset(const struct proto_kafka_offset_fetch_response_partition *partition) {
+    return partition->committed_offset < 0 && !partition->error_code;
+}
+
+static void topic_next(struct filling *self);
+
+static void topic_fail(struct filling *self) {
+    self->group->error_code = PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+}
+
+static bool is_given_up(struct filling *self) {
+    if (!self->request->conn->endpoint ||
+        broker_service_is_stopping(self->request->server->service))
+        topic_fail(self);
+    return self->group->error_code != 0;
+}
+
+// ASKING THE OWNERS
+
+static void lane_go(struct lane *lane);
+
+static void on_answer(struct broker_retried_call *call, const struct broker_refusal *refusal,
+                      struct rt_bytes answer) {
+    struct lane *lane = rt_container_of(call, struct lane, call);
+    struct rt_reader reader = rt_reader_over(answer);
+    const int64_t offset = (int64_t)rt_read_be64(&reader);
+    if (refusal || rt_reader_failed(&reader))
+        topic_fail(lane->filling);
+    else if (offset >= 0)
+        lane->partition->committed_offset = offset;
+    lane_go(lane);
+}
+
+static void lanes_drop(struct filling *self) {
+    if (--self->busy == 0) topic_next(self);
+}
+
+static void lane_go(struct lane *lane) {
+    struct filling *self = lane->filling;
+    const struct kafka_topic *found = self->lookup.topics;
+    while (!is_given_up(self) && self->next_partition < self->topic->partitions_count) {
+        lane->partition = &self->topic->partitions[self->next_partition++];
+        const uint32_t index = (uint32_t)lane->partition->partition_index;
+        struct rt_arena arena = {0};
+        if (!lacks_offset(lane->partition) || index >= found->partitions) continue;
+        lane->call = (struct broker_retried_call){
+            .remote = {.handler = BROKER_MIRROR_AWAITED,
+                       .topic = kafka_topic_partition_name(found, index, &arena).full,
+                       .bytes = self->mirror},
+            .retry_ms = RETRY_MS,
+            .done = on_answer};
+        self->has_asked = true;
+        broker_retried_call_start(self->request->server->service, &lane->call);
+        return rt_arena_fini(&arena);
+    }
+    lanes_drop(self);
+}
+
+static void on_found(struct kafka_lookup *lookup) {
+    struct filling *self = rt_container_of(lookup, struct filling, lookup);
+    const char *space = self->request->conn->space;
+    if (lookup->topics->presence == KAFKA_TOPIC_UNDECIDED) topic_fail(self);
+    if (lookup->topics->presence != KAFKA_TOPIC_EXISTS) return topic_next(self);
+    self->mirror = coord_mirror_name(BROKER_MIRRORS_OF_KAFKA, space, self->group->group_id,
+                                     coord_offset_topic_name(space, self->key.name), &self->arena);
+    self->next_partition = 0;
+    self->lanes = rt_arena_zero(&self->arena, LANES, sizeof(*self->lanes));
+    self->busy = LANES + 1;
+    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
+        lane->filling = self;
+        lane_go(lane);
+    }
+    lanes_drop(self);
+}
+
+static void on_region(struct broker_region_ask *ask, rt_err err) {
+    struct filling *self = rt_container_of(ask, struct filling, region);
+    if (err) topic_fail(self);
+    if (!ask->replicates || is_given_up(self)) return topic_next(self);
+    self->key = (struct kafka_topic_key){.name = self->topic->name};
+    for (size_t i = 0; i < self->topic->partitions_count; i++) {
+        const int32_t index = self->topic->partitions[i].partition_index;
+        if (index >= 0 && (uint32_t)index >= self->key.partitions_min)
+            self->key.partitions_min = (uint32_t)index + 1;
+    }
+    self->lookup = (struct kafka_lookup){.space = self->request->conn->space,
+                                         .keys = &self->key,
+                                         .count = 1,
+                                         .arena = &self->arena,
+                                         .done = on_found};
+    kafka_lookup_start(self->request->server, &self->lookup);
+}
+
+// CHOOSING THE TOPIC
+
+static bool topic_lacks_offset(const struct proto_kafka_offset_fetch_response_topic *topic) {
+    for (size_t i = 0; i < topic->partitions_count; i++) {
+        if (lacks_offset(&topic->partitions[i])) return true;
+    }
+    return false;
+}
+
+static void topic_next(struct filling *self) {
+    struct kafka_request *request = self->request;
+    for (; self->group < self->groups_end; self->group++, self->next_topic = 0) {
+        while (self->next_topic < self->group->topics_count) {
+            self->topic = &self->group->topics[self->next_topic++];
+            rt_arena_clear(&self->arena);
+            if (!topic_lacks_offset(self->topic) || is_given_up(self) ||
+                !kafka_topic_name_resolve(request->conn->space, self->topic->name, &self->arena,
+                                          &self->region.topic))
+                continue;
+            self->region.done = on_region;
+            return broker_region_ask(request->server->service, &self->region);
+        }
+    }
+    rt_arena_fini(&self->arena);
+    self->done(request, self->has_asked);
+}
+
+void kafka_awaited_offsets_fill(struct kafka_request *request,
+                                void (*done)(struct kafka_request *request, bool has_asked)) {
+    struct proto_kafka_offset_fetch_response *response = request->response;
+    struct filling *self = rt_arena_zero(&request->arena, 1, sizeof(*self));
+    self->request = request;
+    self->done = done;
+    self->group = response->groups;
+    self->groups_end = response->groups + response->groups_count;
+    topic_next(self);
+}

@@ -1,0 +1,19 @@
+// A group's position from another region is committed only once its topic is loaded and the group
+// has no members (broker/service/mirrors/commits.h). Until then the topic's owner knows where the
+// group goes on. A consumer that got no offset instead would jump, by default to the end.
+//
+// Loop: that of the connection.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_AWAITED_OFFSETS_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_AWAITED_OFFSETS_H
+
+#include "broker/listeners/kafka/core/request.h"
+#include "proto/kafka/offsets.h"
+
+// For the response of an OffsetFetch: gives the partitions of replicated topics that have neither
+// an offset nor an error the awaited offset, if there is one. A group whose topic or owner cannot
+// be asked gets the error COORDINATOR_LOAD_IN_PROGRESS. `has_asked` says whether an owner was
+// asked. `done` may run before this call returns.
+void kafka_awaited_offsets_fill(struct kafka_request *request,
+                                void (*done)(struct kafka_request *request, bool has_asked));
+
+#endif
