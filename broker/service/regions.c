@@ -1,8 +1,10 @@
 #include "broker/service/regions.h"
 
+#include "broker/catalog/topic_policies/topic_policies.h"
+#include "broker/json.h"
 #include "broker/topic/topic.h"
 
-enum { RETRY_MS = 500 };
+enum { RETRY_MS = 500, ASK_LIMIT_MS = 1000 };
 
 // A topic table that closes forgets its watches, so that they may end later.
 struct lookout {
@@ -100,31 +102,89 @@ void broker_region_watch_end(struct broker_region_watch *watch) {
 
 // ASKING ABOUT ONE TOPIC
 
-static void on_topic_policies(struct topic_policies_ask *policies, rt_err err) {
-    struct broker_region_ask *ask = rt_container_of(policies, struct broker_region_ask, policies);
-    json_t *record = NULL;
-    if (!err) err = broker_json_parse(rt_buf_bytes(&policies->record), &record, NULL);
-    ask->replicates = json_array_size(json_object_get(record, "replicationClusters")) > 1;
-    json_decref(record);
-    rt_buf_fini(&policies->record);
+// May outlast its question, since neither of its reads can be abandoned.
+struct topic_reading {
+    struct broker_service *service;
+    struct broker_region_ask *ask;  // NULL: it has been answered
+    struct broker_namespace_wait space;
+    struct topic_policies_ask policies;
+    struct rt_task start;
+    struct rt_timer limit;
+};
+
+static void ask_answer(struct topic_reading *self, rt_err err, bool replicates) {
+    struct broker_region_ask *ask = self->ask;
+    if (!ask) return;
+    self->ask = NULL;
+    rt_timer_cancel(&self->limit);
+    ask->replicates = replicates;
     ask->done(ask, err);
+}
+
+static void topic_reading_end(struct topic_reading *self, rt_err err, bool replicates) {
+    ask_answer(self, err, replicates);
+    broker_service_unref(self->service);
+    rt_free(self);
+}
+
+static void on_limit(struct rt_timer *timer) {
+    ask_answer(rt_container_of(timer, struct topic_reading, limit), RT_ETIMEDOUT, false);
+}
+
+static rt_err clusters_count(struct rt_bytes policies, const char *key, size_t *count) {
+    json_t *record = NULL;
+    const rt_err err = broker_json_parse(policies, &record, NULL);
+    *count = json_array_size(json_object_get(record, key));
+    json_decref(record);
+    return err;
+}
+
+static void on_topic_policies(struct topic_policies_ask *policies, rt_err err) {
+    size_t count = 0;
+    if (!err) err = clusters_count(rt_buf_bytes(&policies->record), "replicationClusters", &count);
+    rt_buf_fini(&policies->record);
+    topic_reading_end(rt_container_of(policies, struct topic_reading, policies), err, count > 1);
+}
+
+static void topic_policies_read(struct topic_reading *self) {
+    struct topic_policies *policies = self->service->topics->policies;
+    if (!self->ask || !policies) return topic_reading_end(self, RT_OK, false);
+    self->policies =
+        (struct topic_policies_ask){.done = on_topic_policies, .scope = TOPIC_POLICIES_BOTH};
+    topic_policies_get(policies, self->service->loop, &self->ask->topic, &self->policies);
 }
 
 static void on_topic_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
                            rt_err err) {
-    struct broker_region_ask *ask = rt_container_of(wait, struct broker_region_ask, space);
-    struct topic_policies *policies = ask->service->topics->policies;
-    ask->replicates = !err && space->settings.replicates;
-    if (err || ask->replicates || !policies)
-        return ask->done(ask, err == RT_ENOTFOUND ? RT_OK : err);
-    ask->policies =
-        (struct topic_policies_ask){.done = on_topic_policies, .scope = TOPIC_POLICIES_BOTH};
-    topic_policies_get(policies, ask->service->loop, &ask->topic, &ask->policies);
+    struct topic_reading *self = rt_container_of(wait, struct topic_reading, space);
+    if (err) return topic_reading_end(self, err == RT_ENOTFOUND ? RT_OK : err, false);
+    if (space->settings.replicates) return topic_reading_end(self, RT_OK, true);
+    topic_policies_read(self);
+}
+
+static void topic_reading_start(struct rt_task *task) {
+    struct topic_reading *self = rt_container_of(task, struct topic_reading, start);
+    if (!self->ask || broker_service_is_stopping(self->service))
+        return topic_reading_end(self, RT_ECANCELED, false);
+    struct broker_namespaces *spaces = &self->service->topics->spaces;
+    const struct broker_name *topic = &self->ask->topic;
+    const struct rt_bytes last = broker_namespace_record(spaces, broker_name_namespace(topic));
+    if (!last.size || !broker_service_lacks_metadata(self->service))
+        return broker_namespace_get(spaces, topic->tenant, topic->space, &self->space);
+    size_t count;
+    const rt_err err = clusters_count(last, "replication_clusters", &count);
+    if (err || count > 1) return topic_reading_end(self, err, count > 1);
+    topic_policies_read(self);
 }
 
 void broker_region_ask(struct broker_service *service, struct broker_region_ask *ask) {
-    ask->service = service;
-    ask->space.done = on_topic_space;
-    broker_namespace_get(&service->topics->spaces, ask->topic.tenant, ask->topic.space,
-                         &ask->space);
+    struct topic_reading *self = RT_NEW(struct topic_reading);
+    self->service = service;
+    self->ask = ask;
+    self->space.done = on_topic_space;
+    broker_service_ref(service);
+    rt_timer_init(&self->limit, service->loop, on_limit, "broker.region_ask");
+    rt_timer_after(&self->limit, ASK_LIMIT_MS * RT_NS_PER_MS);
+    rt_task_init(&self->start, topic_reading_start, "broker.region_ask");
+    rt_defer(service->loop, &self->start);
 }

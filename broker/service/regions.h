@@ -6,7 +6,7 @@
 #define GEMINGA_BROKER_SERVICE_REGIONS_H
 
 #include "broker/catalog/policies/namespaces.h"
-#include "broker/catalog/topic_policies/topic_policies.h"
+#include "broker/names.h"
 #include "broker/service/service.h"
 
 struct broker_region {
@@ -35,14 +35,12 @@ void broker_region_watch_refresh(struct broker_region_watch *watch);
 void broker_region_watch_end(struct broker_region_watch *watch);  // harmless if it watches nothing
 
 // Asks whether a topic is replicated, by its namespace or by its own policy, without loading it.
+// While the metadata service is away, the policies that were read last count.
 struct broker_region_ask {
-    struct broker_name topic;                                 // borrowed until `done`
-    void (*done)(struct broker_region_ask *ask, rt_err err);  // in a later turn
-    bool replicates;  // the result; false after an error, and in a namespace that does not exist
-
-    struct broker_service *service;  // private from here
-    struct broker_namespace_wait space;
-    struct topic_policies_ask policies;
+    struct broker_name topic;  // borrowed until `done`
+    // Runs in a later turn, within a second. After an error nothing is known.
+    void (*done)(struct broker_region_ask *ask, rt_err err);
+    bool replicates;  // the result; false in a namespace that does not exist
 };
 void broker_region_ask(struct broker_service *service, struct broker_region_ask *ask);
 

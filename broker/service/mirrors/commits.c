@@ -298,6 +298,13 @@ static void on_awaited_offset(struct broker_offset_query *query, rt_err err) {
     awaited_end(self, offset < 0 ? RT_EAGAIN : RT_OK, offset);
 }
 
+// Once the coordinator has stored an offset, only it can tell whether the offset was deleted since.
+static bool awaits_first_commit(const struct broker_subscription *mirror) {
+    const int64_t flags = replication_group_load(mirror).flags;
+    return (flags & PENDING) && broker_mirror_state(mirror).offset < 0 &&
+           !(flags & (REPLICATION_GROUP_IS_DELETED | REPLICATION_GROUP_HAS_COMMITTED));
+}
+
 static void on_awaited_topic(struct broker_wait *wait, rt_err err) {
     struct awaited *self = rt_container_of(wait, struct awaited, wait);
     if (err) return awaited_end(self, err == RT_ENOTFOUND ? RT_OK : err, -1);
@@ -305,8 +312,7 @@ static void on_awaited_topic(struct broker_wait *wait, rt_err err) {
     if (topic->state != BROKER_TOPIC_READY) return awaited_end(self, RT_EAGAIN, -1);
     const struct broker_subscription *mirror =
         broker_topic_subscription(topic, self->request->bytes);
-    const int64_t flags = mirror && mirror->is_mirror ? replication_group_load(mirror).flags : 0;
-    if (!(flags & PENDING) || (flags & REPLICATION_GROUP_IS_DELETED))
+    if (!mirror || !mirror->is_mirror || !awaits_first_commit(mirror))
         return awaited_end(self, RT_OK, -1);
     self->done = broker_subscription_acks(mirror)->done;
     self->query = (struct broker_offset_query){

@@ -40,6 +40,7 @@ bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_com
 // A handler at the owner of a topic. A call has the name of a mirror. The answer is a be64: where a
 // group without an offset goes on, if a position from another cluster awaits its commit; else -1.
 // The commit waits while the topic is not loaded, the group has members, or there is no listener.
+// After -1 the caller asks the coordinator again, since the commit may just have been stored.
 #define BROKER_MIRROR_AWAITED "mirror.awaited"
 
 void broker_mirror_commits_serve(struct broker_service *service);

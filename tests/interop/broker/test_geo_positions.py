@@ -146,6 +146,16 @@ class Groups(Regions):
         wait_until("the group is deleted in west", lambda: not west.mirror(name))
         self.assertIsNone(west.committed(name))
 
+    def test_deleted_right_after_its_position_arrived_a_group_has_no_offset(self):
+        east, west, name = self.east, self.west, self.name
+        east.write(name, range(10), range(10, 20))
+        here, there = east.offsets(name, 20), west.offsets(name, 20)
+        east.commit(name, here[10])
+        west.wait_committed(name, there[10])
+        result(west.admin.delete_consumer_groups([name]))
+        asked = [ConsumerGroupTopicPartitions(name, [TopicPartition(name, 0)])]
+        self.assertLess(result(west.admin.list_consumer_group_offsets(asked)).topic_partitions[0].offset, 0)
+
     def test_members_keep_their_offset_until_they_have_left(self):
         east, west, name = self.east, self.west, self.name
         east.write(name, range(10), range(10, 20))

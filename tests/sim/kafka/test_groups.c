@@ -209,6 +209,42 @@ Test(sim_kafka_groups, a_broker_that_has_lost_the_partition_does_not_deny_a_new_
     end();
 }
 
+static bool is_coordinated_by_owner(const char *group) {
+    sim_kafka_find_coordinator(&client, SIM_KAFKA_OF_GROUP, group);
+    return client.broker == cluster_owner(TOPIC);
+}
+
+// The coordinator does not own the topic, so it has not read the policies of single topics.
+Test(sim_kafka_groups, a_new_group_is_answered_while_the_metadata_service_is_away) {
+    char name[2] = "a";
+    unsigned seed = 0;
+    for (;; end()) {
+        cr_assert_lt(++seed, 20);
+        begin(seed, NULL);
+        cr_assert_eq(commit("g", 0), 0);
+        cluster_pass_ms(3000);
+        for (name[0] = 'a'; name[0] < 'f' && is_coordinated_by_owner(name);) name[0]++;
+        if (name[0] < 'f') break;
+    }
+    struct rt_bytes group = rt_bytes_of(name);
+    const struct proto_kafka_delete_groups_request deletion = {.groups_names = &group,
+                                                               .groups_names_count = 1};
+    cr_assert_eq(commit(name, 0), 0);
+    cr_assert_eq(SIM_KAFKA_CALL(&client, delete_groups, 2, &deletion)->results->error_code, 0);
+    cluster_pass_ms(3000);
+    rt_sim_crash(cluster.world.service.sim_node, RT_SIM_KILL);
+    cluster_pass_ms(20000);
+    const uint64_t began_ms = cluster_now_ms();
+    const struct proto_kafka_offset_fetch_response *response = SIM_KAFKA_CALL(
+        &client, offset_fetch, 7, sim_kafka_offset_fetch(&client.arena, name, partition));
+    cr_assert_eq(response->error_code, 0, "error %d", response->error_code);
+    cr_assert_eq(response->topics->partitions->committed_offset, -1);
+    cr_assert_lt(cluster_now_ms() - began_ms, 3000);
+    rt_sim_start(cluster.world.service.sim_node);
+    cluster_pass_ms(20000);
+    end();
+}
+
 Test(sim_kafka_groups, offsets_expire_after_the_last_member_whoever_coordinates) {
     begin(3, "--offsetsRetentionMinutes=2");
     join();

@@ -1,5 +1,6 @@
 #include "broker/listeners/kafka/groups/awaited_offsets.h"
 
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/topics/directory.h"
 #include "broker/mirror_names.h"
@@ -33,6 +34,7 @@ struct filling {
     struct lane *lanes;
     unsigned busy;
     bool has_asked;
+    bool lacks_policies;  // they could not be read, so any topic may be replicated
 };
 
 static bool lacks_offset(const struct proto_kafka_offset_fetch_response_partition *partition) {
@@ -46,7 +48,7 @@ static void topic_fail(struct filling *self) {
 }
 
 static bool is_given_up(struct filling *self) {
-    if (!self->request->conn->endpoint ||
+    if (self->request->conn->is_closed ||
         broker_service_is_stopping(self->request->server->service))
         topic_fail(self);
     return self->group->error_code != 0;
@@ -110,10 +112,8 @@ static void on_found(struct kafka_lookup *lookup) {
     lanes_drop(self);
 }
 
-static void on_region(struct broker_region_ask *ask, rt_err err) {
-    struct filling *self = rt_container_of(ask, struct filling, region);
-    if (err) topic_fail(self);
-    if (!ask->replicates || is_given_up(self)) return topic_next(self);
+static void topic_find(struct filling *self) {
+    kafka_request_settle(self->request);
     self->key = (struct kafka_topic_key){.name = self->topic->name};
     for (size_t i = 0; i < self->topic->partitions_count; i++) {
         const int32_t index = self->topic->partitions[i].partition_index;
@@ -129,6 +129,13 @@ static void on_region(struct broker_region_ask *ask, rt_err err) {
 }
 
 // CHOOSING THE TOPIC
+
+static void on_region(struct broker_region_ask *ask, rt_err err) {
+    struct filling *self = rt_container_of(ask, struct filling, region);
+    self->lacks_policies = err != RT_OK;
+    if (!(err || ask->replicates) || is_given_up(self)) return topic_next(self);
+    topic_find(self);
+}
 
 static bool topic_lacks_offset(const struct proto_kafka_offset_fetch_response_topic *topic) {
     for (size_t i = 0; i < topic->partitions_count; i++) {
@@ -147,6 +154,7 @@ static void topic_next(struct filling *self) {
                 !kafka_topic_name_resolve(request->conn->space, self->topic->name, &self->arena,
                                           &self->region.topic))
                 continue;
+            if (self->lacks_policies) return topic_find(self);
             self->region.done = on_region;
             return broker_region_ask(request->server->service, &self->region);
         }

@@ -35,6 +35,16 @@ static void on_bounds(struct rocketmq_sheet *sheet) {
     offset_answer(sheet->request, is_small || bounds->start == bounds->end ? bounds->start : -1);
 }
 
+// The owner may have had no awaited offset because it had just been committed.
+static void on_read_again(struct rocketmq_exchange *exchange, const struct broker_refusal *refusal,
+                          int64_t offset) {
+    struct offset_request *self = rt_container_of(exchange, struct offset_request, exchange);
+    if (refusal) return rocketmq_fail(exchange->request, refusal);
+    if (offset >= 0) return offset_answer(exchange->request, offset);
+    self->sheet->rows->lookup.question.subject = BROKER_OFFSET_START;
+    rocketmq_sheet_fill(self->sheet, NULL, on_bounds);
+}
+
 // A group whose position has come from another region goes on there, also before its commit.
 static void on_mirror(struct broker_retried_call *call, const struct broker_refusal *refusal,
                       struct rt_bytes answer) {
@@ -45,8 +55,8 @@ static void on_mirror(struct broker_retried_call *call, const struct broker_refu
     if (refusal || rt_reader_failed(&reader))
         return rocketmq_fail_for_now(request, "The owner of the queue does not answer");
     if (awaited >= 0) return offset_answer(request, awaited);
-    self->sheet->rows->lookup.question.subject = BROKER_OFFSET_START;
-    rocketmq_sheet_fill(self->sheet, NULL, on_bounds);
+    self->exchange.done = on_read_again;
+    rocketmq_exchange_start(&self->exchange, self->topic, (uint32_t)self->queue);
 }
 
 // A group that has popped goes on where it was.
