@@ -44,6 +44,7 @@ gem_program(geminga ""
     servers/cmd_standalone.c servers/loops.c servers/meta_commands.c servers/meta_members.c servers/serving.c
     servers/meta_move.c servers/meta_waits.c
     servers/changed_defaults.c
+    status/bundle.c status/bundle_mask.c status/bundle_tar.c
     servers/sizing.c servers/standalone.c servers/standalone_bookie.c servers/standalone_options.c
     shared/client_conf.c shared/http_fetch.c shared/log_options.c shared/print_report.c shared/pulsar_auth.c shared/pulsar_run.c
     shared/client_conf_file.c shared/pause.c shared/standby_key.c shared/unknown_word.c

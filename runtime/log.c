@@ -17,6 +17,7 @@
 #include "runtime/backend.h"
 #include "runtime/log_file.h"
 #include "runtime/log_format.h"
+#include "runtime/log_observer.h"
 #include "runtime/log_repeats.h"
 #include "runtime/mem.h"
 
@@ -32,6 +33,7 @@ struct rt_log {
     atomic_uint_fast64_t lost;
     struct rt_log_repeats *repeats;  // NULL with a sink, which gets every line
     pthread_mutex_t repeats_lock;
+    struct rt_log_observer *observer;  // guarded by repeats_lock; may be NULL
     // The wall clock at the first warning or error of the current window; 0: no window is open.
     atomic_uint_fast64_t window_ns;
 };
@@ -114,6 +116,8 @@ static bool line_is_admitted(struct rt_log *log, const struct rt_log_line *line,
     if (line->level < RT_LOG_WARN) return true;
     pthread_mutex_lock(&log->repeats_lock);
     if (!atomic_load(&log->window_ns)) atomic_store(&log->window_ns, line->wall_ns);
+    if (log->observer)
+        log->observer->logged(log->observer, line->level, line->component, format, line->wall_ns);
     bool is_admitted = rt_log_repeats_admit(log->repeats, line, format);
     pthread_mutex_unlock(&log->repeats_lock);
     return is_admitted;
@@ -121,6 +125,13 @@ static bool line_is_admitted(struct rt_log *log, const struct rt_log_line *line,
 
 static bool level_is_on(const struct rt_log *log, enum rt_log_level level) {
     return level >= (log ? rt_log_level(log) : RT_LOG_INFO);
+}
+
+void rt_log_observe(struct rt_log *log, struct rt_log_observer *observer) {
+    if (!log || log->sink) return;
+    pthread_mutex_lock(&log->repeats_lock);
+    log->observer = observer;
+    pthread_mutex_unlock(&log->repeats_lock);
 }
 
 void rt_log_write(enum rt_log_level level, const char *component, const char *format, ...) {

@@ -227,7 +227,7 @@ static rt_err node_run(struct process *p, struct rt_why *why) {
                                                 .serving = on_serving,
                                                 .owner = &p->owner};
     struct rt_machine_metrics *machine = rt_machine_metrics_new(p->machine);
-    struct rt_process_metrics *process = rt_process_metrics_new(p->machine->metrics, cli_version());
+    struct rt_process_metrics *process = rt_process_metrics_new(p->machine, cli_version());
     ledger_repairer_init(&p->repairer, p->machine->loops[0], &repairer);
     rt_err err = bookie_node_open_now(p->machine, &options, &p->node, why);
     if (!err) serve(p);

@@ -176,7 +176,7 @@ static rt_err node_run(struct process *p, struct rt_why *why) {
                                               .serving = on_serving,
                                               .owner = &p->owner};
     struct rt_machine_metrics *machine = rt_machine_metrics_new(p->machine);
-    struct rt_process_metrics *process = rt_process_metrics_new(p->machine->metrics, cli_version());
+    struct rt_process_metrics *process = rt_process_metrics_new(p->machine, cli_version());
     rt_err err = meta_node_open_now(p->machine, &options, &p->node, why);
     if (!err) serve(p);
     rt_process_metrics_free(process);

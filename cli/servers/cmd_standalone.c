@@ -427,7 +427,7 @@ static rt_err machine_run(struct process *p, struct rt_why *why) {
     if (err) return rt_why_prefix(why, err, "machine");
     cli_size_state(p->machine, &p->broker, true);
     p->machine_metrics = rt_machine_metrics_new(p->machine);
-    p->process_metrics = rt_process_metrics_new(p->machine->metrics, cli_version());
+    p->process_metrics = rt_process_metrics_new(p->machine, cli_version());
     err = node_open(p, why);
     // After an error parts of the node may be open, and closing them needs running loops.
     if (err || p->call->is_rehearsal) return err;

@@ -96,7 +96,7 @@ static void ready_print(const struct process *p) {
 
 static rt_err serve(struct process *p) {
     struct rt_machine_metrics *machine = rt_machine_metrics_new(p->machine);
-    struct rt_process_metrics *process = rt_process_metrics_new(p->machine->metrics, cli_version());
+    struct rt_process_metrics *process = rt_process_metrics_new(p->machine, cli_version());
     p->stopped = rt_latch_new();
     p->signals = (struct rt_signals){.on_stop = on_stop, .on_reload = on_reload};
     rt_real_start(p->machine);

@@ -4,16 +4,17 @@
 
 #include "cli/admin/admin_session.h"
 #include "cli/shared/pulsar_run.h"
+#include "cli/status/bundle.h"
 #include "cli/status/doctor.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/host.h"
 #include "runtime/real/real.h"
 
-enum { NODE_SILENCE_S = 5 };
+enum { NODE_SILENCE_S = 5, BUNDLE_REQUEST_S = 10 };
 
 struct doctor_config {
     struct admin_access access;
-    char *data_dir;
+    char *data_dir, *bundle, *servers;
 };
 
 static const struct rt_option options[] = {
@@ -22,6 +23,17 @@ static const struct rt_option options[] = {
      .offset = offsetof(struct doctor_config, data_dir),
      .fallback = "data",
      .help = "Directory whose disk is tested. If it does not exist, its nearest parent is used."},
+    {.name = "bundle",
+     .type = RT_OPTION_TEXT,
+     .offset = offsetof(struct doctor_config, bundle),
+     .fallback = "",
+     .help = "Write a tar archive for a request for support to this file, which must not exist."},
+    {.name = "servers",
+     .type = RT_OPTION_TEXT,
+     .offset = offsetof(struct doctor_config, servers),
+     .fallback = "",
+     .help = "For --bundle: HTTP or metrics addresses of bookies, metadata servers and gateways, "
+             "behind commas. They get the client certificate, and no password or token."},
     ADMIN_ACCESS_OPTIONS,
 };
 static const struct rt_option_table table = {
@@ -74,6 +86,10 @@ static int examine(const struct doctor_config *config, bool has_node) {
     return status;
 }
 
+static int examine_host(const void *config) {
+    return examine(config, false);
+}
+
 static bool has_flag(const struct cli_call *call, const char *kebab, const char *camel) {
     for (int i = 0; i < call->argc; i++) {
         const struct rt_bytes flag = RT_BYTES(call->argv[i], strcspn(call->argv[i], "="));
@@ -88,12 +104,20 @@ static int run_doctor(const struct cli_call *call) {
     int status = pulsar_config_load(call, "doctor", &ADMIN_URL_FLAG, 1, &config, NULL, NULL);
     if (status) return status;
     if (!has_flag(call, "--request-timeout", "--requestTimeout"))
-        config.access.timeout_s = NODE_SILENCE_S;
+        config.access.timeout_s = config.bundle[0] ? BUNDLE_REQUEST_S : NODE_SILENCE_S;
     // The address of a context is that of the cluster, not of a node on this computer.
     const bool has_node = has_flag(call, "--url", "--url") ||
                           has_flag(call, "--admin-url", "--adminUrl") ||
                           has_flag(call, "--web-service-url", "--webServiceUrl");
-    status = examine(&config, has_node);
+    if (config.bundle[0]) {
+        status = bundle_write(&(struct bundle_request){config.bundle, config.servers,
+                                                       &config.access, examine_host, &config});
+    } else if (config.servers[0] || has_flag(call, "--bundle", "--bundle")) {
+        pulsar_complain("doctor", "the name of the archive is missing: give --bundle FILE");
+        status = CLI_USAGE;
+    } else {
+        status = examine(&config, has_node);
+    }
     rt_config_fini(&table, &config);
     return status;
 }
@@ -105,7 +129,11 @@ const struct cli_command cli_command_doctor = {
     .about =
         "The disk test writes 7 MB to a file in the data directory and deletes it afterwards.\n"
         "Only with --url is a node examined, with the login and certificates of the context. The\n"
-        "exit status is 1 if it shows no metrics within 5 s, or within a given --request-timeout.",
+        "exit status is 1 if it shows no metrics within 5 s, or within a given --request-timeout.\n"
+        "--bundle collects status, region status, the backups' runs, and each server's version,\n"
+        "configuration, metrics and last warnings, without secrets or messages. It needs a\n"
+        "superuser, lists what is missing, and exits with 0 if the archive is written. It waits\n"
+        "10 s (--request-timeout) for an answer, and six times as long in all.",
     .options = &table,
     .run = run_doctor,
 };

@@ -1,15 +1,20 @@
-// Information about this process from /proc, and its deadline.
+// Information about this process from /proc, its deadline, and its children.
 #include <dirent.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "runtime/child.h"
 #include "runtime/host.h"
 #include "runtime/mem.h"
 #include "runtime/real/allocator.h"
@@ -117,4 +122,53 @@ void rt_process_exit_after(unsigned seconds, int status, const char *line) {
     *deadline = (struct deadline){seconds, status, line};
     if (pthread_create(&thread, NULL, deadline_run, deadline) != 0) _exit(status);
     pthread_detach(thread);
+}
+
+// CHILDREN. A child prints to a file in memory, so it never waits for its parent.
+
+enum { CHILD_POLL_MS = 10, CHILD_TIMED_OUT = 124 };
+
+void rt_child_start(struct rt_child *child, unsigned limit_s, int (*run)(const void *argument),
+                    const void *argument) {
+    *child = (struct rt_child){.output = memfd_create("output", MFD_CLOEXEC),
+                               .deadline_ns = real_mono_ns() + limit_s * RT_NS_PER_S};
+    fflush(NULL);
+    const pid_t pid = child->output < 0 ? -1 : fork();
+    if (pid < 0) child->failure = rt_err_from_errno(errno);
+    if (pid > 0) child->pid = pid;
+    if (pid != 0) return;
+    rt_process_exit_after(limit_s, CHILD_TIMED_OUT, "");  // also if the parent is killed
+    // On a terminal, stdout is a stream that escapes; the output is for a file.
+    FILE *output = fdopen(child->output, "w");
+    if (!output) _exit(1);
+    stdout = output;
+    const int status = run(argument);
+    fflush(NULL);
+    _exit(status);
+}
+
+// A child that waits for a disk may not end even when it is killed, so it is then left behind.
+static rt_err child_wait(const struct rt_child *child) {
+    int status = 0;
+    while (waitpid(child->pid, &status, WNOHANG) == 0) {
+        if (real_mono_ns() > child->deadline_ns) {
+            kill(child->pid, SIGKILL);
+            return RT_ETIMEDOUT;
+        }
+        poll(NULL, 0, CHILD_POLL_MS);
+    }
+    if (!WIFEXITED(status)) return RT_ECANCELED;
+    return WEXITSTATUS(status) == CHILD_TIMED_OUT ? RT_ETIMEDOUT : RT_OK;
+}
+
+rt_err rt_child_finish(struct rt_child *child, struct rt_buf *output) {
+    rt_err err = child->pid ? child_wait(child) : child->failure;
+    char piece[TEXT_MAX];
+    ssize_t size = 0;
+    for (off_t at = 0; !err && (size = pread(child->output, piece, sizeof(piece), at)) > 0;
+         at += size)
+        rt_buf_append(output, RT_BYTES(piece, (size_t)size));
+    if (size < 0) err = rt_err_from_errno(errno);
+    if (child->output >= 0) close(child->output);
+    return err;
 }
