@@ -23,7 +23,7 @@ gem_program(geminga ""
     keeper/cmd_keeper.c keeper/keeper_act.c keeper/keeper_api.c keeper/keeper_disks.c keeper/keeper_ledgers.c
     keeper/keeper_secret.c keeper/keeper_set.c keeper/keeper_start.c keeper/keeper_tier.c
     messages/cmd_consume.c messages/cmd_produce.c messages/message_print.c messages/transaction_run.c
-    messages/message_files.c messages/message_json.c
+    messages/message_choice.c messages/message_files.c messages/message_json.c
     migrate/cmd_migrate.c migrate/plan.c migrate/plan_brokers.c migrate/plan_files.c migrate/plan_metadata.c
     migrate/plan_steps.c migrate/plan_tree.c migrate/schemas.c
     perf/cmd_perf.c perf/perf_check.c perf/perf_consume.c perf/perf_figures.c perf/perf_produce.c
@@ -55,6 +55,8 @@ gem_program(geminga ""
     users/import_rabbitmq.c
     users/import_mosquitto.c users/mosquitto_conf.c
     users/import_kafka.c users/kafka_source.c
+    topics/cmd_groups.c topics/cmd_topics.c topics/group_changes.c topics/groups.c topics/survey.c
+    topics/topic_changes.c topics/view.c
     zk/cmd_zk.c zk/zk_commands.c zk/zk_print.c zk/zk_session.c zk/zk_words.c)
 gem_ban_calls(geminga)
 gem_administrative(geminga EXCEPT "^(bookie|messages|perf)/")

@@ -24,6 +24,7 @@ gem_library(gem_broker_admin
         stats/broker_stats.c stats/internals.c stats/key_stats.c stats/replication_stats.c stats/stats_merge.c
         stats/lag.c stats/rate_history.c stats/why_blocked.c
         stats/topic_internals.c stats/topic_ledgers.c stats/topic_stats.c stats/topic_summaries.c
+        stats/topic_details.c
         topics/avro_encoding.c topics/backlog.c topics/compaction.c topics/coordinator_unload.c
         topics/dead_letters.c
         topics/encoding.c topics/halves.c topics/lookup.c topics/manage_call.c topics/messages.c topics/offload.c

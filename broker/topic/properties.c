@@ -14,7 +14,7 @@ struct broker_whole {
     UT_hash_handle hh;  // by `name`
     struct rt_buf name, path;
     json_t *properties;  // NULL: none
-    uint32_t added_from;  // as in broker_partitions
+    uint32_t count, added_from;  // as in broker_partitions
     unsigned partitions;
     struct meta_client_watch watch;
     struct meta_record_op op;
@@ -88,7 +88,9 @@ static void whole_apply(struct broker_whole *whole, struct rt_bytes data) {
     if (broker_json_parse(data, &record, NULL)) return;
     json_t *given = json_object_get(record, "properties");
     whole->properties = json_object_size(given) ? json_incref(given) : NULL;
-    const uint32_t added_from = broker_partitions_read(data).added_from;
+    const struct broker_partitions stored = broker_partitions_read(data);
+    const uint32_t added_from = stored.added_from;
+    whole->count = stored.count;
     bool has_changed = (old != whole->properties && !json_equal(old, whole->properties)) ||
                        added_from != whole->added_from;
     whole->added_from = added_from;
@@ -207,6 +209,10 @@ void broker_topic_mark_partitions(struct broker_topic *topic) {
 bool broker_topic_is_added_partition(const struct broker_topic *topic) {
     return topic->whole && topic->whole->added_from &&
            (uint32_t)topic->name.partition >= topic->whole->added_from;
+}
+
+uint32_t broker_topic_partition_count(const struct broker_topic *topic) {
+    return topic->whole ? topic->whole->count : 0;
 }
 
 void broker_whole_leave(struct broker_topic *topic) {

@@ -32,6 +32,8 @@ void broker_topic_properties_changed(struct broker_topic *topic);
 void broker_topic_mark_partitions(struct broker_topic *topic);
 // Whether it is a partition that was added after the creation of its partitioned topic.
 bool broker_topic_is_added_partition(const struct broker_topic *topic);
+// Returns how many partitions its partitioned topic has, also unused ones; 0: it has none.
+uint32_t broker_topic_partition_count(const struct broker_topic *topic);
 
 // INTERNAL
 // Returns the watch for the read of the partitioned topic's record that loads a partition.

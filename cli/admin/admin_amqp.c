@@ -5,7 +5,7 @@
 #include "cli/shared/pulsar_run.h"
 #include "runtime/escape.h"
 
-enum { COLUMNS_MAX = 6, WIDTH_MAX = 48 };
+enum { COLUMNS_MAX = 7, WIDTH_MAX = 48 };
 
 static const struct table {
     const char *command;

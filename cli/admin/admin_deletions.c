@@ -8,17 +8,16 @@
 #include "runtime/terminal.h"
 #include "runtime/text/pattern.h"
 
-static const char *force_of(struct admin_words *words) {
-    return admin_words_has(words, "force") ? "true" : "false";
-}
-
 // Deletes the topic; says so, or why not.
-static bool topic_delete(struct admin_session *session, struct rt_bytes given, const char *force) {
+static bool topic_delete(struct admin_session *session, struct rt_bytes given,
+                         struct admin_words *words) {
+    const char *force = admin_words_has(words, "force") ? "true" : "false";
+    const bool is_dry = admin_words_has(words, "dry-run");
     struct rt_buf full = {0}, path = {0};
     struct broker_name name;
     broker_name_complete(given, &full);
     bool is_deleted = !broker_name_parse(rt_buf_bytes(&full), &name);
-    if (is_deleted) {
+    if (is_deleted && !is_dry) {
         rt_buf_print(&path, "%s/%.*s/%.*s/", name.is_persistent ? "persistent" : "non-persistent",
                      (int)name.tenant.size, (const char *)name.tenant.data, (int)name.space.size,
                      (const char *)name.space.data);
@@ -26,12 +25,12 @@ static bool topic_delete(struct admin_session *session, struct rt_bytes given, c
         rt_buf_print(&path, "?force=%s&deleteSchema=true%c", force, 0);
         is_deleted = admin_ask(session, "DELETE", (const char *)path.data, RT_BYTES("", 0)) &&
                      admin_answer_show(session, "DELETE") == CLI_OK;
-    } else {
+    } else if (!is_deleted) {
         pulsar_complain(session->command, "'%.*s' is not the name of a topic", (int)given.size,
                         (const char *)given.data);
     }
     if (is_deleted) {
-        printf("deleted ");
+        printf(is_dry ? "would delete " : "deleted ");
         rt_terminal_print_inline(stdout, rt_buf_bytes(&full));
         printf("\n");
     }
@@ -51,7 +50,7 @@ int admin_delete_from_file(struct admin_session *session, struct admin_words *wo
         const uint8_t *end = memchr(left.data, '\n', left.size);
         size_t size = end ? (size_t)(end - left.data) : left.size, used = size;
         while (used && left.data[used - 1] <= ' ') used--;
-        if (used) is_done &= topic_delete(session, RT_BYTES(left.data, used), force_of(words));
+        if (used) is_done &= topic_delete(session, RT_BYTES(left.data, used), words);
         left = rt_bytes_skip(left, size + 1);
     }
     rt_buf_fini(&path);
@@ -79,8 +78,7 @@ int admin_delete_matching(struct admin_session *session, struct admin_words *wor
     bool is_done = topics != NULL;
     json_array_foreach(topics, i, item) {
         struct rt_bytes topic = rt_bytes_of(json_string_value(item));
-        if (rt_pattern_matches(pattern, topic))
-            is_done &= topic_delete(session, topic, force_of(words));
+        if (rt_pattern_matches(pattern, topic)) is_done &= topic_delete(session, topic, words);
     }
     json_decref(topics);
     rt_pattern_free(pattern);

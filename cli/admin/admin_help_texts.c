@@ -312,6 +312,7 @@ static const struct admin_parameter_text texts[] = {
     {"--clear", 0, 0, 0, "Remove all properties."},
     {"--count", 0, "N", "10", "Number of messages."},
     {"--datetime", 0, "TIME", "2026-12-24T11:00:00Z", "Date and time, or milliseconds since 1970."},
+    {"--dry-run", "topics", 0, 0, "Print the topics and delete nothing."},
     {"--dry-run", 0, 0, 0, "Print the schema and upload nothing."},
     {"--entryId", 0, "N", "0", "Entry within the ledger."},
     {"--exclude-reset-position", 0, 0, 0, "Leave out the message at the position itself."},

@@ -50,7 +50,7 @@ int admin_mqtt_list(struct admin_session *session, struct admin_words *words);
 // Returns false after printing an error.
 bool admin_amqp_vhost_resolve(struct admin_session *session, struct admin_words *words,
                               struct rt_buf *space);
-// Prints the members `keys` of each object in columns, 6 at most. NULL ends both lists.
+// Prints the members `keys` of each object in columns, 7 at most. NULL ends both lists.
 void admin_table_print(const char *const *headings, const char *const *keys, const json_t *rows);
 int admin_amqp_list(struct admin_session *session, struct admin_words *words);
 void admin_amqp_report_print(const json_t *report, bool is_dry);

@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "broker/backlog_reader.h"
+#include "broker/forms/version.h"
 #include "broker/own_names.h"
+#include "cli/messages/message_choice.h"
 #include "cli/messages/message_print.h"
 #include "cli/messages/transaction_run.h"
 #include "cli/shared/pulsar_run.h"
@@ -11,6 +13,7 @@
 struct consume_config {
     struct pulsar_access access;
     char *subscription, *start, *rate, *backlog_of;
+    struct message_conditions conditions;
     int type, mode, position;
     int64_t count, queue_size;
     uint64_t transaction_ms;
@@ -23,14 +26,6 @@ static const char *const positions[] = {"Latest", "Earliest", NULL};
 
 #define AT(member) .offset = offsetof(struct consume_config, member)
 #define SHARED_OPTIONS                                                                            \
-    {.name = "numMessages",                                                                       \
-     .type = RT_OPTION_INT,                                                                       \
-     AT(count),                                                                                   \
-     .fallback = "1",                                                                             \
-     .min = 0,                                                                                    \
-     .max = INT64_MAX,                                                                            \
-     .help =                                                                                      \
-         "-n: number of messages after which the command ends. 0 runs until it is interrupted."}, \
         {.name = "hex",                                                                           \
          .type = RT_OPTION_BOOL,                                                                  \
          AT(hex),                                                                                 \
@@ -102,6 +97,14 @@ static const struct rt_option consume_options[] = {
      .help = "Acknowledge all messages in one transaction, which is aborted if it takes longer "
              "than this. If the command is interrupted, the messages are delivered again. 0 is no "
              "transaction."},
+    {.name = "numMessages",
+     .type = RT_OPTION_INT,
+     AT(count),
+     .fallback = "1",
+     .min = 0,
+     .max = INT64_MAX,
+     .help =
+         "-n: number of messages after which the command ends. 0 runs until it is interrupted."},
     SHARED_OPTIONS,
     PULSAR_ACCESS_OPTIONS,
 };
@@ -114,8 +117,9 @@ static const struct rt_option read_options[] = {
     {.name = "startMessageId",
      .type = RT_OPTION_TEXT,
      AT(start),
-     .fallback = "latest",
-     .help = "-m: start position: earliest, latest or the message LEDGER:ENTRY."},
+     .fallback = "",
+     .help = "-m: start position: earliest, latest or the message LEDGER:ENTRY. Without it a "
+             "search starts at earliest, and any other reading at latest."},
     {.name = "startMessageIdInclusive",
      .type = RT_OPTION_BOOL,
      AT(start_inclusive),
@@ -132,6 +136,40 @@ static const struct rt_option read_options[] = {
      .fallback = "",
      .help = "Leave out what this subscription has acknowledged: 'amqp' for the topic of an AMQP "
              "queue. Needs a broker of Geminga 0.4 or later."},
+    {.name = "since",
+     .type = RT_OPTION_TEXT,
+     AT(conditions.since),
+     .fallback = "",
+     .help = "Search for messages published at or after this time: 2026-12-24T11:00:00Z, or 2h for "
+             "two hours ago."},
+    {.name = "until",
+     .type = RT_OPTION_TEXT,
+     AT(conditions.until),
+     .fallback = "",
+     .help = "Search for messages published before this time."},
+    {.name = "key",
+     .type = RT_OPTION_TEXT,
+     AT(conditions.key),
+     .fallback = "",
+     .help = "Search for messages with exactly this key."},
+    {.name = "contains",
+     .type = RT_OPTION_TEXT,
+     AT(conditions.contains),
+     .fallback = "",
+     .help = "Search for messages whose content has this text."},
+    {.name = "offset",
+     .type = RT_OPTION_TEXT,
+     AT(conditions.offset),
+     .fallback = "",
+     .help = "Search for messages from this Kafka offset on, in each partition."},
+    {.name = "numMessages",
+     .type = RT_OPTION_INT,
+     AT(count),
+     .fallback = "-1",
+     .min = -1,
+     .max = INT64_MAX,
+     .help = "-n: number of messages after which the command ends. 0 is no limit. -1 is no limit "
+             "in a search, and otherwise 1."},
     SHARED_OPTIONS,
     PULSAR_ACCESS_OPTIONS,
 };
@@ -152,13 +190,15 @@ static const struct pulsar_short read_shorts[] = {
     {"-q", "--queue-size"},       {"-u", "--service-url"},
 };
 
-enum { UNFLUSHED_MAX = 256 };
+enum { UNFLUSHED_MAX = 256, SKIPPED_MAX = 4096 };  // the latter in one turn of the loop
 
 struct consume {
     struct pulsar_run run;
-    const struct consume_config *config;
+    struct consume_config *config;
     const char *name, *topic;  // name: of the command, for error messages
-    bool is_reader, is_closing, is_asking;
+    bool is_reader, is_closing, is_asking, is_seeking;
+    struct message_choice choice;
+    struct client_call seek;
     struct client_id start;
     double rate;
     enum message_form form;
@@ -202,6 +242,11 @@ static bool output_is_whole(struct consume *consume) {
                         "entries that the output lacks: %llu; they are encrypted, damaged, or "
                         "chunked by many producers at once: read them with a Pulsar client",
                         (unsigned long long)omissions);
+    else if (consume->choice.unjudged)
+        pulsar_complain(consume->name,
+                        "--offset has left out %llu messages whose offsets are not stored: they "
+                        "were published before a Kafka client used the topic",
+                        (unsigned long long)consume->choice.unjudged);
     else
         return true;
     return false;
@@ -261,11 +306,17 @@ static bool is_early(struct consume *consume) {
 static void take_more(struct consume *consume) {
     uint64_t wanted = (uint64_t)consume->config->count;
     if (consume->config->transaction_ms && !consume->txn.txn) return;  // on_txn_begun calls again
-    while (!consume->is_closing) {
+    if (consume->is_seeking) return;                                   // on_sought calls again
+    for (unsigned skipped = 0; !consume->is_closing;) {
         if (wanted && consume->taken == wanted) return finish(consume, CLI_OK);
         if (is_early(consume)) return;
         const struct client_message *message = client_consumer_take(consume->consumer);
         if (!message) break;
+        if (!message_is_chosen(&consume->choice, message)) {
+            consume->started_ns = 0;
+            if (++skipped == SKIPPED_MAX) return rt_timer_after(&consume->pace, 0);
+            continue;
+        }
         message_show(consume, message);
         bool is_due = consume->unflushed_count == UNFLUSHED_MAX || consume->rate > 0;
         if ((is_due || ferror(stdout)) && !output_flush(consume))
@@ -287,13 +338,25 @@ static void on_arrived(struct client_consumer_owner *owner) {
     take_more(rt_container_of(owner, struct consume, owner));
 }
 
+static void on_sought(struct client_call *call, client_result result, const char *why) {
+    struct consume *consume = rt_container_of(call, struct consume, seek);
+    consume->is_seeking = false;
+    if (consume->is_closing) return;
+    if (!result) return take_more(consume);
+    pulsar_complain(consume->name, "%s: %s", client_result_name(result), why);
+    finish(consume, CLI_FAILED);
+}
+
 static void on_opened(struct client_consumer_owner *owner, client_result result, const char *why) {
     struct consume *consume = rt_container_of(owner, struct consume, owner);
     if (result) {
         pulsar_run_explain(&consume->run, result, why);
         return finish(consume, CLI_FAILED);
     }
-    if (consume->config->transaction_ms)
+    if (consume->is_seeking)
+        client_consumer_seek_time(consume->consumer, message_choice_start_ms(&consume->choice),
+                                  &consume->seek);
+    else if (consume->config->transaction_ms)
         pulsar_txn_begin(&consume->txn, consume->run.client, consume->config->transaction_ms);
     else if (consume->config->stops_at_end)
         take_more(consume);
@@ -322,15 +385,41 @@ static void closed_run(struct rt_task *task) {
     pulsar_run_end(&consume->run, consume->status);
 }
 
+// A search shows all that the topic has, and ends, unless it starts at the latest message.
+static bool reader_prepare(struct consume *consume) {
+    struct consume_config *config = consume->config;
+    const uint64_t now_ms = rt_machine_wall_ns(consume->run.machine) / RT_NS_PER_MS;
+    struct rt_why why = {{0}};
+    if (message_choice_read(&config->conditions, now_ms, &consume->choice, &why)) {
+        pulsar_complain(consume->name, "%s", why.text);
+        return false;
+    }
+    const bool searches = consume->choice.has_conditions;
+    const char *start = config->start[0] ? config->start : searches ? "earliest" : "latest";
+    if (config->count < 0) config->count = searches ? 0 : 1;
+    config->stops_at_end |= searches && strcmp(start, "latest") != 0;
+    consume->is_seeking =
+        message_choice_start_ms(&consume->choice) && strcmp(start, "earliest") == 0;
+    if (message_id_parse(start, &consume->start)) return true;
+    pulsar_complain(consume->name,
+                    "--start-message-id '%s' is neither earliest, latest nor ledger:entry", start);
+    return false;
+}
+
 static void on_start(struct pulsar_run *run) {
     struct consume *consume = rt_container_of(run, struct consume, run);
     const struct consume_config *config = consume->config;
     struct client_consumer_options options = {.queue_size = (uint32_t)config->queue_size};
-    struct proto_pulsar_property backlog = {.key = RT_BYTES_LITERAL(BROKER_BACKLOG_OF_PROPERTY)};
+    struct proto_pulsar_property properties[2];
+    if (consume->is_reader && !reader_prepare(consume)) return pulsar_run_end(run, CLI_USAGE);
+    options.properties = properties;
+    if (config->json || consume->choice.offset >= 0)
+        properties[options.properties_count++] = (struct proto_pulsar_property){
+            RT_BYTES_LITERAL(BROKER_LABELS_PROPERTY), RT_BYTES_LITERAL("true")};
     if (consume->is_reader) {
-        backlog.value = rt_bytes_of(config->backlog_of);
-        options.properties = &backlog;
-        options.properties_count = backlog.value.size ? 1 : 0;
+        if (config->backlog_of[0])
+            properties[options.properties_count++] = (struct proto_pulsar_property){
+                RT_BYTES_LITERAL(BROKER_BACKLOG_OF_PROPERTY), rt_bytes_of(config->backlog_of)};
         // A non-persistent topic exists only while it has clients.
         options.expects_topic =
             !rt_bytes_starts_with(rt_bytes_of(consume->topic), RT_BYTES_LITERAL("non-persistent:"));
@@ -354,6 +443,7 @@ static void on_start(struct pulsar_run *run) {
     consume->owner = (struct client_consumer_owner){
         .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
     consume->more.done = more_known;
+    consume->seek.done = on_sought;
     consume->txn =
         (struct pulsar_txn){.command = "consume", .begun = on_txn_begun, .ended = on_txn_ended};
     rt_task_init(&consume->closed, closed_run, "consume closed");
@@ -390,12 +480,6 @@ static int consume_run(struct consume *consume) {
                         "the name of the subscription is missing: --subscription-name (-s)");
         return CLI_USAGE;
     }
-    if (consume->is_reader && !message_id_parse(config->start, &consume->start)) {
-        pulsar_complain(consume->name,
-                        "--start-message-id '%s' is neither earliest, latest nor ledger:entry",
-                        config->start);
-        return CLI_USAGE;
-    }
     queue_export_warn(consume);
     consume->form = config->json ? MESSAGE_JSON : config->hex ? MESSAGE_HEX : MESSAGE_TEXT;
     consume->run.start = on_start;
@@ -406,8 +490,10 @@ static int consume_run(struct consume *consume) {
 static int run_any(const struct cli_call *call, bool is_reader, const struct pulsar_short *shorts,
                    size_t short_count) {
     struct consume_config config = {.count = 0};
-    struct consume consume = {
-        .config = &config, .is_reader = is_reader, .name = is_reader ? "read" : "consume"};
+    struct consume consume = {.config = &config,
+                              .choice.offset = -1,
+                              .is_reader = is_reader,
+                              .name = is_reader ? "read" : "consume"};
     const char **rest = rt_alloc_zero((size_t)call->argc + 1, sizeof(*rest));
     size_t count = 0;
     int status = pulsar_config_load(call, consume.name, shorts, short_count, &config, rest, &count);
@@ -419,6 +505,7 @@ static int run_any(const struct cli_call *call, bool is_reader, const struct pul
     } else if (!status) {
         consume.topic = rest[0];
         status = consume_run(&consume);
+        message_choice_fini(&consume.choice);
         rt_config_fini(call->command->options, &config);
     }
     rt_free(rest);
@@ -429,8 +516,28 @@ static int run_consume(const struct cli_call *call) {
     return run_any(call, false, consume_shorts, sizeof(consume_shorts) / sizeof(consume_shorts[0]));
 }
 
+// A variable that is meant for another command, such as GEMINGA_KEY, must not hide messages.
+static bool is_condition(const char *variable) {
+    static const char *const names[] = {
+        "GEMINGA_SINCE=", "GEMINGA_UNTIL=", "GEMINGA_KEY=", "GEMINGA_CONTAINS=", "GEMINGA_OFFSET="};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (strncasecmp(variable, names[i], strlen(names[i])) == 0) return true;
+    }
+    return false;
+}
+
 static int run_read(const struct cli_call *call) {
-    return run_any(call, true, read_shorts, sizeof(read_shorts) / sizeof(read_shorts[0]));
+    struct cli_call own = *call;
+    size_t count = 0, kept = 0;
+    while (call->environment && call->environment[count]) count++;
+    const char **environment = (const char **)rt_alloc_zero(count + 1, sizeof(*environment));
+    for (size_t i = 0; i < count; i++) {
+        if (!is_condition(call->environment[i])) environment[kept++] = call->environment[i];
+    }
+    own.environment = environment;
+    int status = run_any(&own, true, read_shorts, sizeof(read_shorts) / sizeof(read_shorts[0]));
+    rt_free((void *)environment);
+    return status;
 }
 
 const struct cli_command cli_command_consume = {
@@ -449,8 +556,13 @@ const struct cli_command cli_command_read = {
     .summary = "Read the messages of a topic without a subscription.",
     .usage = "TOPIC [FLAGS]",
     .about =
-        "Takes the flags of 'pulsar-client read', but does not create a missing topic. Example:\n"
-        "  geminga read my-topic -m earliest -n 0 --stop-at-end",
+        "Takes the flags of 'pulsar-client read', but does not create a missing topic.\n"
+        "--since, --until, --key, --contains and --offset make it a search, which shows all "
+        "stored\n"
+        "messages that meet every condition. With -m latest it waits for new ones.\n"
+        "These five are not taken from the environment. Examples:\n"
+        "  geminga read my-topic -m earliest -n 0 --stop-at-end\n"
+        "  geminga read orders --since 1d --key order-17 --json",
     .options = &read_table,
     .run = run_read,
 };

@@ -58,7 +58,7 @@ static void properties_encode(const struct client_message *message, struct zk_js
     rt_buf_print(&json->text, "]");
 }
 
-void message_json_encode(const struct client_message *message, struct rt_buf *out) {
+void message_json_encode(const struct client_message *message, int64_t offset, struct rt_buf *out) {
     struct zk_json json;
     char id[96];
     const struct client_id *at = &message->id;
@@ -69,6 +69,7 @@ void message_json_encode(const struct client_message *message, struct rt_buf *ou
     zk_json_begin(&json);
     zk_json_text(&json, "messageId", rt_bytes_of(id));
     zk_json_text(&json, "topic", rt_bytes_of(message->topic));
+    if (offset >= 0) zk_json_number(&json, "offset", offset);
     if (message->has_key) zk_json_data(&json, "key", or_empty(message->key));
     if (message->has_key && message->key_is_base64) zk_json_truth(&json, "keyIsBase64", true);
     if (message->has_ordering_key)
@@ -100,7 +101,7 @@ static rt_err members_check(const struct decoding *decoding) {
                                         "orderingKeyBase64", "properties",      "propertiesBase64",
                                         "eventTime",         "messageId",       "topic",
                                         "sequenceId",        "redeliveryCount", "producerName",
-                                        "publishTime"};
+                                        "publishTime",       "offset"};
     enum { KNOWN = sizeof(known) / sizeof(known[0]) };
     const char *name;
     const json_t *value;

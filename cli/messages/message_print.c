@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/messages/message_choice.h"
 #include "cli/messages/message_json.h"
 #include "runtime/terminal.h"
 
@@ -49,7 +50,7 @@ static void text_print(const struct client_message *message, bool is_hex) {
 
 static void json_print(const struct client_message *message) {
     struct rt_buf line = {0};
-    message_json_encode(message, &line);
+    message_json_encode(message, message_offset(message), &line);
     bytes_print(rt_buf_bytes(&line));
     putchar('\n');
     rt_buf_fini(&line);

@@ -33,6 +33,7 @@ gem_bench(cut SOURCES bench_client.c bench_cut.c DEPENDS gem_broker_standby gem_
 gem_bench(standby SOURCES bench_client.c bench_standby.c DEPENDS gem_runtime)
 gem_bench(filters SOURCES bench_client.c bench_filters.c DEPENDS gem_runtime)
 gem_bench(neighbours SOURCES bench_client.c bench_neighbours.c DEPENDS gem_runtime)
+gem_bench(lists SOURCES bench_client.c bench_lists.c DEPENDS gem_runtime)
 gem_bench(users SOURCES bench_client.c bench_users.c DEPENDS gem_runtime)
 gem_bench(restore SOURCES bench_client.c bench_restore.c DEPENDS gem_runtime)
 gem_bench(store SOURCES bench_client.c bench_store.c DEPENDS gem_runtime)

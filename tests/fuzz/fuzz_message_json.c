@@ -27,7 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                                                .event_time_ms = first.event_time_ms,
                                                .properties = first.properties,
                                                .properties_count = first.properties_count};
-        message_json_encode(&message, &line);
+        message_json_encode(&message, 7, &line);
         rt_err err = message_json_decode(rt_buf_bytes(&line), &arena, &second, NULL);
         assert(!err);
         assert_same(&first, &second);

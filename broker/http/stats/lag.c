@@ -82,6 +82,10 @@ const char *admin_audience_title(enum broker_audience audience) {
     return words[audience].title;
 }
 
+const char *admin_audience_kind(enum broker_audience audience) {
+    return words[audience].kind;
+}
+
 static json_t *row_json(const struct broker_topic *topic, const char *subscription,
                         struct rt_bytes name, const struct admin_lag *lag,
                         enum broker_block block) {

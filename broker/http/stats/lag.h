@@ -28,6 +28,7 @@ struct rt_bytes admin_uncommitted_name(const struct broker_uncommitted *group);
 json_t *admin_offset_jumps_json(const struct broker_topic *topic);
 
 const char *admin_audience_title(enum broker_audience audience);  // such as "Kafka group"
+const char *admin_audience_kind(enum broker_audience audience);   // "kafkaGroup"; NULL: no group
 // Returns a row of `groups` in topic-summaries; NULL for one that is no group or lacks nothing.
 json_t *admin_lag_json(const struct broker_subscription *subscription);
 json_t *admin_uncommitted_json(const struct broker_topic *topic,

@@ -10,7 +10,8 @@
 // the partitions that a topic has on this broker, and `history=true` adds a coarse last hour. A
 // POST asks only about the topics whose full names are the keys of its body, and their partitions.
 // With `groups=true` the rows describe only Pulsar's consumers, and `groups` has the lag of each
-// group and queue of the other protocols, partition by partition.
+// group and queue of the other protocols, partition by partition. `details=true` adds
+// topic_details.h to rows that are not merged. `after` leaves out the names up to this one.
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +19,7 @@
 #include "broker/http/call/redirect.h"
 #include "broker/http/stats/lag.h"
 #include "broker/http/stats/rate_history.h"
+#include "broker/http/stats/topic_details.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/trends/stalls.h"
@@ -64,6 +66,7 @@ struct summary {
     bool has_offsets;
     int64_t end_offset;
     json_t *offset_jumps;          // NULL: none
+    json_t *details;               // NULL: none
     struct trend_sample *history;  // HISTORY_POINTS; NULL: none
 };
 
@@ -75,11 +78,12 @@ struct merged {
 
 struct summaries {
     struct admin_call call;
-    const char *search;
+    const char *search, *after;
     struct rt_bytes tenant, space;  // only topics of this namespace; empty: all
     enum column column;
     size_t limit;
-    bool only_blocked, has_system, merges, has_history;
+    bool only_blocked, has_system, merges, has_history, has_details;
+    bool is_cut;          // the first `limit` rows are sorted
     const json_t *names;  // NULL: all
     size_t history_points, steps_per_point;
 
@@ -104,6 +108,7 @@ static void summary_free(struct summary *row) {
     rt_free(row->name);
     rt_free(row->history);
     json_decref(row->offset_jumps);
+    json_decref(row->details);
     rt_free(row->blocked.subscription);
 }
 
@@ -119,6 +124,12 @@ static int summary_compare(const void *a, const void *b) {
 static void rows_cut(struct summaries *self) {
     if (self->count) qsort(self->rows, self->count, sizeof(*self->rows), summary_compare);
     while (self->count > self->limit) summary_free(&self->rows[--self->count]);
+    self->is_cut = true;
+}
+
+static bool is_behind_page(const struct summaries *self, const char *name) {
+    return self->is_cut && self->column == COLUMN_NAME &&
+           strcmp(name, self->rows[self->limit - 1].name) > 0;
 }
 
 // BLOCKED SUBSCRIPTIONS
@@ -252,7 +263,7 @@ static void topic_look(struct summaries *self, struct broker_topic *topic) {
     self->topics++;
     replicators_add(self, topic);
     const char *found = strcasestr(topic->full, self->search);
-    if (!found) return;
+    if (!found || (self->after && strcmp(topic->full, self->after) <= 0)) return;
     if (self->groups) groups_add(self, topic);
     if (self->merges && topic->name.partition >= 0) {
         size_t end = (size_t)(found - topic->full) + strlen(self->search);
@@ -264,6 +275,8 @@ static void topic_look(struct summaries *self, struct broker_topic *topic) {
     row.has_offsets = self->names && broker_offsets_bounds(topic, &bounds);
     row.end_offset = bounds.end;
     if (row.has_offsets) row.offset_jumps = admin_offset_jumps_json(topic);
+    if (self->has_details && !is_behind_page(self, row.name))
+        row.details = admin_topic_details(&self->call, topic);
     row_add_topic(self, &row, topic);
     row_offer(self, &row);
 }
@@ -301,6 +314,7 @@ static json_t *row_json(const struct summary *row, size_t points) {
     if (row->partitions) field_int(out, "partitions", row->partitions);
     if (row->has_offsets) field_int(out, "endOffset", (uint64_t)row->end_offset);
     if (row->offset_jumps) json_object_set(out, "offsetJumps", row->offset_jumps);
+    if (row->details) json_object_set(out, "details", row->details);
     if (row->history) {
         json_object_set_new(out, "msgRateInHistory",
                             rate_history_json(row->history, points, TREND_MESSAGES_IN));
@@ -326,6 +340,7 @@ static void summaries_reply(struct admin_call *call) {
     json_t *out = json_object();
     admin_brokers_describe(call, out);
     if (self->has_history) field_int(out, "stepSeconds", self->steps_per_point * TREND_STEP_S);
+    if (self->has_details) field_bool(out, "hasDetails", true);
     field_int(out, "topicCount", self->topics);
     field_int(out, "matchedCount", self->matched);
     field_int(out, "blockedCount", self->blocked);
@@ -399,6 +414,8 @@ static bool options_read(struct summaries *self) {
     self->has_system = admin_query_is_true(call, "includeSystemTopic", false);
     self->merges = admin_query_is_true(call, "mergePartitions", false);
     self->has_history = admin_query_is_true(call, "history", false);
+    self->has_details = admin_query_is_true(call, "details", false);
+    self->after = admin_query(call, "after");
     while (sort && self->column < COLUMN_COUNT && strcmp(sort, columns[self->column]) != 0)
         self->column++;
     if ((end && *end) || !self->limit || self->limit > LIMIT_MAX)

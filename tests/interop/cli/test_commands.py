@@ -60,7 +60,7 @@ class Commands(CommandsCase):
         self.assertEqual(self.geminga("help", "admin", "topics", "stats"), page)
 
     def test_a_mistyped_word_gets_a_suggestion(self):
-        for line, meant in (("topics list", "'admin topics'"), ("admin topcs", "'topics'"),
+        for line, meant in (("tenants list", "'admin tenants'"), ("admin topcs", "'topics'"),
                             ("admin --admin-ulr x topics", "--admin-url"), ("bookie dump-jurnal", "'dump-journal'"),
                             ("bookie cookie craete b:1", "'create'"), ("bookie list --jsno", "--json"),
                             ("meta stauts", "'status'"), ("meta status --admn x", "'--admin'"),

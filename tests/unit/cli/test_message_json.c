@@ -11,7 +11,7 @@ static void expect_round_trip(struct client_message message) {
     struct client_payload payload;
     struct rt_why why = {{0}};
     message.topic = "t";
-    message_json_encode(&message, &line);
+    message_json_encode(&message, -1, &line);
     cr_assert(!message_json_decode(rt_buf_bytes(&line), &arena, &payload, &why), "%s", why.text);
     cr_expect(payload.is_null == message.is_null && rt_bytes_equal(payload.data, message.data));
     cr_expect(payload.has_key == message.has_key && rt_bytes_equal(payload.key, message.key));

@@ -1,0 +1,48 @@
+// The groups of all protocols: subscriptions, groups of Kafka, RocketMQ and MQTT, and AMQP's
+// queues.
+//
+// A group is an object with `name`, `kind`, `namespace`, `topics`, and where they apply `lag`,
+// `state` and `blocked`. `cursors` has its rows of the survey, each with `topic` and `partition`.
+// Subscriptions of the same name on different topics are different groups.
+#ifndef GEMINGA_CLI_TOPICS_GROUPS_H
+#define GEMINGA_CLI_TOPICS_GROUPS_H
+
+#include "cli/topics/survey.h"
+
+enum group_kind {
+    GROUP_ANY,
+    GROUP_SUBSCRIPTION,
+    GROUP_KAFKA,
+    GROUP_KAFKA_SHARE,
+    GROUP_ROCKETMQ,
+    GROUP_ROCKETMQ_POP,
+    GROUP_QUEUE,
+    GROUP_MQTT,
+    GROUP_KINDS
+};
+extern const char *const group_kinds[GROUP_KINDS + 1];  // NULL follows
+enum group_kind group_kind_of(const json_t *group);
+enum group_kind group_kind_of_cursor(const json_t *cursor);  // GROUP_ANY: the broker's own
+bool group_is_of_kafka(const json_t *group);
+
+#define GROUP_KIND_OPTION                                                             \
+    {VIEW_OPTION(RT_OPTION_CHOICE, "kind", kind, "any", "Only groups of this kind."), \
+     .choices = group_kinds}
+#define GROUP_CHOICE_OPTIONS                                                                       \
+    VIEW_TEXT("namespace", space, "-n: the group's TENANT/NAMESPACE, instead of public/default."), \
+        VIEW_TEXT("topic", topic, "-t: the topic, if several have a subscription of this name."),  \
+        GROUP_KIND_OPTION
+
+// Returns the groups of a survey that --kind permits, sorted by name.
+json_t *groups_of(struct view *view, const struct survey *survey);
+// Takes the survey that the flags describe, and returns its groups; NULL after printing an error.
+// Without flags that is all namespaces if `is_wide`, and otherwise the default one.
+json_t *groups_ask(struct view *view, bool is_wide);
+// Returns the one group of this name, or NULL after printing an error.
+json_t *group_choose(struct view *view, const json_t *groups, const char *name);
+// The route `last` of the group's listener, with its name as the parameter `key`.
+const char *group_listener_path(struct view *view, const json_t *group, const char *last,
+                                const char *key);
+void groups_print(const json_t *groups);  // as a table
+
+#endif

@@ -1,0 +1,25 @@
+// The topics of a cluster or a namespace, or one topic, with the figures of each partition.
+#ifndef GEMINGA_CLI_TOPICS_SURVEY_H
+#define GEMINGA_CLI_TOPICS_SURVEY_H
+
+#include "cli/topics/view.h"
+
+struct survey {
+    const char *space;  // NULL: all namespaces
+    const char *topic;  // a full name; NULL: all topics
+    json_t *spaces;     // the namespaces whose topics are known, as keys
+    // By full name: `topic`, `isPartitioned`, `partitions` (null: unknown) and `parts`. `parts` has
+    // a row of topic-summaries with details for the full name of each partition that was ever used,
+    // or null if that is unknown.
+    json_t *topics;
+};
+
+// These return false after printing an error, and note in the view what is unknown. The first
+// leaves all figures out. survey_fini() follows in any case.
+bool survey_list(struct view *view, struct survey *survey);
+bool survey_take(struct view *view, struct survey *survey);
+void survey_fini(struct survey *survey);
+
+bool survey_topic_is_known(const json_t *topic);
+
+#endif

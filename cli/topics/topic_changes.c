@@ -1,0 +1,326 @@
+// `geminga topics create`, `set` and `delete`.
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/listeners/kafka/topics/config_table.h"
+#include "broker/names.h"
+#include "cli/shared/pulsar_run.h"
+#include "cli/topics/commands.h"
+#include "cli/topics/survey.h"
+
+enum { NOT_GIVEN = -2, UNLIMITED = -1, MIB = 1 << 20, MINUTE_S = 60 };
+
+struct wish {
+    const char *full, *path;
+    int64_t partitions, retention_s, retention_bytes, ttl_s;  // or NOT_GIVEN
+    json_t *properties;
+};
+
+// FLAGS. All are checked before the first change.
+
+static bool refuse(struct view *view, const char *flag, const char *text, const char *expected) {
+    pulsar_complain(view->session.command, "%s '%s' is not %s", flag, text, expected);
+    return false;
+}
+
+static bool limit_read(struct view *view, const char *flag, const char *text, bool is_size,
+                       int64_t *limit) {
+    uint64_t value = 0;
+    *limit = !text[0] ? NOT_GIVEN : UNLIMITED;
+    if (!text[0] || strcmp(text, "unlimited") == 0) return true;
+    rt_err err = is_size ? rt_parse_size(rt_bytes_of(text), &value)
+                         : rt_parse_duration(rt_bytes_of(text), RT_NS_PER_S, &value);
+    // A bare number of a time could mean seconds, minutes or milliseconds.
+    const bool lacks_unit = !is_size && value && !text[strspn(text, "0123456789")];
+    *limit = (int64_t)value;
+    if (!err && !lacks_unit && value <= (is_size ? INT64_MAX / 2 : INT32_MAX)) return true;
+    return refuse(view, flag, text,
+                  is_size ? "a size such as 500M or 10G, or unlimited"
+                          : "a time such as 30m, 2h or 7d, or unlimited");
+}
+
+// The route for properties checks no config, so Kafka's checks run here. A value may have commas,
+// as in cleanup.policy=compact,delete.
+static bool configs_read(struct view *view, json_t *properties) {
+    const char *text = view->flags.configs;
+    struct kafka_config_change *changes =
+        rt_arena_zero(&view->arena, strlen(text) + 1, sizeof(*changes));
+    struct rt_why why = {{0}};
+    size_t count = 0;
+    for (size_t size; *text; text += size + (text[size] == ',')) {
+        size = strcspn(text, ",");
+        const char *sign = memchr(text, '=', size);
+        if (!sign && !count)
+            return refuse(view, "--config", view->flags.configs, "NAME=VALUE[,NAME=VALUE..]");
+        if (sign)
+            changes[count++] = (struct kafka_config_change){
+                RT_BYTES(text, (size_t)(sign - text)), RT_BYTES(sign + 1, 0), KAFKA_CONFIG_SET};
+        struct rt_bytes *value = &changes[count - 1].value;
+        value->size = (size_t)(text + size - (const char *)value->data);
+    }
+    if (!kafka_configs_patch(NULL, NULL, changes, count, properties, &why)) return true;
+    pulsar_complain(view->session.command, "--config: %s", why.text);
+    return false;
+}
+
+static bool wish_read(struct view *view, struct wish *wish) {
+    const struct view_flags *flags = &view->flags;
+    const char *count = flags->partitions;
+    *wish = (struct wish){.full = view_topic_full(view, view->words[0]),
+                          .partitions = count[0] ? strtoll(count, NULL, 10) : NOT_GIVEN,
+                          .properties = json_object()};
+    if (!wish->full) return false;
+    wish->path = view_topic_path(view, wish->full);
+    if (count[strspn(count, "0123456789")] || wish->partitions > INT32_MAX)
+        return refuse(view, "--partitions", count, "a number");
+    if (!limit_read(view, "--retention", flags->retention, false, &wish->retention_s) ||
+        !limit_read(view, "--retention-size", flags->retention_size, true,
+                    &wish->retention_bytes) ||
+        !limit_read(view, "--ttl", flags->ttl, false, &wish->ttl_s))
+        return false;
+    if (!wish->ttl_s) return refuse(view, "--ttl", flags->ttl, "a second or more, or unlimited");
+    if (wish->retention_s != NOT_GIVEN && wish->retention_bytes != NOT_GIVEN &&
+        !wish->retention_s != !wish->retention_bytes)
+        return refuse(view, "the retention", "0", "possible for only one of its two limits");
+    return configs_read(view, wish->properties);
+}
+
+// CREATING AND CHANGING
+
+static const char *path_of(struct view *view, const struct wish *wish, const char *last) {
+    return rt_arena_print(&view->arena, "%s/%s", wish->path, last);
+}
+
+// A limit that is not given stays as it applies now. Where nothing is retained, there is none.
+static json_int_t limit_choose(int64_t wanted, int64_t unit, int64_t other, json_int_t now) {
+    if (wanted == NOT_GIVEN) return !other ? 0 : now ? now : UNLIMITED;
+    return wanted == UNLIMITED ? UNLIMITED : (wanted + unit - 1) / unit;
+}
+
+static bool retention_set(struct view *view, const struct wish *wish) {
+    if (wish->retention_s == NOT_GIVEN && wish->retention_bytes == NOT_GIVEN) return true;
+    json_t *now = view_ask(view, "GET", path_of(view, wish, "retention?applied=true"), NULL);
+    if (!now) return false;
+    json_t *policy = json_pack("{s:I, s:I}", "retentionTimeInMinutes",
+                               limit_choose(wish->retention_s, MINUTE_S, wish->retention_bytes,
+                                            view_number(now, "retentionTimeInMinutes")),
+                               "retentionSizeInMB",
+                               limit_choose(wish->retention_bytes, MIB, wish->retention_s,
+                                            view_number(now, "retentionSizeInMB")));
+    json_decref(now);
+    return view_change(view, "POST", path_of(view, wish, "retention"), policy);
+}
+
+static bool policies_set(struct view *view, const struct wish *wish) {
+    const char *ttl = rt_arena_print(&view->arena, "messageTTL?messageTTL=%lld",
+                                     (long long)(wish->ttl_s > 0 ? wish->ttl_s : 0));
+    return retention_set(view, wish) &&
+           (wish->ttl_s == NOT_GIVEN || view_change(view, "POST", path_of(view, wish, ttl), NULL));
+}
+
+static int done(struct view *view, const char *word, const char *full) {
+    if (view->flags.is_json)
+        view_json_print(view, json_pack("{s:[s]}", word, full));
+    else
+        view_report(word, view_topic_short(full));
+    return CLI_OK;
+}
+
+static int wish_create(struct view *view, const struct wish *wish) {
+    const bool is_created =
+        wish->partitions > 0
+            ? view_change(view, "PUT", path_of(view, wish, "partitions"),
+                          json_pack("{s:I, s:O}", "partitions", (json_int_t)wish->partitions,
+                                    "properties", wish->properties))
+            : view_change(view, "PUT", wish->path, json_incref(wish->properties));
+    if (!is_created) return CLI_FAILED;
+    if (policies_set(view, wish)) return done(view, "created", wish->full);
+    pulsar_complain(view->session.command,
+                    "the topic was created, but lacks a setting; 'geminga topics set' adds it");
+    return CLI_FAILED;
+}
+
+// Returns the number of partitions, or -1 after printing an error. A single partition is refused,
+// since it has no settings of its own, and its topic would have a gap without it.
+static json_int_t partitions_ask(struct view *view, const char *full) {
+    struct broker_name name;
+    const char *whole = full;
+    if (!broker_name_parse(rt_bytes_of(full), &name) && name.partition >= 0)
+        whole = rt_arena_text(&view->arena, RT_BYTES(full, (size_t)(strrchr(full, '-') - full) -
+                                                               strlen("-partition")));
+    json_t *answer =
+        view_ask(view, "GET",
+                 rt_arena_print(&view->arena, "%s/partitions", view_topic_path(view, whole)), NULL);
+    const json_int_t count = answer ? view_number(answer, "partitions") : -1;
+    json_decref(answer);
+    if (whole == full || count <= 0) return count;
+    pulsar_complain(view->session.command, "'%s' is a partition; name its topic, '%s'",
+                    view_topic_short(full), view_topic_short(whole));
+    return -1;
+}
+
+static int wish_set(struct view *view, const struct wish *wish) {
+    const bool has_configs = json_object_size(wish->properties) > 0;
+    if (!has_configs && wish->partitions == NOT_GIVEN && wish->retention_s == NOT_GIVEN &&
+        wish->retention_bytes == NOT_GIVEN && wish->ttl_s == NOT_GIVEN) {
+        pulsar_complain(view->session.command,
+                        "give --partitions, --retention, --retention-size, --ttl or --config");
+        return CLI_USAGE;
+    }
+    const json_int_t now = partitions_ask(view, wish->full);
+    const bool grows = wish->partitions != NOT_GIVEN && wish->partitions != now;
+    if (now < 0) return CLI_FAILED;
+    if (grows && (!now || wish->partitions < now)) {
+        pulsar_complain(view->session.command, "%s",
+                        now ? "the number of partitions can only rise"
+                            : "a topic without partitions cannot get any");
+        return CLI_FAILED;
+    }
+    // Partitions come last, because they cannot be taken back.
+    const bool is_set = (!has_configs || view_change(view, "PUT", path_of(view, wish, "properties"),
+                                                     json_incref(wish->properties))) &&
+                        policies_set(view, wish) &&
+                        (!grows || view_change(view, "POST", path_of(view, wish, "partitions"),
+                                               json_integer(wish->partitions)));
+    return is_set ? done(view, "changed", wish->full) : CLI_FAILED;
+}
+
+static int wish_run(struct view *view, int (*act)(struct view *view, const struct wish *wish)) {
+    struct wish wish;
+    const int status = wish_read(view, &wish) ? act(view, &wish) : CLI_USAGE;
+    json_decref(wish.properties);
+    return status;
+}
+
+static int topic_create(struct view *view) {
+    return wish_run(view, wish_create);
+}
+
+static int topic_set(struct view *view) {
+    return wish_run(view, wish_set);
+}
+
+// DELETING. `chosen` gets objects with `topic` and `isPartitioned`.
+
+static int matching_choose(struct view *view, json_t *chosen) {
+    struct survey survey = {.space = view_space(view)};
+    struct rt_pattern *pattern = NULL;
+    json_t *topic;
+    const char *full;
+    if (!view_pattern_open(view, &pattern)) return CLI_USAGE;
+    const bool is_listed = survey_list(view, &survey) && !json_array_size(view->unknown);
+    json_object_foreach(survey.topics, full, topic) {
+        if (rt_pattern_matches(pattern, rt_bytes_of(strrchr(full, '/') + 1)))
+            json_object_set(chosen, full, topic);
+    }
+    if (is_listed && !json_object_size(chosen))
+        pulsar_complain(view->session.command, "no topic of %s matches", survey.space);
+    survey_fini(&survey);
+    rt_pattern_free(pattern);
+    return is_listed ? CLI_OK : CLI_FAILED;
+}
+
+static int named_choose(struct view *view, json_t *chosen) {
+    for (size_t i = 0; i < view->word_count; i++) {
+        const char *full = view_topic_full(view, view->words[i]);
+        if (!full) return CLI_USAGE;
+        const json_int_t partitions = partitions_ask(view, full);
+        if (partitions < 0) return CLI_FAILED;
+        json_object_set_new(
+            chosen, full, json_pack("{s:s, s:b}", "topic", full, "isPartitioned", partitions > 0));
+    }
+    return CLI_OK;
+}
+
+static int chosen_delete(struct view *view, const json_t *topics) {
+    const struct view_flags *flags = &view->flags;
+    json_t *names = json_array();
+    int status = CLI_OK;
+    for (size_t i = 0; i < json_array_size(topics); i++) {
+        const json_t *topic = json_array_get(topics, i);
+        const char *full = broker_json_text_of(topic, "topic");
+        const char *path = rt_arena_print(
+            &view->arena, "%s%s?force=%s", view_topic_path(view, full),
+            json_is_true(json_object_get(topic, "isPartitioned")) ? "/partitions" : "",
+            flags->is_forced ? "true" : "false");
+        if (flags->is_dry || view_change(view, "DELETE", path, NULL)) {
+            json_array_append_new(names, json_string(full));
+            if (!flags->is_json)
+                view_report(flags->is_dry ? "would delete" : "deleted", view_topic_short(full));
+            continue;
+        }
+        pulsar_complain(view->session.command, "the deletion of '%s' has failed",
+                        view_topic_short(full));
+        status = CLI_FAILED;
+    }
+    if (flags->is_json)
+        view_json_print(view, json_pack("{s:O}", flags->is_dry ? "wouldDelete" : "deleted", names));
+    json_decref(names);
+    return status;
+}
+
+static int topics_delete(struct view *view) {
+    json_t *chosen = json_object();
+    int status =
+        view->flags.is_pattern ? matching_choose(view, chosen) : named_choose(view, chosen);
+    json_t *sorted = view_sorted(chosen, NULL, "topic", "topic");
+    if (!status) status = chosen_delete(view, sorted);
+    json_decref(sorted);
+    json_decref(chosen);
+    return status;
+}
+
+// THE COMMANDS
+
+static int run_create(const struct cli_call *call) {
+    return view_run(call, "topics", 1, 1, topic_create);
+}
+
+static int run_set(const struct cli_call *call) {
+    return view_run(call, "topics", 1, 1, topic_set);
+}
+
+static int run_delete(const struct cli_call *call) {
+    return view_run(call, "topics", 1, SIZE_MAX, topics_delete);
+}
+
+static const struct rt_option wish_options[] = {
+    VIEW_TEXT(
+        "partitions", partitions,
+        "-p: number of partitions, which can only rise. A topic without any cannot get some."),
+    VIEW_TEXT("retention", retention,
+              "How long consumed messages are kept: a time such as 7d, 0 or unlimited."),
+    VIEW_TEXT("retentionSize", retention_size,
+              "How much of them each partition keeps: a size such as 10G, 0 or unlimited."),
+    VIEW_TEXT("ttl", ttl, "Age at which unacknowledged messages are dropped: a time or unlimited."),
+    VIEW_TEXT("config", configs, "Kafka's topic configs, as NAME=VALUE[,NAME=VALUE..]."),
+    VIEW_SPACE_OF_NAMES,
+    VIEW_JSON,
+    ADMIN_ACCESS_OPTIONS};
+static const struct rt_option delete_options[] = {
+    VIEW_SWITCH("regex", is_pattern, "TOPIC is a pattern for whole names within the namespace."),
+    VIEW_SWITCH("dryRun", is_dry, "Print the topics and delete nothing."),
+    VIEW_SWITCH("force", is_forced,
+                "Also delete topics that are in use, and disconnect their clients."),
+    VIEW_SPACE_OF_NAMES,
+    VIEW_JSON,
+    ADMIN_ACCESS_OPTIONS};
+static const struct rt_option_table wish_table = VIEW_TABLE(wish_options),
+                                    delete_table = VIEW_TABLE(delete_options);
+
+const struct cli_command topics_command_create = {
+    "create",        "Create a topic.",
+    "TOPIC [FLAGS]", "Example:\n  geminga topics create orders -p 6 --retention 30d",
+    &wish_table,     .run = run_create};
+const struct cli_command topics_command_set = {
+    "set",
+    "Change the partitions, retention, time to live or configs of a topic.",
+    "TOPIC FLAGS",
+    "Settings without a flag stay as they are. Example:\n"
+    "  geminga topics set prices --config cleanup.policy=compact",
+    &wish_table,
+    .run = run_set};
+const struct cli_command topics_command_delete = {
+    "delete",          "Delete topics with all their partitions, messages and subscriptions.",
+    "TOPIC.. [FLAGS]", "Example:\n  geminga topics delete --regex 'test-.*' --dry-run",
+    &delete_table,     .run = run_delete};
