@@ -4,10 +4,9 @@
 
 #include "broker/backup/run.h"
 #include "broker/backup/service.h"
-#include "broker/config/offload.h"
 #include "runtime/log.h"
 
-enum { RESULTS_KEPT = 8, CACHE_SHARE = 4 };
+enum { RESULTS_KEPT = 8 };
 
 struct standby_drill {
     struct standby_pair *pair;
@@ -70,20 +69,11 @@ void standby_drill_review(struct standby_pair *pair) {
 
 static rt_err storage_open(struct standby_drill *self, struct rt_why *why) {
     struct standby_pair *pair = self->pair;
-    const struct broker_config *config = pair->options.config;
     struct rt_tls tls;
     const struct ledger_access_options options = standby_access_options(pair, &tls);
     const rt_err err = broker_storage_open(&self->storage, pair->loop, &options, why);
-    if (err) return err;
-    const struct offload_places places = broker_config_offload_places(config);
-    const struct offload_limits limits = {
-        .cluster = config->cluster,
-        .version = "geminga",
-        .uploads_max = 1,
-        .cache_bytes = rt_loop_machine(pair->loop)->budget.limit_bytes / CACHE_SHARE};
-    offload_storage_configure(self->storage.offload, &limits, broker_config_offload(config));
-    offload_storage_guard(self->storage.offload, &places);
-    return RT_OK;
+    if (!err) standby_offload_configure(pair, self->storage.offload);
+    return err;
 }
 
 static rt_err drill_begin(struct standby_pair *pair, const struct backup_run_options *options,

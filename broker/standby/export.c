@@ -22,7 +22,7 @@ struct survey {
     struct standby_call call;
     struct standby_role promoted;
     struct rt_buf ends;  // struct ledger_cut_end, by id
-    json_t *fronts;      // the oldest ledger of each managed ledger at the cut
+    json_t *fronts;      // for each topic at the cut: [front, newest ledger]
     struct meta_record_op instance;
     struct backup_tree tree;
     struct rt_timer poll;
@@ -77,11 +77,10 @@ static const char *log_name(const struct proto_ledger_metadata *metadata, struct
     return rt_arena_text(arena, managed_custom_value(metadata, "pulsar/managed-ledger"));
 }
 
-void standby_fork_fronts_write(const struct backup_tree *tree, struct rt_buf *out) {
+// Returns the oldest ledger that each managed ledger has on the bookies.
+static json_t *fronts_find(const struct backup_tree *tree) {
     json_t *fronts = json_object();
     struct rt_arena arena = {0};
-    const char *name;
-    const json_t *front;
     for (const struct backup_node *node = tree->nodes; node; node = node->hh.next) {
         struct proto_ledger_metadata metadata;
         struct rt_why why;
@@ -91,21 +90,63 @@ void standby_fork_fronts_write(const struct backup_tree *tree, struct rt_buf *ou
             !standby_path_is_ledger(rt_bytes_of(node->path), tree->ledgers_root, &id) ||
             proto_ledger_metadata_decode(rt_buf_bytes(&node->data), &arena, &metadata, &why))
             continue;
-        name = log_name(&metadata, &arena);
+        const char *name = log_name(&metadata, &arena);
         if (!name || !*name) continue;
-        front = json_object_get(fronts, name);
+        const json_t *front = json_object_get(fronts, name);
         if (!front || id < json_integer_value(front))
             json_object_set_new(fronts, name, json_integer(id));
     }
-    json_object_foreach(fronts, name, front) {
+    rt_arena_fini(&arena);
+    return fronts;
+}
+
+// Negative: the topic has no ledger, or its record is damaged.
+static int64_t newest_ledger(const struct backup_node *node, struct rt_arena *arena) {
+    struct broker_log_record record;
+    if (broker_record_decode(rt_buf_bytes(&node->data), arena, &record)) return -1;
+    if (record.info.ledger_count) return record.info.ledgers[record.info.ledger_count - 1].ledger;
+    const struct broker_directory *directory = &record.directory;
+    return directory->count ? directory->pages[directory->count - 1].last_ledger : -1;
+}
+
+// An open transaction keeps its ledgers on the bookies, so none has begun before the front.
+void standby_fork_fronts_write(const struct backup_tree *tree, struct rt_buf *out) {
+    json_t *fronts = fronts_find(tree);
+    struct rt_arena arena = {0};
+    for (const struct backup_node *node = tree->nodes; node; node = node->hh.next) {
+        const struct rt_bytes path = rt_bytes_of(node->path);
+        if (!node->exists || !broker_record_is_topic(path)) continue;
+        rt_arena_clear(&arena);
+        const int64_t newest = newest_ledger(node, &arena);
+        if (newest < 0) continue;
+        const struct rt_bytes name = broker_record_name(path);
+        const json_t *front = json_object_get(fronts, rt_arena_text(&arena, name));
         const struct standby_change change = {
             .kind = STANDBY_LEDGER,
-            .node = {.kind = BACKUP_RECORD_LEDGER, .data = rt_bytes_of(name)},
-            .end = {.id = json_integer_value(front), .last_entry = -1}};
+            .node = {.kind = BACKUP_RECORD_LEDGER, .data = name},
+            .end = {.id = front ? json_integer_value(front) : newest, .last_entry = newest}};
         standby_change_write(out, &change);
     }
     json_decref(fronts);
     rt_arena_fini(&arena);
+}
+
+// A topic at the cut. Both are -1 if it had no ledger.
+struct front {
+    int64_t ledger, newest;
+};
+
+static struct front front_find(const struct survey *self, const char *name) {
+    const json_t *pair = json_object_get(self->fronts, name);
+    if (!pair) return (struct front){-1, -1};
+    return (struct front){json_integer_value(json_array_get(pair, 0)),
+                          json_integer_value(json_array_get(pair, 1))};
+}
+
+static void ledger_list(struct survey *self, const char *name, int64_t id, int64_t first) {
+    if (!json_object_get(self->logs, name)) json_object_set_new(self->logs, name, json_array());
+    json_array_append_new(json_object_get(self->logs, name),
+                          json_pack("[I, I]", (json_int_t)id, (json_int_t)first));
 }
 
 static bool is_on_bookies(struct survey *self, int64_t id) {
@@ -140,64 +181,74 @@ static void ledger_note(struct survey *self, const struct backup_node *node, int
     }
     const char *name = log_name(&metadata, &self->scratch);
     if (!name) return;
-    const json_t *front = json_object_get(self->fronts, name);
     if (metadata.state == PROTO_LEDGER_CLOSED && first > metadata.last_entry) first = -1;
-    if (!json_object_get(self->logs, name)) json_object_set_new(self->logs, name, json_array());
-    json_array_append_new(json_object_get(self->logs, name),
-                          json_pack("[I, I, b]", (json_int_t)id, (json_int_t)first,
-                                    front && !is_on_bookies(self, json_integer_value(front))));
+    ledger_list(self, name, id, first);
 }
 
-static void whole_logs_drop(struct survey *self) {
+static bool has_tail(const json_t *ledgers) {
+    for (size_t i = 0; i < json_array_size(ledgers); i++) {
+        if (json_integer_value(json_array_get(json_array_get(ledgers, i), 1)) >= 0) return true;
+    }
+    return false;
+}
+
+// Drops the managed ledgers without a tail, and notes in the others whether the front is gone.
+static void logs_finish(struct survey *self) {
     const char *name;
     json_t *ledgers;
     void *next;
     json_object_foreach_safe(self->logs, next, name, ledgers) {
-        bool has_tail = false;
+        const int64_t front = front_find(self, name).ledger;
+        bool lacks_front = front >= 0;
         for (size_t i = 0; i < json_array_size(ledgers); i++)
-            has_tail |= json_integer_value(json_array_get(json_array_get(ledgers, i), 1)) >= 0;
-        if (!has_tail) json_object_del(self->logs, name);
+            lacks_front &=
+                json_integer_value(json_array_get(json_array_get(ledgers, i), 0)) != front;
+        for (size_t i = 0; i < json_array_size(ledgers); i++)
+            json_array_append_new(json_array_get(ledgers, i), json_boolean(lacks_front));
+        if (!has_tail(ledgers)) json_object_del(self->logs, name);
     }
 }
 
 // LEDGERS THAT THE BOOKIES LACK
 
-static bool is_row_beyond(const struct survey *self, const struct proto_ml_ledger *row) {
+// Returns the first entry beyond the fork, or -1. A topic lists a ledger before it writes to it.
+static int64_t row_fork(const struct survey *self, struct front front,
+                        const struct proto_ml_ledger *row) {
     const struct ledger_cut_end *end = end_find(self, row->ledger);
-    if (end) return !row->closed_ms || row->entries > end->last_entry + 1;
-    if (row->closed_ms && !row->entries) return false;
-    return row->ledger >= self->promoted.complete.next_ledger ||
-           row->closed_ms > self->promoted.fork_ms;
+    const int64_t first = end ? end->last_entry + 1 : row->ledger > front.newest ? 0 : -1;
+    return row->closed_ms && first >= row->entries ? -1 : first;
 }
 
-static void rows_check(struct survey *self, const char *record, const struct proto_ml_info *rows) {
+static void rows_note(struct survey *self, const char *name, const struct proto_ml_info *rows) {
+    const struct front front = front_find(self, name);
     for (size_t i = 0; i < rows->ledger_count; i++) {
         const struct proto_ml_ledger *row = &rows->ledgers[i];
-        if (row->ledger >= 0 && is_row_beyond(self, row) && !is_on_bookies(self, row->ledger))
-            TEXT_ADD(self, lost, "ledger %" PRId64 " of %s: %s", row->ledger, record,
-                     row->offload.complete ? "only object storage has it" : "it does not exist");
+        if (row->ledger < 0 || row->ledger < front.ledger || is_on_bookies(self, row->ledger))
+            continue;
+        const int64_t first = row_fork(self, front, row);
+        if (row->offload.complete)
+            ledger_list(self, name, row->ledger, first);
+        else if (first >= 0)
+            TEXT_ADD(self, lost, "ledger %" PRId64 " of %s: it does not exist", row->ledger, name);
     }
 }
 
-static void page_check(struct survey *self, const char *record, const struct broker_page *page) {
+static void page_note(struct survey *self, const char *name, const struct broker_page *page) {
     struct rt_buf path = {0};
     struct proto_ml_info rows;
-    if (page->closed_ms <= self->promoted.fork_ms &&
-        page->last_ledger < self->promoted.complete.next_ledger &&
-        !end_find(self, page->last_ledger))
-        return;
-    broker_page_path(broker_record_name(rt_bytes_of(record)), BROKER_PAGE_ROWS, page->id, &path);
+    if (page->last_ledger < front_find(self, name).ledger) return;
+    broker_page_path(rt_bytes_of(name), BROKER_PAGE_ROWS, page->id, &path);
     const char *text = rt_arena_text(&self->scratch, rt_buf_bytes(&path));
     const struct backup_node *node = backup_tree_find(&self->tree, text);
     rt_buf_fini(&path);
     if (!node || broker_page_decode(rt_buf_bytes(&node->data), page, &self->scratch, &rows))
         TEXT_ADD(self, lost, "the page %s is damaged or missing", text);
     else
-        rows_check(self, record, &rows);
+        rows_note(self, name, &rows);
 }
 
 // A shadow topic names the ledgers of its source, also after their deletion.
-static void topic_check(struct survey *self, const struct backup_node *node) {
+static void record_note(struct survey *self, const struct backup_node *node, const char *name) {
     struct broker_log_record record;
     if (broker_record_decode(rt_buf_bytes(&node->data), &self->scratch, &record)) {
         TEXT_ADD(self, lost, "the record %s is damaged", node->path);
@@ -208,8 +259,17 @@ static void topic_check(struct survey *self, const struct backup_node *node) {
             return;
     }
     for (size_t i = 0; i < record.directory.count; i++)
-        page_check(self, node->path, &record.directory.pages[i]);
-    rows_check(self, node->path, &record.info);
+        page_note(self, name, &record.directory.pages[i]);
+    rows_note(self, name, &record.info);
+}
+
+// The record of a topic with a tail may be unchanged, and its front deleted after the cut.
+static void topic_note(struct survey *self, const struct backup_node *node) {
+    const char *name = rt_arena_text(&self->scratch, broker_record_name(rt_bytes_of(node->path)));
+    const size_t lost = json_array_size(self->lost);
+    if (node->stat.mzxid > self->promoted.fork_zxid || has_tail(json_object_get(self->logs, name)))
+        record_note(self, node, name);
+    if (json_array_size(self->lost) > lost) json_object_set_new(self->lacking, name, json_true());
 }
 
 // THE TREE
@@ -225,11 +285,6 @@ static void node_note(struct survey *self, const struct backup_node *node) {
     if (node->stat.mzxid > fork) TEXT_ADD(self, changed, "%s", node->path);
     if (node->stat.pzxid > fork && node->stat.czxid <= fork)
         TEXT_ADD(self, changed, "%s/*", node->path);
-    const size_t lost = json_array_size(self->lost);
-    if (node->stat.mzxid > fork && broker_record_is_topic(path)) topic_check(self, node);
-    if (json_array_size(self->lost) > lost)
-        json_object_set_new(self->lacking, rt_arena_text(&self->scratch, broker_record_name(path)),
-                            json_true());
 }
 
 static json_t *plan_make(struct survey *self) {
@@ -241,7 +296,11 @@ static json_t *plan_make(struct survey *self) {
         if (node->exists) node_note(self, node);
         rt_arena_clear(&self->scratch);
     }
-    whole_logs_drop(self);
+    for (const struct backup_node *node = self->tree.nodes; node; node = node->hh.next) {
+        if (node->exists && broker_record_is_topic(rt_bytes_of(node->path))) topic_note(self, node);
+        rt_arena_clear(&self->scratch);
+    }
+    logs_finish(self);
     return json_pack("{s:I, s:I, s:I, s:o, s:o, s:o, s:o}", "pair", (json_int_t)self->promoted.pair,
                      "epoch", (json_int_t)self->promoted.epoch, "forkMs",
                      (json_int_t)self->promoted.fork_ms, "logs", self->logs, "lost", self->lost,
@@ -294,8 +353,9 @@ static bool ends_take(struct survey *self, struct rt_reader r) {
     while (standby_change_read(&r, &self->scratch, &change)) {
         if (change.kind != STANDBY_LEDGER) return false;
         if (change.node.data.size)
-            json_object_set_new(self->fronts, rt_arena_text(&self->scratch, change.node.data),
-                                json_integer(change.end.id));
+            json_object_set_new(
+                self->fronts, rt_arena_text(&self->scratch, change.node.data),
+                json_pack("[I, I]", (json_int_t)change.end.id, (json_int_t)change.end.last_entry));
         else
             rt_buf_append(&self->ends, RT_BYTES(&change.end, sizeof(change.end)));
     }

@@ -2,13 +2,15 @@
 #include <string.h>
 
 #include "broker/backup/service.h"
+#include "broker/config/offload.h"
 #include "broker/standby/drill.h"
 #include "broker/standby/pair_internal.h"
 #include "broker/storage/backup/key.h"
+#include "broker/storage/offload/storage.h"
 #include "meta/client/security.h"
 #include "runtime/log.h"
 
-enum { TICK_MS = 250, GREETING_MS = 1000, SILENCE_MS = 2000 };
+enum { TICK_MS = 250, GREETING_MS = 1000, SILENCE_MS = 2000, CACHE_SHARE = 4 };
 
 // THE WORKER
 
@@ -156,6 +158,18 @@ struct ledger_access_options standby_access_options(const struct standby_pair *p
                                           .security = pair->security,
                                           .bookie_tls = broker_config_bookie_tls(config, tls),
                                           .ledgers.spread = broker_config_spread(config)};
+}
+
+void standby_offload_configure(const struct standby_pair *pair, struct offload_storage *offload) {
+    const struct broker_config *config = pair->options.config;
+    const struct offload_places places = broker_config_offload_places(config);
+    const struct offload_limits limits = {
+        .cluster = config->cluster,
+        .version = "geminga",
+        .uploads_max = 1,
+        .cache_bytes = rt_loop_machine(pair->loop)->budget.limit_bytes / CACHE_SHARE};
+    offload_storage_configure(offload, &limits, broker_config_offload(config));
+    offload_storage_guard(offload, &places);
 }
 
 static rt_err access_open_now(struct standby_pair *pair, struct rt_why *why) {

@@ -1,14 +1,18 @@
 // The routes of export.h that only read stored bytes: the fork, and entries.
 #include <inttypes.h>
 
+#include "broker/backup/reader.h"
 #include "broker/standby/entries.h"
 #include "broker/standby/export.h"
 #include "broker/storage/backup/fields.h"
 #include "broker/storage/backup/piece.h"
+#include "broker/storage/log/pages/walk.h"
+#include "broker/storage/offload/storage.h"
+#include "broker/storage/offload/tiered.h"
 
-enum { READ_ENTRIES = 1024 };
+enum { READ_ENTRIES = 1024, POLL_MS = 250 };
+enum { STORE_PATIENCE_MS = 10000 };  // less than a relay to the leader waits
 
-// Lies in the arena of its request.
 struct reading {
     struct standby_pair *pair;
     struct rt_http_request *request;
@@ -16,29 +20,62 @@ struct reading {
     struct rt_buf body;
     int64_t id;  // of the ledger, or of the fork's part
     struct ledger_open open;
+    struct managed_source *source;  // NULL: none is open
+    int64_t next, entries;          // the entry to read; the number of the ledger's entries
     struct ledger_read read;
+    struct backup_piece_writer piece;
+
+    // For a ledger that has left the bookies.
+    struct broker_ledger_walk walk;
+    struct proto_ml_ledger row;
+    struct backup_job job;
+    struct managed_context context;  // `offload` is NULL until the row is found
+    struct backup_reader reader;
+    struct rt_timer poll;
+    uint64_t deadline_ns;
+    bool is_canceled;
+    struct rt_task closing;
 };
 
 static struct reading *reading_new(struct standby_pair *pair, struct rt_http_request *request) {
-    struct reading *self = rt_arena_zero(rt_http_arena(request), 1, sizeof(*self));
+    struct reading *self = RT_NEW(struct reading);
     self->pair = pair;
     self->request = request;
     pair->holds++;
     return self;
 }
 
+static void reading_free(struct rt_task *task) {
+    struct reading *self = rt_container_of(task, struct reading, closing);
+    standby_drop(self->pair);
+    rt_buf_fini(&self->body);
+    rt_buf_fini(&self->piece.bytes);
+    rt_free(self);
+}
+
+// Runs after the reader's object has closed, which takes a turn.
+static void storage_close(struct rt_task *task) {
+    struct reading *self = rt_container_of(task, struct reading, closing);
+    rt_task_init(task, reading_free, "standby.tail_closed");
+    offload_storage_close(self->context.offload, task);
+}
+
 // `problem` NULL: the body is the answer.
 static void reading_end(struct reading *self, const char *problem) {
     struct standby_pair *pair = self->pair;
-    struct rt_buf body = self->body;
-    if (self->open.ledger) ledger_free(self->open.ledger);
+    if (self->deadline_ns) rt_timer_cancel(&self->poll);
+    if (self->context.offload)
+        backup_reader_close(&self->reader);
+    else if (self->source)
+        self->source->kind->release(self->source);
     if (problem)
         standby_request_refuse(pair, self->request, 500, "%s", problem);
     else
         standby_request_reply(pair, self->request, 200, "application/octet-stream",
-                              rt_buf_bytes(&body));
-    rt_buf_fini(&body);
-    standby_drop(pair);
+                              rt_buf_bytes(&self->body));
+    rt_task_init(&self->closing, self->context.offload ? storage_close : reading_free,
+                 "standby.tail_closing");
+    rt_defer(pair->loop, &self->closing);
 }
 
 static void record_read(struct reading *self, const char *path, meta_record_done_fn *done) {
@@ -66,54 +103,134 @@ void standby_fork_answer(struct standby_pair *pair, struct rt_http_request *requ
 
 // ENTRIES
 
-static void counts_write(struct reading *self, unsigned count) {
-    struct rt_writer w = rt_writer_into(&self->body);
-    rt_write_varint(&w, (uint64_t)(ledger_last_confirmed(self->open.ledger) + 1));
-    rt_write_varint(&w, count);
+static void reading_fail(struct reading *self, rt_err err) {
+    struct rt_why why;
+    rt_why_write(&why, "%s%s", self->context.offload ? "reading from object storage: " : "",
+                 rt_err_text(self->is_canceled && !self->pair->closed ? RT_ETIMEDOUT : err));
+    reading_end(self, why.text);
 }
 
-static void piece_write(struct reading *self) {
-    const struct ledger_entry *entries = self->read.entries;
-    struct backup_piece_writer piece = {0};
-    backup_piece_begin(&piece, self->id, entries->entry,
-                       entries->length - (int64_t)entries->payload.size);
-    for (unsigned i = 0; i < self->read.count; i++)
-        backup_piece_add(&piece, rt_slice_bytes(entries[i].payload));
-    backup_piece_end(&piece);
-    rt_buf_append(&self->body, rt_buf_bytes(&piece.bytes));
-    rt_buf_fini(&piece.bytes);
+// Entries in front of an error are sent, and the next request meets the error again. In object
+// storage only damage is about one entry.
+static void entries_end(struct reading *self, rt_err err) {
+    const bool is_of_entry =
+        err == RT_ECORRUPT || (!self->context.offload && (err == RT_ENOTFOUND || err == RT_EIO));
+    if (err && !is_of_entry && !self->piece.entries) return reading_fail(self, err);
+    struct rt_writer w = rt_writer_into(&self->body);
+    rt_write_varint(&w, (uint64_t)self->entries);
+    rt_write_varint(&w, self->piece.entries);
+    if (self->piece.entries) {
+        backup_piece_end(&self->piece);
+        rt_buf_append(&self->body, rt_buf_bytes(&self->piece.bytes));
+    } else if (err) {
+        rt_buf_print(&self->body, "%s", rt_err_text(err));
+    }
+    reading_end(self, NULL);
+}
+
+static void on_read(struct ledger_read *read, rt_err err);
+
+static void entries_read(struct reading *self) {
+    const int64_t left = self->entries - self->next;
+    if (self->is_canceled || self->pair->closed) return entries_end(self, RT_ECANCELED);
+    if (left <= 0 || self->piece.bytes.size >= STANDBY_BATCH_BYTES) return entries_end(self, RT_OK);
+    self->read =
+        (struct ledger_read){.first = self->next,
+                             .count_max = left < READ_ENTRIES ? (unsigned)left : READ_ENTRIES,
+                             .size_max = STANDBY_BATCH_BYTES};
+    self->source->kind->read(self->source, &self->read, on_read);
 }
 
 static void on_read(struct ledger_read *read, rt_err err) {
     struct reading *self = rt_container_of(read, struct reading, read);
-    const bool is_of_entry = err == RT_ECORRUPT || err == RT_ENOTFOUND || err == RT_EIO;
-    counts_write(self, err ? 0 : read->count);
-    if (err) rt_buf_print(&self->body, "%s", rt_err_text(err));
-    if (!err) piece_write(self);
+    if (!err && !read->count) err = RT_ECORRUPT;
+    for (unsigned i = 0; !err && i < read->count; i++, self->next++) {
+        if (!self->piece.entries) backup_piece_begin(&self->piece, self->id, self->next, 0);
+        backup_piece_add(&self->piece, rt_slice_bytes(read->entries[i].payload));
+    }
     ledger_read_fini(read);
-    reading_end(self, err && !is_of_entry ? rt_err_text(err) : NULL);
+    err ? entries_end(self, err) : entries_read(self);
 }
+
+// IN OBJECT STORAGE. It is opened without a custody, so no object is written or deleted.
+
+static void on_object(struct backup_reader *reader, rt_err err) {
+    struct reading *self = rt_container_of(reader, struct reading, reader);
+    if (err) return reading_fail(self, err);
+    self->source = reader->source;
+    entries_read(self);
+}
+
+static bool page_is_wanted(struct broker_ledger_walk *walk, const struct broker_page *page) {
+    const int64_t id = rt_container_of(walk, struct reading, walk)->id;
+    return page->first_ledger <= id && id <= page->last_ledger;
+}
+
+static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_info *rows) {
+    struct reading *self = rt_container_of(walk, struct reading, walk);
+    for (size_t i = 0; i < rows->ledger_count; i++) {
+        const struct proto_ml_ledger *row = &rows->ledgers[i];
+        if (row->ledger != self->id || !row->offload.complete) continue;
+        self->row = managed_source_copy(rt_http_arena(self->request), row);
+        self->entries = row->entries;
+        self->job.offloaded = &self->row;
+    }
+}
+
+static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
+    struct reading *self = rt_container_of(walk, struct reading, walk);
+    struct standby_pair *pair = self->pair;
+    if (err || !self->job.offloaded) return reading_fail(self, err ? err : RT_ENOTFOUND);
+    self->context = (struct managed_context){.loop = pair->loop,
+                                             .records = pair->access.records,
+                                             .sources = offload_sources,
+                                             .offload = offload_storage_open(pair->loop)};
+    standby_offload_configure(pair, self->context.offload);
+    self->reader = (struct backup_reader){.context = &self->context, .opened = on_object};
+    backup_reader_open(&self->reader, &self->job);
+}
+
+// A silent store must delay neither the close of the pair, nor the export of other ledgers.
+static void poll_fire(struct rt_timer *timer) {
+    struct reading *self = rt_container_of(timer, struct reading, poll);
+    if (!self->pair->closed && rt_loop_now(self->pair->loop) < self->deadline_ns)
+        return rt_timer_after(timer, POLL_MS * RT_NS_PER_MS);
+    self->is_canceled = true;
+    if (self->context.offload)
+        backup_reader_cancel(&self->reader);
+    else
+        broker_ledger_walk_cancel(&self->walk);
+}
+
+static void row_find(struct reading *self) {
+    struct standby_pair *pair = self->pair;
+    self->deadline_ns = rt_loop_now(pair->loop) + STORE_PATIENCE_MS * RT_NS_PER_MS;
+    rt_timer_init(&self->poll, pair->loop, poll_fire, "standby.tail_poll");
+    rt_timer_after(&self->poll, POLL_MS * RT_NS_PER_MS);
+    self->walk = (struct broker_ledger_walk){
+        .records = pair->access.records,
+        .path = broker_record_path(rt_bytes_of(self->job.topic), rt_http_arena(self->request)),
+        .wants = page_is_wanted,
+        .visit = rows_visit,
+        .done = on_walked};
+    broker_ledger_walk_start(&self->walk);
+}
+
+// ON THE BOOKIES
 
 static void on_opened(struct ledger_open *open, rt_err err) {
     struct reading *self = rt_container_of(open, struct reading, open);
-    if (err) {
-        open->ledger = NULL;
-        return reading_end(self, open->why.text[0] ? open->why.text : rt_err_text(err));
-    }
-    const int64_t left = ledger_last_confirmed(open->ledger) + 1 - self->read.first;
-    if (left <= 0) {
-        counts_write(self, 0);
-        return reading_end(self, NULL);
-    }
-    self->read.count_max = left < READ_ENTRIES ? (unsigned)left : READ_ENTRIES;
-    self->read.size_max = STANDBY_BATCH_BYTES;
-    ledger_read(open->ledger, &self->read, on_read);
+    if (err) return reading_end(self, open->why.text[0] ? open->why.text : rt_err_text(err));
+    self->source = managed_bookies_source(open->ledger);
+    self->entries = ledger_last_confirmed(open->ledger) + 1;
+    entries_read(self);
 }
 
 static void on_metadata(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     struct proto_ledger_metadata metadata;
     struct rt_why why = {{0}};
+    if (err == RT_ENOTFOUND) return row_find(self);
     if (err) return reading_end(self, rt_err_text(err));
     if (proto_ledger_metadata_decode(op->data, rt_http_arena(self->request), &metadata, &why))
         return reading_end(self, why.text);
@@ -127,13 +244,15 @@ void standby_tail_answer(struct standby_pair *pair, struct rt_http_request *requ
     struct rt_reader r = rt_reader_over(rt_http_body(request));
     const int64_t id = (int64_t)backup_read_up_to(&r, INT64_MAX);
     const int64_t first = (int64_t)backup_read_up_to(&r, INT64_MAX / 2);
+    const struct rt_bytes name = backup_read_sized(&r);
     char path[PROTO_LEDGER_PATH_SIZE];
     if (!standby_export_admit(pair, request)) return;
-    if (!rt_reader_done(&r))
+    if (!rt_reader_done(&r) || !name.size)
         return standby_request_refuse(pair, request, 400, "the request is malformed");
     struct reading *self = reading_new(pair, request);
     self->id = id;
-    self->read.first = first;
+    self->next = first;
+    self->job.topic = rt_arena_text(rt_http_arena(request), name);
     proto_ledger_path(id, path);
     record_read(self, rt_arena_print(rt_http_arena(request), "%s%s", pair->access.root, path),
                 on_metadata);

@@ -169,6 +169,7 @@ const char *export_ask(struct export *self, const char *route, struct rt_bytes b
 
 struct log {
     const char *topic, *stem;  // the partitions of a topic have one stem
+    const char *managed;
     const json_t *ledgers;
     int32_t partition;
     bool lacks_ledgers;
@@ -203,9 +204,12 @@ static struct log *logs_list(struct export *self, const json_t *plan, size_t *co
             while (name.partition >= 0 && whole.size && !rt_bytes_ends_with(whole, "-partition-"))
                 whole.size--;
             if (name.partition >= 0) whole.size -= strlen("-partition-");
-            list[(*count)++] =
-                (struct log){rt_arena_text(arena, name.full), stem_of(whole, arena), ledgers,
-                             name.partition, json_object_get(lacking, managed) != NULL};
+            list[(*count)++] = (struct log){rt_arena_text(arena, name.full),
+                                            stem_of(whole, arena),
+                                            managed,
+                                            ledgers,
+                                            name.partition,
+                                            json_object_get(lacking, managed) != NULL};
         }
     }
     rt_buf_fini(&full);
@@ -237,7 +241,7 @@ static void topics_export(struct export *self, const json_t *plan, struct rt_buf
         self->has_gap = false;
         for (; i < count && strcmp(list[i].stem, stem) == 0; i++) {
             self->has_gap |= list[i].lacks_ledgers;
-            if (export_topic(self, list[i].topic, list[i].ledgers))
+            if (export_topic(self, list[i].topic, list[i].managed, list[i].ledgers))
                 rt_buf_print(changed, "%s\n", list[i].topic);
         }
         topic_end(self, stem, totals);

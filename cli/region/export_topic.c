@@ -28,7 +28,7 @@ struct span {
 
 struct topic {
     struct export *export;
-    const char *name;
+    const char *name, *managed;
     enum export_kind plain_kind;  // of messages outside transactions
     bool is_writing, needs_past, has_commit;
     uint64_t entries;  // beyond the fork
@@ -199,6 +199,7 @@ static void ledger_scan(struct topic *self, struct span span) {
         struct rt_writer w = rt_writer_into(&request);
         rt_write_varint(&w, (uint64_t)span.ledger);
         rt_write_varint(&w, (uint64_t)self->at.entry);
+        backup_write_sized(&w, rt_bytes_of(self->managed));
         problem = export_ask(self->export, "tail", rt_buf_bytes(&request));
         if (!problem) problem = answer_take(self, span, &end, &unreadable);
     }
@@ -224,7 +225,8 @@ static void topic_fini(struct topic *self) {
     json_decref(self->chunked);
 }
 
-uint64_t export_topic(struct export *export, const char *topic, const json_t *ledgers) {
+uint64_t export_topic(struct export *export, const char *topic, const char *managed,
+                      const json_t *ledgers) {
     struct broker_name name;
     if (broker_name_parse(rt_bytes_of(topic), &name)) {
         export_gap(export, "%s: the name is not valid", topic);
@@ -232,6 +234,7 @@ uint64_t export_topic(struct export *export, const char *topic, const json_t *le
     }
     struct topic self = {.export = export,
                          .name = topic,
+                         .managed = managed,
                          .plain_kind = broker_name_is_companion(&name)   ? EXPORT_UNCOMMITTED
                                        : broker_name_holds_delays(&name) ? EXPORT_DELAYED
                                                                          : EXPORT_MESSAGES,
@@ -256,7 +259,7 @@ uint64_t export_topic(struct export *export, const char *topic, const json_t *le
     if (self.is_writing && self.has_commit && spans[0].lacks_front)
         export_gap(export,
                    "%s: a transaction that committed after the cut may have begun before ledger "
-                   "%" PRId64 ", in one that is trimmed or only in object storage",
+                   "%" PRId64 ", in one that is trimmed",
                    topic, spans[0].ledger);
     rt_free(spans);
     topic_fini(&self);

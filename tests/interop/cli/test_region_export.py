@@ -116,50 +116,113 @@ class PairCase(unittest.TestCase):
 
 
 class DeletedLedgers(PairCase):
-    def test_an_offloaded_ledger_beyond_the_fork_and_the_trimmed_start_of_a_transaction_are_reported(self):
-        path, paid = f"persistent/{SPACE}/cold", f"persistent/{SPACE}/paid-partition-0"
+    FILLING = ("after",) * 10001  # so many entries let the ledgers of an ended transaction leave the bookies
 
-        def ledgers(path=path):
-            return [row["ledgerId"] for row in self.east.ask("GET", f"{path}/internalStats")["ledgers"]]
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        with contextlib.ExitStack() as clients:
+            cls.write_history(clients)
+        cls.objects = cls.bucket()
+        cls.fail_over()
 
-        def is_deleted(ledger):
-            done = run("zk", "--server", self.east.meta, "stat", f"/ledgers/00/0000/L{ledger:04}")
-            return done.returncode != 0
-
-        options = {"transactional.id": "spanning", "message.timeout.ms": 60000}
-        with (PulsarClient(self.east, f"{SPACE}/cold") as client,
-              KafkaClient(self.east, f"{SPACE}/paid", **options) as kafka):
+    @classmethod
+    def write_history(cls, clients):
+        def transaction_begin(topic):
+            options = {"transactional.id": topic, "message.timeout.ms": 60000}
+            kafka = clients.enter_context(KafkaClient(cls.east, f"{SPACE}/{topic}", **options))
             kafka.producer.init_transactions(START_TIMEOUT_S)
             kafka.producer.begin_transaction()
             kafka.send(*messages("first half"))
-            [trimmed] = ledgers(paid)
-            self.east.ask("PUT", f"{paid}/unload")
-            client.send(*messages("copied"))
-            self.east.ask("PUT", f"{path}/unload")
+            cls.unload(f"{topic}-partition-0")
+            return kafka
+
+        def send(topic, *texts):
+            with PulsarClient(cls.east, f"{SPACE}/{topic}", block_if_queue_full=True) as client:
+                client.send(*messages(*texts))
+
+        trimmed, archived = transaction_begin("trimmed"), transaction_begin("archived")
+        send("old", "offloaded before")
+        cls.unload("old")
+        send("old", "copied")
+        cls.offload("old")
+        send("cold", "copied")
+        cls.unload("cold")
+        with PulsarClient(cls.east, f"{SPACE}/cold") as client:
             client.send(*messages("copied, too"))
-            self.fork()
-            client.send(*messages("offloaded"))
-            self.east.ask("PUT", f"{path}/unload")
-            client.send(*messages("on the bookie"))
-            _, forked, last = ledgers()
-            self.assertFalse(is_deleted(forked))
-            self.east.ask("PUT", f"{path}/offload", {"ledgerId": last, "entryId": 0})
+            cls.fork()
+            client.send(*messages("forked"))
+        cls.unload("cold")
+        cls.cold = ["forked", *(f"{n}" + " " * 2000 for n in range(3000)), "on the bookie"]
+        send("cold", *cls.cold[1:-1])
+        cls.unload("cold")
+        send("cold", cls.cold[-1])
+        cls.forked = cls.offload("cold")[1]
+        for kafka in (trimmed, archived):
             kafka.send(*messages("second half"))
             kafka.producer.commit_transaction(START_TIMEOUT_S)
-            self.east.ask("POST", f"persistent/{SPACE}/paid/retention",
-                          {"retentionTimeInMinutes": 0, "retentionSizeInMB": 0})
-            wait_until("the bookie's copy is deleted", lambda: is_deleted(forked))
-            wait_until("the first half is trimmed", lambda: is_deleted(trimmed))
-        self.fail_over()
-        gaps = (self.out / "not-exported.txt").read_text().splitlines()
-        self.assertEqual((self.done.returncode, len(gaps)), (1, 2), gaps)
-        self.assertEqual(gaps[0],
-                         f"ledger {forked} of /managed-ledgers/{SPACE}/persistent/cold: only object storage has it")
-        self.assertRegex(gaps[1], rf"\Apersistent://{SPACE}/paid-partition-0: a transaction .* may have begun")
-        rest = (self.out / "messages/public.default.paid.json.incomplete").read_text()
-        self.assertEqual(contents(lines_of(rest)), ["second half"])
-        rest = (self.out / "messages/public.default.cold.json.incomplete").read_text()
-        self.assertEqual(contents(lines_of(rest)), ["on the bookie"])
+        send("old", "later")
+        send("archived", *cls.FILLING)
+        cls.offload("archived-partition-0")
+        first, second = cls.ledgers("trimmed-partition-0")
+        cls.east.ask("PUT", f"persistent/{SPACE}/trimmed-partition-0/subscription/keeper",
+                     {"ledgerId": second, "entryId": 0})
+        cls.east.ask("POST", f"persistent/{SPACE}/trimmed/retention",
+                     {"retentionTimeInMinutes": 0, "retentionSizeInMB": 0})
+        cls.deletion_await(first)
+
+    @classmethod
+    def unload(cls, topic):
+        cls.east.ask("PUT", f"persistent/{SPACE}/{topic}/unload")
+
+    @classmethod
+    def ledgers(cls, topic):
+        return [row["ledgerId"] for row in cls.east.ask("GET", f"persistent/{SPACE}/{topic}/internalStats")["ledgers"]]
+
+    @classmethod
+    def deletion_await(cls, ledger):
+        wait_until("the bookie's copy is deleted",
+                   lambda: run("zk", "--server", cls.east.meta, "stat", f"/ledgers/00/0000/L{ledger:04}").returncode)
+
+    @classmethod
+    def offload(cls, topic):
+        *closed, last = cls.ledgers(topic)
+        cls.east.ask("PUT", f"persistent/{SPACE}/{topic}/offload", {"ledgerId": last, "entryId": 0})
+        for ledger in closed:
+            cls.deletion_await(ledger)
+        return closed
+
+    @classmethod
+    def bucket(cls):
+        return {path: (path.stat().st_mtime_ns, hashlib.sha256(path.read_bytes()).digest())
+                for path in (cls.folder / "bucket").rglob("*-ledger-*")}
+
+    def saved(self, name, folder=None):
+        return contents(lines_of(((folder or self.out) / f"messages/public.default.{name}").read_text()))
+
+    def test_offloaded_ledgers_are_read_from_the_fork_on_and_stay_as_they_are(self):
+        self.assertEqual(self.saved("cold.json"), self.cold)
+        self.assertEqual(self.saved("old.json"), ["later"])
+        self.assertTrue(self.objects)
+        self.assertEqual(self.bucket(), self.objects)
+
+    def test_a_transaction_whose_start_was_offloaded_is_whole(self):
+        self.assertEqual(self.saved("archived.json"), ["first half", "second half", *self.FILLING])
+
+    def test_the_trimmed_start_of_a_transaction_is_reported(self):
+        self.assertEqual(self.done.returncode, 1)
+        self.assertRegex((self.out / "not-exported.txt").read_text(),
+                         rf"\Apersistent://{SPACE}/trimmed-partition-0: a transaction .* may have begun.*\n\Z")
+        self.assertEqual(self.saved("trimmed.json.incomplete"), ["second half"])
+
+    def test_a_missing_object_is_reported(self):
+        [path] = [path for path in self.objects if path.name.endswith(f"-ledger-{self.forked}")]
+        self.addCleanup(path.rename(self.folder / "aside").rename, path)
+        folder = self.folder / "partial"
+        self.assertEqual(self.export(folder).returncode, 1)
+        self.assertRegex((folder / "not-exported.txt").read_text(),
+                         rf"\Apersistent://{SPACE}/cold, ledger {self.forked} from entry 1 on: .*object storage")
+        self.assertEqual(self.saved("cold.json.incomplete", folder), self.cold[1:])
 
 
 class RegionExport(PairCase):

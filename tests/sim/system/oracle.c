@@ -5,6 +5,7 @@
 
 #include "tests/sim/system/kafka/offsets.h"
 #include "tests/sim/system/queues.h"
+#include "tests/sim/system/standby/pair.h"
 
 enum {
     RECEIPT_PATIENCE_S = 15,
@@ -73,7 +74,8 @@ void oracle_limits_apply(void) {
         uint64_t ttl_ns = SECONDS(facts[r].limits.ttl_s);
         if (!ttl_ns) continue;
         EACH_MESSAGE(m) {
-            if (now_ns() - m->queued_ns + MILLISECONDS(CLOCK_SKEW_MS) >= ttl_ns)
+            if (now_ns() - m->queued_ns + MILLISECONDS(CLOCK_SKEW_MS + pair_deadline_shift_ms()) >=
+                ttl_ns)
                 backlogs_excuse(m, r);
         }
     }
@@ -282,7 +284,8 @@ static void delivery_check_time(const struct message *message, struct audience_p
                     message_text(message));
     if (txn && message->is_idempotent) oracle_txn_shows(txn);
     uint64_t due_ns = message->sent_ns + MILLISECONDS(message->delay_ms);
-    if (audience_rows[place.audience].is_shared && now_ns() + MILLISECONDS(CLOCK_SKEW_MS) < due_ns)
+    if (audience_rows[place.audience].is_shared &&
+        now_ns() + MILLISECONDS(CLOCK_SKEW_MS + pair_deadline_shift_ms()) < due_ns)
         rule_broken("nothing arrives early", "%s got %s", audience_text(place),
                     message_text(message));
 }

@@ -3,6 +3,7 @@
 #include "runtime/digest/crc32c.h"
 #include "tests/sim/system/queues.h"
 #include "tests/sim/system/oracle.h"
+#include "tests/sim/system/standby/pair.h"
 
 enum {
     CLOCK_SKEW_MS = 100,
@@ -65,13 +66,17 @@ bool queue_is_sent_back(const struct client_message *delivered) {
     return has_property(delivered, RT_BYTES_LITERAL("queue.onlyFor"));
 }
 
+static uint64_t skew_ns(void) {
+    return MILLISECONDS(CLOCK_SKEW_MS + pair_deadline_shift_ms());
+}
+
 static uint64_t lifetime_ns(const struct message *message) {
     return MILLISECONDS(message->delay_ms + message->traits.ttl_ms);
 }
 
 bool queue_may_have_expired(const struct message *message) {
     return message->traits.ttl_ms &&
-           now_ns() + MILLISECONDS(CLOCK_SKEW_MS) >= message->sent_ns + lifetime_ns(message);
+           now_ns() + skew_ns() >= message->sent_ns + lifetime_ns(message);
 }
 
 static unsigned failures_possible(const struct message *message, struct audience_place place);
@@ -96,7 +101,7 @@ static void expiry_check(const struct queue_consumer *self, const struct message
     if (!traits->ttl_ms || is_chunked(message) || self->place.audience == SHADOWING) return;
     if (!traits->has_absolute_expiry && message->state != CONFIRMED) return;
     uint64_t start_ns = traits->has_absolute_expiry ? message->sent_ns : message->confirmed_ns;
-    uint64_t deadline_ns = start_ns + lifetime_ns(message) + MILLISECONDS(CLOCK_SKEW_MS);
+    uint64_t deadline_ns = start_ns + lifetime_ns(message) + skew_ns();
     uint64_t sent_ns = permitted_ns;
     if (self->filled_ns > sent_ns + MILLISECONDS(TRAVEL_MS) &&
         oracle_calm_ns(self->place.region) < self->filled_ns)

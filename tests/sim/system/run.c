@@ -122,6 +122,7 @@ bool recovery_is_overdue(enum recovery kind, uint64_t began_ns) {
     // A hasty run may have separated the regions too early, and then waiting cannot help.
     bool may_be_futile = uses(REPLICATION) && kind != OF_DELETIONS;
     unsigned bound_s = recoveries[kind].bound_s;
+    if (kind >= OF_DELIVERIES) bound_s += pair_deadline_shift_ms() / 1000;
     return now_ns() - began_ns > patience_ns(bound_s, may_be_futile ? HASTY_S : bound_s);
 }
 

@@ -1,6 +1,7 @@
 #include "tests/sim/system/rocketmq/orders.h"
 
 #include "proto/decimal.h"
+#include "tests/sim/system/standby/pair.h"
 
 enum { PLACES_MAX = 8192, CLOCKS_MS = 100 };
 
@@ -82,7 +83,8 @@ void order_note_delivery(struct order *order, enum reader reader,
         rule_broken("filters hold", "%s gets order %u", name, order->number);
     if (order->kind == ORDER_HALF && order->verdict != COMMITTED)
         rule_broken("only committed messages arrive", "%s gets order %u", name, order->number);
-    if (order->kind == ORDER_DELAYED && now_ns() + MILLISECONDS(CLOCKS_MS) < order->due_ns)
+    if (order->kind == ORDER_DELAYED &&
+        now_ns() + MILLISECONDS(CLOCKS_MS + pair_deadline_shift_ms()) < order->due_ns)
         rule_broken("no message arrives early", "%s gets order %u", name, order->number);
     if (order->kind != ORDER_PLAIN)
         rocketmq_reach(order->kind == ORDER_HALF ? ROCKETMQ_COMMITTED : ROCKETMQ_DELAYED);

@@ -163,7 +163,7 @@ static void fence_check(const struct step *step) {
     time_pass(MILLISECONDS(PAIR_INTERVAL_MS + TRANSFER_MS));
     if (pair_has_open_broker(WEST)) rule_broken(FORK_RULE, "it has an open broker again");
     copy_compare(WEST, FENCE_RULE);
-    if (!uses(OFFLOAD)) export_check();  // it does not read objects
+    export_check();
     run.verdict->standby_reached[PAIR_FENCED]++;
 }
 

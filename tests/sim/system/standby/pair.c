@@ -168,6 +168,16 @@ static bool broker_watch(unsigned site, unsigned number) {
     return role->state == STANDBY_PRIMARY && !own->is_cleared;
 }
 
+// A broker can read the new role, and close, before the leader has the answer to its write.
+static bool has_stopping_broker(void) {
+    for (unsigned i = 0; pairing.may_switch && i < region_broker_count(); i++) {
+        const struct broker_supervisor *supervisor = region_supervisor(EAST, i);
+        if (supervisor && supervisor->pair && supervisor->pair->stored.state == STANDBY_STOPPING)
+            return true;
+    }
+    return false;
+}
+
 // Clients wait during a change of roles, and for brokers that start and cannot reach the standby.
 static void watcher_check(struct rt_sim_check *check, struct rt_sim *sim) {
     const unsigned count = region_broker_count();
@@ -179,8 +189,8 @@ static void watcher_check(struct rt_sim_check *check, struct rt_sim *sim) {
         broker_watch(site_of(WEST), i);
     }
     const enum standby_state state = pair_role(EAST)->state;
-    const bool is_changing =
-        pairing.is_promoted || (state != STANDBY_PRIMARY && state != STANDBY_UNPAIRED);
+    const bool is_changing = pairing.is_promoted || has_stopping_broker() ||
+                             (state != STANDBY_PRIMARY && state != STANDBY_UNPAIRED);
     if (!(is_changing || waits) || oracle_calm_ns(EAST) >= now_ns() + SECONDS(PAIR_RECOVERY_S))
         return;
     if (is_changing || faults_end(WEST) + SECONDS(PAIR_RECOVERY_S) > now_ns()) primary_excuse();
@@ -255,12 +265,19 @@ int pair_flags_add(unsigned site, const char **flags) {
     return 3;
 }
 
-// Delays and deadlines follow the clock of the cluster that serves.
-void pair_create(void) {
+static bool are_clocks_apart(void) {
+    return has_trait(STANDBY) && run.plan->seed % 5 < 2;
+}
+
+unsigned pair_deadline_shift_ms(void) {
     const bool has_deadlines =
         uses(DELAYS) || uses(TIME_TO_LIVE) || uses(QUEUES) || has_trait(ROCKETMQ);
+    return has_deadlines && are_clocks_apart() ? CLOCKS_APART_S * 1000 : 0;
+}
+
+void pair_create(void) {
     region_create(WEST);
-    if (run.plan->seed % 5 < 2 && !has_deadlines)
+    if (are_clocks_apart())
         region_clocks_jump((unsigned)(run.plan->seed % 5), SECONDS(CLOCKS_APART_S));
     watcher.check = watcher_check;
     rt_sim_add_check(run.sim, &watcher);

@@ -27,6 +27,9 @@ extern unsigned pair_planted_bugs;  // STANDBY_BUG_...; set before plan_judge
 
 int pair_flags_add(unsigned site, const char **flags);
 const char *pair_token_header(void);
+// Delays and expiry follow the clock of the cluster that serves, so they may end this much earlier
+// or later. 0 in a run without them, or with equal clocks.
+unsigned pair_deadline_shift_ms(void);
 void pair_create(void);  // the servers of the standby
 void pair_found(void);   // starts them, and begins the seed
 // Calls a route below /admin/v2/standby once. Returns the status.
