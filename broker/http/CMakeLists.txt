@@ -20,13 +20,13 @@ gem_library(gem_broker_admin
         namespaces/namespace_call.c namespaces/namespace_objects.c
         namespaces/namespace_policies.c namespaces/namespace_removal.c
         namespaces/namespaces.c namespaces/offload_policies.c namespaces/policy_check.c
-        namespaces/permissions.c namespaces/removed_routes.c namespaces/tenant_limits.c namespaces/tenant_spaces.c namespaces/tenants.c
+        namespaces/own_spaces.c namespaces/permissions.c namespaces/removed_routes.c namespaces/tenant_limits.c namespaces/tenant_spaces.c namespaces/tenants.c
         stats/broker_stats.c stats/internals.c stats/key_stats.c stats/replication_stats.c stats/stats_merge.c
         stats/lag.c stats/rate_history.c stats/why_blocked.c
         stats/topic_internals.c stats/topic_ledgers.c stats/topic_stats.c stats/topic_summaries.c
         stats/topic_details.c
         topics/avro_encoding.c topics/backlog.c topics/compaction.c topics/coordinator_unload.c
-        topics/dead_letters.c
+        topics/dead_letters.c topics/json_check.c
         topics/encoding.c topics/halves.c topics/lookup.c topics/manage_call.c topics/messages.c topics/offload.c
         topics/message_json.c topics/partitions.c topics/positions.c
         topics/publishing.c topics/schema_json.c topics/schemas.c

@@ -13,6 +13,7 @@
 #include "broker/http/cluster/users.h"
 #include "broker/http/metrics/telemetry.h"
 #include "broker/http/namespaces/definitions.h"
+#include "broker/http/namespaces/own_spaces.h"
 #include "broker/http/namespaces/removed_routes.h"
 #include "broker/http/region/region.h"
 #include "broker/http/stats/rate_history.h"
@@ -31,6 +32,7 @@ static const struct admin_table *const tables[] = {&admin_custody,
                                                    &admin_lookup,
                                                    &admin_clusters,
                                                    &admin_tenants,
+                                                   &admin_own_spaces,
                                                    &admin_tenant_limits,
                                                    &admin_namespaces,
                                                    &admin_bundle_routes,

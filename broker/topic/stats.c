@@ -2,6 +2,7 @@
 
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/mirror.h"
+#include "broker/topic/queue_topic.h"
 #include "broker/topic/sampled.h"
 #include "broker/topic/topic.h"
 
@@ -137,7 +138,9 @@ void broker_stats_delivered(struct broker_consumer *consumer, const struct broke
     uint64_t now_ms = broker_stats_now_ms(topic->topics);
     traffic_add(&consumer->out, topic, sent);
     traffic_add(&subscription->out, topic, sent);
-    traffic_add(&topic->out, topic, sent);
+    // A queue reads ahead also without clients. It counts a message when it takes it.
+    if (!consumer->reads_any_form || !broker_subscription_is_queue(subscription))
+        traffic_add(&topic->out, topic, sent);
     if (is_again) {
         consumer->out->redelivered.count += sent->messages;
         subscription->out->redelivered.count += sent->messages;

@@ -6,10 +6,13 @@
 
 #include "broker/catalog/avro/avro.h"
 #include "runtime/text/base64.h"
+#include "runtime/text/short_float.h"
 
 // A byte has at most two values: a union, and the item that it has. Values without bytes, such as
 // null and empty records, are rare, but a short schema can ask for billions of them.
 enum { VALUES_MIN = 1000, VALUES_PER_BYTE = 4 };
+// A larger decimal is shown in Base64.
+enum { DECIMAL_BYTES_MAX = 32, DECIMAL_DIGITS_MAX = 80 };
 
 // DECODING
 
@@ -41,9 +44,46 @@ static json_t *text_decode(struct decoder *d) {
     return value ? value : fail(d);  // it may not be UTF-8
 }
 
-static json_t *bytes_decode(const struct decoder *d, struct rt_bytes bytes) {
+// Divides a big-endian number by 10, and returns the remainder.
+static char digit_take(uint8_t *number, size_t size) {
+    unsigned rest = 0;
+    for (size_t i = 0; i < size; i++) {
+        rest = rest << 8 | number[i];
+        number[i] = (uint8_t)(rest / 10);
+        rest %= 10;
+    }
+    return (char)('0' + rest);
+}
+
+// `bytes` is the unscaled value, in two's complement. A text keeps all digits.
+static json_t *decimal_decode(struct rt_bytes bytes, size_t scale) {
+    static const uint8_t zero[DECIMAL_BYTES_MAX];
+    const bool is_negative = bytes.data[0] & 0x80;
+    uint8_t magnitude[DECIMAL_BYTES_MAX];
+    char text[DECIMAL_DIGITS_MAX + sizeof("-0.")];
+    size_t at = sizeof(text);
+    unsigned carry = is_negative;
+    for (size_t i = bytes.size; i-- > 0; carry >>= 8) {
+        carry += is_negative ? (uint8_t)~bytes.data[i] : bytes.data[i];
+        magnitude[i] = (uint8_t)carry;
+    }
+    for (size_t digits = 0; digits <= scale || memcmp(magnitude, zero, bytes.size) != 0; digits++) {
+        if (scale && digits == scale) text[--at] = '.';
+        text[--at] = digit_take(magnitude, bytes.size);
+    }
+    if (is_negative) text[--at] = '-';
+    return json_stringn(text + at, sizeof(text) - at);
+}
+
+static json_t *bytes_decode(const struct decoder *d, const struct broker_avro_type *type,
+                            struct rt_bytes bytes) {
     struct rt_buf text = {0};
     if (!d->shows_all) return json_null();  // JSON has no bytes
+    const char *logical = json_string_value(json_object_get(type->json, "logicalType"));
+    const json_int_t scale = json_integer_value(json_object_get(type->json, "scale"));
+    if (logical && strcmp(logical, "decimal") == 0 && bytes.size &&
+        bytes.size <= DECIMAL_BYTES_MAX && scale >= 0 && scale <= DECIMAL_DIGITS_MAX)
+        return decimal_decode(bytes, (size_t)scale);
     rt_base64_encode(bytes, false, &text);
     json_t *value = broker_json_text(rt_buf_bytes(&text));
     rt_buf_fini(&text);
@@ -112,7 +152,7 @@ static json_t *real_decode(struct decoder *d, bool is_double) {
         uint32_t bits = rt_read_le32(&d->r);
         float narrow = 0;
         memcpy(&narrow, &bits, sizeof(narrow));
-        value = (double)narrow;
+        value = d->shows_all ? rt_short_float(narrow) : (double)narrow;
     }
     if (isfinite(value)) return json_real(value);
     if (!d->shows_all) return json_null();
@@ -141,8 +181,8 @@ static json_t *value_decode(struct decoder *d, const struct broker_avro_type *ty
     case BROKER_AVRO_UNION:
     case BROKER_AVRO_ENUM: return choice_decode(d, type);
     case BROKER_AVRO_RECORD: return record_decode(d, type);
-    case BROKER_AVRO_BYTES: return bytes_decode(d, bytes_read(d));
-    case BROKER_AVRO_FIXED: return bytes_decode(d, rt_read_bytes(&d->r, (size_t)type->size));
+    case BROKER_AVRO_BYTES: return bytes_decode(d, type, bytes_read(d));
+    case BROKER_AVRO_FIXED: return bytes_decode(d, type, rt_read_bytes(&d->r, (size_t)type->size));
     }
     return fail(d);
 }

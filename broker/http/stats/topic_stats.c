@@ -11,6 +11,7 @@
 #include "broker/parts/offload/offload.h"
 #include "broker/parts/queues/priorities/priorities.h"
 #include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/shared/holders.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/transactions/figures.h"
 #include "broker/parts/trends/audience.h"
@@ -218,6 +219,7 @@ static void kind(const struct view *view, json_t *out,
                                 ? "rocketmqOffset"
                                 : "kafkaOffset",
                             json_integer(broker_mirror_state(subscription).offset));
+    if (queue_holds_letters(subscription)) field_bool(out, "holdsDeadLetters", true);
     field_bool(out, "durable", cursor != NULL);
     field_bool(out, "isDurable", cursor != NULL);
     field_bool(out, "replicated", is_replicated(cursor));
@@ -327,6 +329,7 @@ static void storage(json_t *out, const struct broker_topic *topic) {
     field_int(out, "storageSize", managed_ledger_bytes_behind(topic->log, 0));
     field_int(out, "backlogSize", broker_stats_topic_backlog_bytes(topic));
     field_int(out, "offloadedStorageSize", topic_stats_offloaded(topic));
+    if (managed_ledger_is_terminated(topic->log)) field_bool(out, "terminated", true);
     awaited_entry(out, topic);
     kafka_retention(out, topic);
     const struct broker_offload *offload = broker_offload_of(topic);

@@ -9,6 +9,7 @@
 // `broker` (the id of another broker, which then answers). `mergePartitions=true` gives one row for
 // the partitions that a topic has on this broker, and `history=true` adds a coarse last hour. A
 // POST asks only about the topics whose full names are the keys of its body, and their partitions.
+// `deadLetters=true` chooses the topics of dead letters; their backlog is that of `holder`.
 // With `groups=true` the rows describe only Pulsar's consumers, and `groups` has the lag of each
 // group and queue of the other protocols, partition by partition. `details=true` adds
 // topic_details.h to rows that are not merged. `after` leaves out the names up to this one.
@@ -21,6 +22,7 @@
 #include "broker/http/stats/rate_history.h"
 #include "broker/http/stats/topic_details.h"
 #include "broker/parts/offsets/offsets.h"
+#include "broker/parts/queues/shared/holders.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/trends/stalls.h"
 #include "broker/storage/log/managed_stats.h"
@@ -55,6 +57,7 @@ struct blocked {
     char *subscription;  // NULL: none is blocked
     enum broker_block reason;
     uint64_t backlog;
+    bool holds_letters;
 };
 
 struct summary {
@@ -62,6 +65,7 @@ struct summary {
     double values[COLUMN_COUNT];
     uint64_t messages_in, messages_out;
     struct blocked blocked;
+    char *holder;         // the subscription that keeps dead letters; NULL: none, or not asked for
     uint32_t partitions;  // that were merged
     bool has_offsets;
     int64_t end_offset;
@@ -85,6 +89,9 @@ struct summaries {
     bool only_blocked, has_system, merges, has_history, has_details;
     bool is_cut;          // the first `limit` rows are sorted
     const json_t *names;  // NULL: all
+    bool only_letters;
+    bool is_loading;  // topics of bundles that this broker has taken may be missing
+    const struct broker_subscription *holder;  // of the topic that is being looked at
     size_t history_points, steps_per_point;
 
     struct merged *merged;  // uthash by name
@@ -106,6 +113,7 @@ static struct summaries *summaries_of(struct admin_call *call) {
 
 static void summary_free(struct summary *row) {
     rt_free(row->name);
+    rt_free(row->holder);
     rt_free(row->history);
     json_decref(row->offset_jumps);
     json_decref(row->details);
@@ -144,7 +152,7 @@ static void blocked_keep_worse(struct blocked *kept, const struct broker_subscri
     bool has_fault = kept->subscription && kept->reason != BROKER_BLOCK_NO_CONSUMERS;
     if (is_fault == has_fault ? backlog <= kept->backlog : has_fault) return;
     rt_free(kept->subscription);
-    *kept = (struct blocked){rt_strdup(item->name), reason, backlog};
+    *kept = (struct blocked){rt_strdup(item->name), reason, backlog, queue_holds_letters(item)};
 }
 
 // LOOKING AT TOPICS
@@ -167,8 +175,27 @@ static bool is_seen(const struct summaries *self, const struct broker_topic *top
 
 static bool counts_for_row(const struct summaries *self, const struct broker_subscription *item) {
     const enum broker_audience audience = broker_audience_of(item);
+    if (self->only_letters) return item == self->holder;
     return item->cursor && is_seen(self, item->topic, item->name) &&
            (self->groups ? audience == BROKER_AUDIENCE_PULSAR : audience != BROKER_AUDIENCE_BROKER);
+}
+
+// A client's own policy marks no subscription, so its topic is known by the usual name alone.
+static bool letters_find(struct summaries *self, const struct broker_topic *topic) {
+    const bool is_named =
+        strstr(topic->full + topic->name.full.size - topic->name.local.size, "-DLQ") != NULL;
+    self->holder = NULL;
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!at->cursor || !is_seen(self, topic, at->name)) continue;
+        if (queue_holds_letters(at)) {
+            self->holder = at;
+            return true;
+        }
+        if (is_named && broker_audience_of(at) == BROKER_AUDIENCE_PULSAR &&
+            (!self->holder || strcmp(at->name, self->holder->name) < 0))
+            self->holder = at;
+    }
+    return is_named;
 }
 
 // Many groups that merely lag do not hide the blocked groups.
@@ -216,6 +243,7 @@ static void row_add_topic(const struct summaries *self, struct summary *row,
         else if (values[i] > row->values[i])
             row->values[i] = values[i];
     }
+    if (self->holder && !row->holder) row->holder = rt_strdup(self->holder->name);
     row->messages_in += broker_passed(topic->in)->messages.count;
     row->messages_out += broker_passed(topic->out)->messages.count;
     for (const struct broker_subscription *item = topic->subscriptions; item; item = item->hh.next)
@@ -264,6 +292,7 @@ static void topic_look(struct summaries *self, struct broker_topic *topic) {
     replicators_add(self, topic);
     const char *found = strcasestr(topic->full, self->search);
     if (!found || (self->after && strcmp(topic->full, self->after) <= 0)) return;
+    if (self->only_letters && !letters_find(self, topic)) return;
     if (self->groups) groups_add(self, topic);
     if (self->merges && topic->name.partition >= 0) {
         size_t end = (size_t)(found - topic->full) + strlen(self->search);
@@ -312,6 +341,7 @@ static json_t *row_json(const struct summary *row, size_t points) {
     field_int(out, "msgInCounter", row->messages_in);
     field_int(out, "msgOutCounter", row->messages_out);
     if (row->partitions) field_int(out, "partitions", row->partitions);
+    if (row->holder) field_text(out, "holder", rt_bytes_of(row->holder));
     if (row->has_offsets) field_int(out, "endOffset", (uint64_t)row->end_offset);
     if (row->offset_jumps) json_object_set(out, "offsetJumps", row->offset_jumps);
     if (row->details) json_object_set(out, "details", row->details);
@@ -326,6 +356,8 @@ static json_t *row_json(const struct summary *row, size_t points) {
                             json_pack("{s:s, s:s, s:I}", "subscription", row->blocked.subscription,
                                       "reason", broker_block_name(row->blocked.reason),
                                       "msgBacklog", (json_int_t)row->blocked.backlog));
+    if (row->blocked.holds_letters)
+        field_bool(json_object_get(out, "blocked"), "holdsDeadLetters", true);
     return out;
 }
 
@@ -341,6 +373,7 @@ static void summaries_reply(struct admin_call *call) {
     admin_brokers_describe(call, out);
     if (self->has_history) field_int(out, "stepSeconds", self->steps_per_point * TREND_STEP_S);
     if (self->has_details) field_bool(out, "hasDetails", true);
+    if (self->is_loading) field_bool(out, "loading", true);
     field_int(out, "topicCount", self->topics);
     field_int(out, "matchedCount", self->matched);
     field_int(out, "blockedCount", self->blocked);
@@ -369,10 +402,23 @@ static void merged_slice_run(struct rt_task *task) {
     admin_visit_all(&self->call, histories_add, summaries_reply);
 }
 
-static void rows_finish(struct admin_call *call) {
+// The namespace is looked for only if its list has no topic here. Other errors leave it empty.
+static void on_space_read(struct admin_call *call, rt_err err) {
     struct summaries *self = summaries_of(call);
+    if (err == RT_ENOTFOUND) {
+        rt_free(self->rows);
+        json_decref(self->unreplicated);
+        json_decref(self->groups);
+        return admin_refuse(call, 404, "Namespace does not exist");
+    }
     rt_task_init(&self->task, merged_slice_run, "admin.topic_summaries");
     merged_slice_run(&self->task);
+}
+
+static void rows_finish(struct admin_call *call) {
+    const struct summaries *self = summaries_of(call);
+    if (self->topics || self->names || !self->tenant.size) return on_space_read(call, RT_OK);
+    admin_read(call, on_space_read);
 }
 
 static void shard_begin(struct admin_call *call);
@@ -394,6 +440,7 @@ static void slice_run(struct rt_task *task) {
 
 static void shard_begin(struct admin_call *call) {
     struct summaries *self = summaries_of(call);
+    self->is_loading |= !rt_list_is_empty(&call->site->topics->bundle_loads.items);
     broker_walk_add(call->site->topics, &self->walk);
     self->walk.next = call->site->topics->items;
     rt_task_init(&self->task, slice_run, "admin.topic_summaries");
@@ -413,6 +460,7 @@ static bool options_read(struct summaries *self) {
     self->only_blocked = state && strcmp(state, "blocked") == 0;
     self->has_system = admin_query_is_true(call, "includeSystemTopic", false);
     self->merges = admin_query_is_true(call, "mergePartitions", false);
+    self->only_letters = admin_query_is_true(call, "deadLetters", false);
     self->has_history = admin_query_is_true(call, "history", false);
     self->has_details = admin_query_is_true(call, "details", false);
     self->after = admin_query(call, "after");
@@ -448,7 +496,7 @@ static void get_of_space(struct admin_call *call) {
     struct summaries *self = summaries_of(call);
     self->tenant = rt_bytes_of(admin_param(call, "tenant"));
     self->space = rt_bytes_of(admin_param(call, "namespace"));
-    summaries_begin(call);
+    if (admin_space_path(call)) summaries_begin(call);
 }
 
 static const struct admin_route routes[] = {

@@ -1,12 +1,19 @@
-// Analyses the backlog of a subscription by reading it: number of entries and messages, what its
-// filters say about them, first and last position.
+// Routes that read the backlog of a subscription, since only an entry itself says how many messages
+// it has. They analyse it as Pulsar does, count its messages, or skip a number of messages.
+#include <inttypes.h>
+
 #include "broker/http/call/fields.h"
+#include "broker/http/topics/positions.h"
 #include "broker/http/topics/topic_call.h"
 #include "broker/parts/queues/filters/filters.h"
+#include "broker/parts/queues/shared/queue_values.h"
+#include "broker/parts/transactions/transactions.h"
 #include "broker/storage/log/thinning.h"
+#include "broker/topic/chunks.h"
 
 // The entries of a read are judged in one turn, which takes longer with filters.
 enum { READ_COUNT = 100, FILTERED_READ_COUNT = 10, READ_SIZE = 4 << 20 };
+enum { DIVIDED_MAX = 1 << 16 };  // messages of a batch that can be skipped in part
 
 struct amount {
     uint64_t entries, messages;
@@ -14,9 +21,19 @@ struct amount {
 
 struct backlog_call {
     struct topic_call topic;
+    // Gets each unacknowledged entry. Returns false if the call needs no more.
+    bool (*visit)(struct backlog_call *own, struct broker_subscription *subscription,
+                  const struct managed_entry *entry);
+    // Goes on with the call. `is_aborted`: a limit has ended the reading.
+    void (*finish)(struct backlog_call *own, struct broker_subscription *subscription,
+                   bool is_aborted);
     struct managed_read read;
     uint64_t next, begun_ns;  // next: an ordinal
+    uint64_t done;            // the mark-delete position when the read began
     uint64_t entries, messages;
+    bool is_incomplete;
+    uint64_t wanted;                              // messages to skip
+    uint32_t undivided;                           // messages of the batch at which a skip stopped
     struct amount accepted, rejected, unmatched;  // by the filters
     struct proto_ml_position first, last;
 };
@@ -25,8 +42,70 @@ static struct backlog_call *own_of(struct topic_call *self) {
     return rt_container_of(self, struct backlog_call, topic);
 }
 
-static void finish(struct backlog_call *own, bool is_aborted) {
+// READING
+
+static void step(struct backlog_call *own, struct broker_subscription *subscription);
+
+static void unread_refuse(struct backlog_call *own, rt_err err) {
+    if (own->wanted && own->messages)
+        return topic_refuse(&own->topic, 500,
+                            "Failed to read the backlog after skipping %" PRIu64 " messages: %s",
+                            own->messages, rt_err_text(err));
+    topic_refuse(&own->topic, 500, "Failed to read the backlog: %s", rt_err_text(err));
+}
+
+// Visits the entries that are still unacknowledged. The subscription is looked up again, because it
+// may have been deleted during the read.
+static void on_read(struct managed_read *read, rt_err err) {
+    struct backlog_call *own = rt_container_of(read, struct backlog_call, read);
+    struct managed_read held = *read;  // the call may end before the payloads are released
+    struct broker_subscription *subscription = NULL;
+    bool goes_on = true;
+    bool is_dropped = read->gone && managed_ledger_has_dropped(own->topic.topic->log, read->first);
+    if (err && !is_dropped)
+        unread_refuse(own, err);
+    else
+        subscription = topic_subscription(&own->topic);
+    if (subscription) {
+        const struct broker_acks *acks = broker_subscription_acks(subscription);
+        for (unsigned i = 0; goes_on && i < held.count; i++) {
+            if (broker_acks_has(acks, held.first + i)) continue;
+            goes_on = own->visit(own, subscription, &held.entries[i]);
+            own->entries++;
+        }
+        own->next = is_dropped ? held.gone + 1 : held.first + held.count;
+    }
+    managed_read_fini(&held);
+    if (subscription && goes_on)
+        step(own, subscription);
+    else if (subscription)
+        own->finish(own, subscription, own->is_incomplete);
+}
+
+static void step(struct backlog_call *own, struct broker_subscription *subscription) {
+    const struct broker_config *config = own->topic.call.site->config;
+    const struct broker_topic *topic = own->topic.topic;
+    uint64_t next = broker_acks_next_open(broker_subscription_acks(subscription), own->next);
+    if (!own->begun_ns) own->begun_ns = rt_loop_now(topic->loop);
+    uint64_t took_ns = rt_loop_now(topic->loop) - own->begun_ns;
+    if (next > broker_ledger_list_last(managed_ledger_spans(topic->log)))
+        return own->finish(own, subscription, false);
+    int64_t left = config->scan_entries_max - (int64_t)own->entries;
+    if (left <= 0 || took_ns > config->scan_ms * RT_NS_PER_MS)
+        return own->finish(own, subscription, true);
+    unsigned most = subscription->is_filtered ? FILTERED_READ_COUNT : READ_COUNT;
+    own->done = broker_subscription_acks(subscription)->done;
+    own->read = (struct managed_read){
+        .first = next, .count_max = left < most ? (unsigned)left : most, .size_max = READ_SIZE};
+    managed_ledger_read(topic->log, &own->read, on_read);
+}
+
+// ANALYSING
+
+static void analysis_finish(struct backlog_call *own, struct broker_subscription *subscription,
+                            bool is_aborted) {
     json_t *out = json_object();
+    (void)subscription;
     field_int(out, "entries", own->entries);
     field_int(out, "messages", own->messages);
     field_int(out, "filterRejectedEntries", own->rejected.entries);
@@ -44,14 +123,13 @@ static void finish(struct backlog_call *own, bool is_aborted) {
     topic_next(&own->topic);
 }
 
-static void count(struct backlog_call *own, const struct broker_subscription *subscription,
-                  const struct managed_entry *entry) {
+static bool analysis_visit(struct backlog_call *own, struct broker_subscription *subscription,
+                           const struct managed_entry *entry) {
     const struct broker_filters_tally tally =
         broker_filters_tally(subscription, rt_slice_bytes(entry->payload), -1);
     enum broker_filters_fate fate = broker_filters_fate(tally);
     if (!own->entries) own->first = entry->position;
     own->last = entry->position;
-    own->entries++;
     own->messages += (uint64_t)tally.accepted + tally.rejected + tally.unmatched;
     own->accepted.entries += fate == BROKER_FILTERS_MATCHES;
     own->rejected.entries += fate == BROKER_FILTERS_REJECTED;
@@ -59,51 +137,14 @@ static void count(struct backlog_call *own, const struct broker_subscription *su
     own->accepted.messages += tally.accepted;
     own->rejected.messages += tally.rejected;
     own->unmatched.messages += tally.unmatched;
-}
-
-static void step(struct backlog_call *own, const struct broker_subscription *subscription);
-
-// Counts the entries that are still unacknowledged. The subscription is looked up again, because it
-// may have been deleted during the read.
-static void on_read(struct managed_read *read, rt_err err) {
-    struct backlog_call *own = rt_container_of(read, struct backlog_call, read);
-    struct managed_read held = *read;  // the call may end before the payloads are released
-    const struct broker_subscription *subscription = NULL;
-    bool is_dropped = read->gone && managed_ledger_has_dropped(own->topic.topic->log, read->first);
-    if (err && !is_dropped)
-        topic_refuse(&own->topic, 500, "Failed to read the backlog: %s", rt_err_text(err));
-    else
-        subscription = topic_subscription(&own->topic);
-    if (subscription) {
-        const struct broker_acks *acks = broker_subscription_acks(subscription);
-        for (unsigned i = 0; i < held.count; i++) {
-            if (!broker_acks_has(acks, held.first + i)) count(own, subscription, &held.entries[i]);
-        }
-        own->next = is_dropped ? held.gone + 1 : held.first + held.count;
-    }
-    managed_read_fini(&held);
-    if (subscription) step(own, subscription);
-}
-
-static void step(struct backlog_call *own, const struct broker_subscription *subscription) {
-    const struct broker_config *config = own->topic.call.site->config;
-    const struct broker_topic *topic = own->topic.topic;
-    uint64_t next = broker_acks_next_open(broker_subscription_acks(subscription), own->next);
-    uint64_t took_ns = rt_loop_now(topic->loop) - own->begun_ns;
-    if (next > broker_ledger_list_last(managed_ledger_spans(topic->log))) return finish(own, false);
-    int64_t left = config->scan_entries_max - (int64_t)own->entries;
-    if (left <= 0 || took_ns > config->scan_ms * RT_NS_PER_MS) return finish(own, true);
-    unsigned most = subscription->is_filtered ? FILTERED_READ_COUNT : READ_COUNT;
-    own->read = (struct managed_read){
-        .first = next, .count_max = left < most ? (unsigned)left : most, .size_max = READ_SIZE};
-    managed_ledger_read(topic->log, &own->read, on_read);
+    return true;
 }
 
 // Starts at the position in the body or, without one, at the first unacknowledged message.
 static void each_analyze(struct topic_call *self) {
     struct backlog_call *own = own_of(self);
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
-    const struct broker_subscription *subscription = topic_subscription(self);
+    struct broker_subscription *subscription = topic_subscription(self);
     struct proto_ml_position from;
     if (!subscription) return;
     own->next = broker_ledger_list_first(spans) + 1;
@@ -111,12 +152,135 @@ static void each_analyze(struct topic_call *self) {
         uint64_t ordinal = broker_ordinal_of(spans, from);
         own->next = ordinal ? ordinal : broker_ordinal_upto(spans, from) + 1;
     }
-    own->begun_ns = rt_loop_now(self->topic->loop);
+    own->visit = analysis_visit;
+    own->finish = analysis_finish;
     step(own, subscription);
 }
 
 static void analyze(struct admin_call *call) {
     if (admin_body(call)) topic_run(call, TOPIC_ONE, each_analyze, topic_reply_result);
+}
+
+// COUNTING MESSAGES, on all partitions within one limit
+
+// Returns the unacknowledged messages of an entry. Markers and aborted messages are none, and a
+// chunked message counts at its first chunk.
+static uint32_t waiting_in(struct broker_subscription *subscription,
+                           const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    struct broker_chunk chunk;
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) return 1;
+    if (facts.is_marker || (broker_chunk_read(&facts, &chunk) && chunk.index)) return 0;
+    if (facts.has_txn &&
+        broker_txn_sight(subscription->topic, entry, &facts) == BROKER_SIGHT_SKIPPED)
+        return 0;
+    const struct broker_acks *acks = broker_subscription_acks(subscription);
+    return broker_batch_acks_left(broker_acks_batch(acks, entry->ordinal), facts.messages);
+}
+
+static bool count_visit(struct backlog_call *own, struct broker_subscription *subscription,
+                        const struct managed_entry *entry) {
+    own->messages += waiting_in(subscription, entry);
+    return true;
+}
+
+static void count_finish(struct backlog_call *own, struct broker_subscription *subscription,
+                         bool is_aborted) {
+    (void)subscription;
+    own->is_incomplete |= is_aborted;
+    topic_next(&own->topic);
+}
+
+static void count_merge(struct topic_call *self, json_t *answer) {
+    own_of(self)->messages += (uint64_t)json_integer_value(json_object_get(answer, "messages"));
+    own_of(self)->is_incomplete |= !json_is_true(json_object_get(answer, "complete"));
+}
+
+static void count_reply(struct topic_call *self) {
+    const struct backlog_call *own = own_of(self);
+    json_t *out = json_object();
+    field_int(out, "messages", own->messages);
+    field_bool(out, "complete", !own->is_incomplete);
+    if (own->undivided) field_int(out, "undividedBatch", own->undivided);
+    admin_reply_json(&self->call, out);
+}
+
+static void each_from_front(struct topic_call *self) {
+    struct broker_subscription *subscription = topic_subscription(self);
+    if (!subscription || (own_of(self)->wanted && !topic_may_move(self, subscription))) return;
+    own_of(self)->next = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;
+    step(own_of(self), subscription);
+}
+
+static void get_count(struct admin_call *call) {
+    struct backlog_call *own = own_of(topic_call_of(call));
+    own->visit = count_visit;
+    own->finish = count_finish;
+    own->topic.merge = count_merge;
+    topic_run(call, TOPIC_EVERY, each_from_front, count_reply);
+}
+
+// SKIPPING MESSAGES. Pulsar's `skip` counts entries.
+
+// Acknowledges the first `count` waiting messages of a batch, which has more. Returns false if the
+// batch can be acknowledged only as a whole.
+static bool batch_skip(struct broker_subscription *subscription, const struct managed_entry *entry,
+                       uint64_t count) {
+    const struct broker_batch_acks *before =
+        broker_acks_batch(broker_subscription_acks(subscription), entry->ordinal);
+    struct broker_entry_facts facts;
+    if (!subscription->topic->settings.acks_batch_indexes ||
+        broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.messages > DIVIDED_MAX)
+        return false;
+    const size_t word_count = (facts.messages + 63) / 64;
+    uint64_t *words = rt_alloc_zero(word_count, sizeof(*words));
+    for (uint32_t i = 0; i < facts.messages; i++) {
+        const uint64_t bit = UINT64_C(1) << i % 64;
+        if (before && !(i / 64 < before->word_count && (before->words[i / 64] & bit))) continue;
+        if (count)
+            count--;
+        else
+            words[i / 64] |= bit;
+    }
+    (void)broker_subscription_ack(subscription, entry->ordinal, words, word_count);
+    rt_free(words);
+    return true;
+}
+
+// Goes on behind the last message, to take its later chunks.
+static bool skip_visit(struct backlog_call *own, struct broker_subscription *subscription,
+                       const struct managed_entry *entry) {
+    const uint64_t left = own->wanted - own->messages;
+    // After a reset, messages that were not counted lie in front of the entry.
+    own->is_incomplete = broker_subscription_acks(subscription)->done < own->done;
+    if (own->is_incomplete) return false;
+    const uint32_t waiting = waiting_in(subscription, entry);
+    if (waiting <= left) {
+        (void)broker_subscription_skip(subscription, entry->ordinal);
+        own->messages += waiting;
+        return true;
+    }
+    if (left && !batch_skip(subscription, entry, left))
+        own->undivided = waiting;
+    else
+        own->messages += left;
+    return false;
+}
+
+static void skip_finish(struct backlog_call *own, struct broker_subscription *subscription,
+                        bool is_aborted) {
+    own->is_incomplete = is_aborted && own->messages < own->wanted;
+    topic_next_when_stored(&own->topic, subscription);
+}
+
+static void post_skip(struct admin_call *call) {
+    struct backlog_call *own = own_of(topic_call_of(call));
+    if (!broker_queue_number_parse(rt_bytes_of(admin_param(call, "count")), &own->wanted) ||
+        !own->wanted)
+        return admin_refuse(call, 400, "The number of messages must be a whole number from 1 on");
+    own->visit = skip_visit;
+    own->finish = skip_finish;
+    topic_run(call, TOPIC_ONE, each_from_front, count_reply);
 }
 
 #define BACKLOG_CALL sizeof(struct backlog_call)
@@ -126,5 +290,9 @@ static const struct admin_route routes[] = {
      "Count the unacknowledged entries and messages of a subscription by reading them"},
     {"GET", TOPIC_PATH "/subscription/:subscription/analyzeBacklog", ADMIN_CONSUME, analyze,
      BACKLOG_CALL, "The same as POST, for older clients"},
+    {"GET", TOPIC_PATH "/subscription/:subscription/countMessages", ADMIN_CONSUME, get_count,
+     BACKLOG_CALL, "Count the messages that wait for a subscription, on all partitions"},
+    {"POST", TOPIC_PATH "/subscription/:subscription/skipMessages/:count", ADMIN_SKIP, post_skip,
+     BACKLOG_CALL, "Skip the next messages of a subscription, also a part of a batch"},
 };
 const struct admin_table admin_backlog = ADMIN_TABLE(routes);

@@ -1,6 +1,6 @@
 // Lists the dead letters of a subscription, and sends them back. The first route is one of the
 // original topic. The others are routes of its dead-letter topic, and name the original in the
-// query.
+// query. A list without it has the letters of all origins.
 #include <inttypes.h>
 #include <string.h>
 
@@ -108,9 +108,10 @@ static bool query_read(struct letters_call *own) {
     letters->subscription = rt_bytes_of(subscription ? subscription : "");
     letters->holder = admin_subscription(call);
     own->count_max = LIST_DEFAULT;
-    if (!origin || broker_name_parse(letters->origin, &own->origin) ||
-        !letters->subscription.size ||
-        queue_target_subscription_check(letters->subscription, &why)) {
+    const bool lists_all = letters->found && !origin && !subscription;
+    if (!lists_all && (!origin || broker_name_parse(letters->origin, &own->origin) ||
+                       !letters->subscription.size ||
+                       queue_target_subscription_check(letters->subscription, &why))) {
         admin_refuse(call, 400,
                      "origin and originSubscription must name the topic and the subscription that "
                      "the dead letters came from");
@@ -204,8 +205,17 @@ static bool letter_list(struct letters_call *own, json_t *letter) {
 static bool on_found(struct broker_letters_call *letters, const struct broker_letter *letter) {
     struct letters_call *own = rt_container_of(letters, struct letters_call, letters);
     struct admin_call *call = &own->topic.call;
+    if (!letters->origin.size && letter->origin.size &&
+        admin_is_denied(call, BROKER_CONSUME, letter->origin)) {
+        field_bool(call->result, "complete", false);
+        return true;
+    }
     json_t *out = json_object();
     field_position(out, "id", letter->position);
+    if (letter->origin.size && letter->origin.size + letter->subscription.size < PROPERTY_BYTES) {
+        field_text(out, "origin", letter->origin);
+        field_text(out, "originSubscription", letter->subscription);
+    }
     field_text(out, "time", rt_bytes_of(field_time(call->arena, letter->facts->publish_ms)));
     property_copy(out, "reason", letter, QUEUE_LETTER_REASON);
     property_copy(out, "attempts", letter, QUEUE_LETTER_ATTEMPTS);
@@ -236,7 +246,7 @@ static void get_letters(struct admin_call *call) {
     own->letters.found = on_found;
     own->topic.merge = list_merge;
     if (!query_read(own) || !admin_rules_are_known(call, own->letters.origin)) return;
-    if (admin_is_denied(call, BROKER_CONSUME, own->letters.origin))
+    if (own->letters.origin.size && admin_is_denied(call, BROKER_CONSUME, own->letters.origin))
         return admin_refuse(call, 401, "A rule denies the topic that these dead letters came from");
     topic_run(call, TOPIC_EVERY, each_walk, list_reply);
 }
@@ -304,7 +314,7 @@ static const struct admin_route routes[] = {
     {"GET", SUBSCRIPTION_PATH "/deadLetterTopic", ADMIN_CONSUME, get_location, LETTERS_CALL,
      "Get the topic and the subscription that hold the dead letters of a subscription"},
     {"GET", SUBSCRIPTION_PATH "/deadLetters", ADMIN_PEEK_MESSAGES, get_letters, LETTERS_CALL,
-     "List the dead letters in the backlog that came from ?origin= and ?originSubscription="},
+     "List the dead letters in the backlog: all, or those of ?origin= and ?originSubscription="},
     {"POST", SUBSCRIPTION_PATH "/sendBack", ADMIN_CONSUME, post_send_back, LETTERS_CALL,
      "Send these dead letters back to the subscription that they came from"},
 };

@@ -57,6 +57,8 @@ static rt_err json_encode(enum proto_pulsar_schema_type type, struct rt_bytes de
     json_t *value = NULL;
     rt_err err = broker_json_parse(text, &value, why);
     if (!err && !value) value = json_null();
+    if (!err && type == PROTO_PULSAR_SCHEMA_JSON)
+        err = admin_check_json(definition, value, text.size, why);
     if (!err && type == PROTO_PULSAR_SCHEMA_AVRO)
         err = admin_encode_avro(definition, value, out, why);
     else if (!err)

@@ -15,4 +15,9 @@ rt_err admin_encode(enum proto_pulsar_schema_type type, struct rt_bytes definiti
 rt_err admin_encode_avro(struct rt_bytes definition, const json_t *value, struct rt_buf *out,
                          struct rt_why *why);
 
+// json_check.c: checks a value of a JSON schema, whose definition is Avro's. `size` is that of its
+// text. A definition in the format of Pulsar before 2.1 is not checked.
+rt_err admin_check_json(struct rt_bytes definition, const json_t *value, size_t size,
+                        struct rt_why *why);
+
 #endif

@@ -162,7 +162,7 @@ static void on_published(struct broker_write *write, const struct broker_write_r
                             json_sprintf("%" PRId64 ":%" PRId64 ":%d", result->id.ledger,
                                          result->id.entry, own->targets[own->at].name.partition));
         field_int(message->answer, "errorCode", 0);
-        field_int(message->answer, "schemaVersion", (uint64_t)own->format.version);
+        json_object_set_new(message->answer, "schemaVersion", json_integer(own->format.version));
     }
     if (!--own->pending) partition_end(own);
 }
@@ -319,10 +319,26 @@ static void on_schema_stored(struct service_request *request,
     schema_read(own);
 }
 
-static void schema_find(struct publishing *own) {
-    if (own->format.version >= 0) return schema_read(own);
+static void schema_store(struct publishing *own) {
     service_schema_store(own->call.site->service, &own->targets[own->owned[0]].name, &own->schema,
                          schema_request_new(own, on_schema_stored));
+}
+
+// Plain bytes give a topic no schema. If it has one, its rule of compatibility decides.
+static void on_latest_read(struct service_request *request, const struct broker_refusal *refusal) {
+    struct schema_request *self = schema_request_of(request);
+    struct publishing *own = self->own;
+    if (!refusal) return schema_store(own);
+    if (self->service.cause != RT_ENOTFOUND) return schema_failed(self, refusal);
+    own->schema.version = -1;
+    publishing_begin(own, &own->schema);
+}
+
+static void schema_find(struct publishing *own) {
+    if (own->format.version >= 0) return schema_read(own);
+    if (own->schema.type != PROTO_PULSAR_SCHEMA_NONE) return schema_store(own);
+    service_schema_get(own->call.site->service, own->name.full, NULL,
+                       schema_request_new(own, on_latest_read));
 }
 
 // FINDING THE OWNERS, one after the other. This broker takes unowned partitions.

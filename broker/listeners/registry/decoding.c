@@ -7,10 +7,11 @@ enum { HEADER_SIZE = 5, HEADER_LETTERS = 8, TEXT_BYTES_MAX = 1 << 20, ANSWER_BYT
 
 // The members of a message for its value, and for its key.
 static const struct part {
-    const char *bytes, *size, *id, *type, *decoded, *fault;
+    const char *bytes, *size, *id, *type, *decoded, *fault, *unknown_id;
 } parts[] = {
-    {"payload", "size", "schemaId", "schemaType", "decoded", "decodeFault"},
-    {"key", "keySize", "keySchemaId", "keySchemaType", "decodedKey", "keyDecodeFault"},
+    {"payload", "size", "schemaId", "schemaType", "decoded", "decodeFault", "unknownSchemaId"},
+    {"key", "keySize", "keySchemaId", "keySchemaType", "decodedKey", "keyDecodeFault",
+     "unknownKeySchemaId"},
 };
 enum { PARTS = sizeof(parts) / sizeof(parts[0]) };
 
@@ -84,6 +85,16 @@ static void messages_decode(struct registry_call *call) {
 // ON THE LOOP
 
 // An unknown id is no fault: other bytes may begin with a 0, too.
+static void unknown_ids_note(json_t *messages) {
+    for (size_t i = 0; i < json_array_size(messages) * PARTS; i++) {
+        json_t *message = json_array_get(messages, i / PARTS);
+        const struct part *part = &parts[i % PARTS];
+        const json_int_t id = id_of(message, part);
+        if (id && !json_object_get(message, part->id))
+            json_object_set_new(message, part->unknown_id, json_integer(id));
+    }
+}
+
 static void next_id_decode(struct registry_call *call) {
     for (size_t left = json_array_size(call->pending); left; left--) {
         const json_int_t id = json_integer_value(json_array_get(call->pending, left - 1));
@@ -95,6 +106,7 @@ static void next_id_decode(struct registry_call *call) {
         if (call->sources) return registry_work(call, messages_decode, next_id_decode);
         json_array_remove(call->pending, left - 1);
     }
+    unknown_ids_note(call->body);
     registry_answer(call, json_incref(call->body));
 }
 

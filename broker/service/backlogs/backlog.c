@@ -95,7 +95,7 @@ static void advance_run(struct rt_flush *flush) {
 static void on_delivery(struct broker_consumer *consumer, const struct broker_delivery *delivery) {
     struct broker_backlog *self = backlog_of(consumer);
     struct broker_traffic *out = broker_traffic_of(&self->subscription->out, self->topic);
-    broker_traffic_sampled(out)->subscription.taken = &self->taken.count;
+    broker_traffic_sampled(out)->subscription.taken = self->held ? self->held : &self->taken.count;
     backlog_intake_add(self, delivery);
 }
 
@@ -177,6 +177,7 @@ struct broker_backlog *broker_backlog_open(struct broker_service *service,
     *self = (struct broker_backlog){.service = service,
                                     .loop = service->loop,
                                     .cache = options->cache,
+                                    .held = options->held,
                                     .events = options->events,
                                     .context = options->context,
                                     .placing = backlog_placing_new(service, options->topic),

@@ -82,6 +82,8 @@ struct broker_backlog_options {
     // Stores how far messages may have been taken. Otherwise all have `was_delivered` after a
     // crash.
     bool keeps_horizon;
+    // How many taken messages are at clients, for statistics; read until `closed`. NULL: all.
+    const uint64_t *held;
     struct broker_backlog_cache *cache;
     const struct broker_backlog_events *events;
     void *context;

@@ -352,6 +352,7 @@ void broker_backlog_take(struct broker_backlog *backlog) {
     if (backlog->urgent.head) return backlog_urgent_take(backlog);
     size_t size = entry->is_plain ? entry->parts.payload.size : intake->head.decoded->payload.size;
     (void)backlog_taken_add(&backlog->taken, key_at(backlog, entry));
+    broker_stats_fetched(backlog->topic, &(struct broker_stored){size, 1, false});
     if (!entry->was_delayed) backlog_census_take(&backlog->census, entry->ordinal, size);
     if (intake->window < WINDOW_MAX) intake->window++;
     intake->was_used = true;

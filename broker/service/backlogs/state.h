@@ -152,6 +152,7 @@ struct broker_backlog {
     struct backlog_urgent urgent;
     struct backlog_section *sections;  // uthash of its batches in `cache`
     struct broker_backlog_cache *cache;
+    const uint64_t *held;  // of the options
     struct backlog_appends appends;
     struct backlog_checkpoint checkpoint;
     struct backlog_horizon horizon;

@@ -375,6 +375,43 @@ static rt_err user_merge(struct broker_table_edit *edit, size_t item, json_t **u
     return removal_mark(*user);
 }
 
+static bool is_edited(const struct edit_job *self, struct rt_bytes name) {
+    for (size_t i = 0; i < self->count; i++) {
+        if (rt_bytes_equal(self->items[i].key, name)) return true;
+    }
+    return false;
+}
+
+// Users that the request edits do not count, since it may remove them too.
+static bool has_other_superuser(const struct edit_job *self) {
+    const struct broker_table *users;
+    const struct broker_entry *entry;
+    if (*self->job.service->config->superusers) return true;
+    rt_err err = broker_tables_get(broker_service_tables(self->job.service), BROKER_TABLE_USERS,
+                                   RT_BYTES("", 0), &users);
+    if (!err) err = broker_table_next(users, RT_BYTES("", 0), &entry);
+    for (; !err; err = broker_table_next(users, entry->key, &entry)) {
+        const struct broker_user *user = entry->value;
+        if (user->is_superuser && !is_edited(self, entry->key)) return true;
+    }
+    return false;
+}
+
+// Only a superuser edits other users, so one remains unless it gives up its own rights.
+static rt_err user_merge_keeping_superuser(struct broker_table_edit *edit, size_t item,
+                                           json_t **user, struct rt_why *why) {
+    const struct edit_job *self = edit_job_of_edit(edit);
+    const struct manage_job *job = &self->job;
+    const bool is_acting = job->role && job->service->config->authorizes &&
+                           rt_bytes_equal(edit->items[item].key, rt_bytes_of(job->role)) &&
+                           json_is_true(json_object_get(*user, "superuser"));
+    const rt_err err = user_merge(edit, item, user, why);
+    if (err || !is_acting || json_object_get(*user, "superuser") || has_other_superuser(self))
+        return err;
+    return rt_why_set(why, RT_EINVAL,
+                      "This is the last superuser; first make another user a superuser");
+}
+
 static const char *user_edit_fault(const json_t *given) {
     const json_t *password = json_object_get(given, "password"),
                  *hash = json_object_get(given, "hash"), *scram = json_object_get(given, "scram");
@@ -445,7 +482,8 @@ static void password_make_next(struct edit_job *self) {
         if (!err) return;
         item_refuse(item, rt_arena_text(job->arena, rt_bytes_of(why.text)));
     }
-    edit_job_start(self, (struct broker_table_edit){BROKER_TABLE_USERS, .merge = user_merge,
+    edit_job_start(self, (struct broker_table_edit){BROKER_TABLE_USERS,
+                                                    .merge = user_merge_keeping_superuser,
                                                     .done = on_users_edited});
 }
 

@@ -93,7 +93,8 @@ class AdminAccess(unittest.TestCase):
         self.expect(204, "reader", "PUT", f"{TOPIC}/subscription/{name}")
         for method, path in (("GET", "/position/1"), ("POST", "/skip_all"), ("POST", "/skip/1"), ("DELETE", ""),
                              ("POST", "/resetcursor/0"), ("POST", "/expireMessages/5"), ("GET", "/properties"),
-                             ("GET", "/analyzeBacklog"), ("PUT", "")):
+                             ("GET", "/analyzeBacklog"), ("PUT", ""), ("GET", "/countMessages"),
+                             ("POST", "/skipMessages/1")):
             self.expect(401, "other", method, f"{TOPIC}/subscription/{name}{path}")
         self.expect(403, "other", "POST", f"{SPACE}/clearBacklog/of%2Freader")
         self.expect(403, "other", "POST", f"{SPACE}/unsubscribe/of%2Freader")

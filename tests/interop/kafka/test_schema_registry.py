@@ -11,6 +11,7 @@ import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from decimal import Decimal
 from http.client import HTTPConnection, HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -468,8 +469,25 @@ class Api(Case):
                          ('"k"', "PROTOBUF", '{"name":"tern","count":9223372036854775807}'))
         self.assertIn("does not match", broken["decodeFault"])
         self.assertEqual([each.get("schemaId") for each in others], [None, None])
+        self.assertEqual([each.get("unknownSchemaId") for each in (good, *others)], [None, 0x707, None])
         self.assertEqual(self.server.search("t", "text=tern"), [good])
         self.assertIn("Only a part", self.server.search("t", "payloadBytes=8")[0]["decodeFault"])
+
+    def test_the_search_shows_decimals_and_floats_as_they_were_written(self):
+        def header(subject, schema, **more):
+            return b"\0" + struct.pack(">i", self.server.registry.register(subject, schema, **more))
+        decimal = {"type": "bytes", "logicalType": "decimal", "precision": 78, "scale": 2}
+        money = header("money", record("Money", ("sum", decimal)))
+        sums = {"-12.34": 2, "0.05": 1, "0.00": 1, "-1.28": 1, "-2.56": 9, f"{Decimal(f'{-2**255}e-2'):f}": 32}
+        values = [money + bytes([2 * size]) + int(text.replace(".", "")).to_bytes(size, signed=True)
+                  for text, size in sums.items()]
+        tenth = struct.pack("<f", 0.1)
+        values.append(header("share", '"float"') + tenth)
+        values.append(header("part", 'syntax = "proto3"; message P { float f = 1; }', schemaType="PROTOBUF")
+                      + b"\0\r" + tenth)
+        self.server.produce("numbers", [(None, value) for value in values])
+        self.assertEqual([each["decoded"] for each in self.server.search("numbers")],
+                         [*(f'{{"sum":"{text}"}}' for text in sums), "0.1", '{"f":0.1}'])
 
     def test_the_search_leaves_a_message_with_a_schema_of_pulsar_alone(self):
         looks_alike = b"\0" + struct.pack(">i", self.server.registry.register("n-value", '"string"')) + b"\2k"

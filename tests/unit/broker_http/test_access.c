@@ -262,6 +262,8 @@ static const char *const consume_routes[] = {
     "PUT " S,
     "GET " S "/analyzeBacklog",
     "POST " S "/analyzeBacklog",
+    "GET " S "/countMessages",
+    "POST " S "/skipMessages/:count",
     "GET " S "/deadLetterTopic",
     "GET " S "/deadLetters",
     "POST " S "/sendBack",
@@ -335,6 +337,7 @@ static const char *const package_routes[] = {"GET " P,
 
 static const char *const known_routes[] = {
     "GET /admin/v2/user-mirror",
+    "GET /admin/v2/own-namespaces",
     "GET /admin/v2/users/:user",
     "PUT /admin/v2/users/:user",
     "GET /admin/v2/queue-figures",

@@ -3,6 +3,7 @@ import { bindingDialog, exchangeDialog, importDialog, publishDialog, queueDialog
 import { messagesDialog } from "./amqp_letters.js";
 import { ask, get, getIfAllowed } from "./api.js";
 import { listenerRoute } from "./brokers.js";
+import { longsKept } from "./decode.js";
 import { openDialog } from "./dialog.js";
 import { h, render } from "./dom.js";
 import * as format from "./format.js";
@@ -14,7 +15,9 @@ import { tag, tilesDraw } from "./widgets.js";
 const ROOT = "../v3/amqp", INTERVAL_MS = 5000, NO_LISTENER = 405;
 
 const link = (query) => `#/amqp?${new URLSearchParams(query)}`;
-const exchangeName = (name) => name || "(default)";
+// A blank at the beginning or end is visible only between quotes.
+const shownName = (name) => (name === name.trim() ? name : `“${name}”`);
+const exchangeName = (name) => shownName(name) || "(default)";
 const rateOf = (row, key) => format.rate(row.message_stats?.[`${key}_details`]?.rate);
 const countColumn = (title, key, minor) => ({ title, minor, sort: key, isNumber: true, cell: (row) => format.count(row[key]) });
 const rateColumn = (title, key, minor) => ({ title, minor, sort: `message_stats.${key}_details.rate`, isNumber: true, cell: (row) => rateOf(row, key) });
@@ -30,7 +33,7 @@ const settingsColumn = { title: "Arguments", minor: true, cell: (one) => setting
 
 function queueNameDraw(queue) {
     return [
-        queue.topic ? h("a", { href: addressOf(queue.topic) }, queue.name) : queue.name,
+        queue.topic ? h("a", { href: addressOf(queue.topic) }, shownName(queue.name)) : shownName(queue.name),
         queue.topic ? null : tag(queue.exclusive ? "exclusive" : "in memory"),
         queue.state === "down" ? tag("does not answer", "bad") : null,
     ];
@@ -46,6 +49,11 @@ function removal({ verb, noun, last, queryOf = ({ name }) => ({ name }), nameOf 
     return { verb: `${verb}…`, open, isFor };
 }
 
+// Bindings of a headers exchange differ only in their arguments.
+function bindingText({ source, destination, routing_key: key, arguments: settings }) {
+    return [`${source} → ${destination}`, key && `(${key})`, Object.keys(settings).length && JSON.stringify(settings)].filter(Boolean).join(" ");
+}
+
 const isShared = (queue) => !queue.exclusive, holdsMessages = (queue) => isShared(queue) && queue.type !== "stream";
 const PEEK = { verb: "Messages", open: (namespace, queue) => messagesDialog(namespace, queue.name), isFor: holdsMessages };
 const PURGE = removal({ verb: "Purge", noun: "queue", last: "contents", needsName: true, done: "The queue was purged.", isFor: holdsMessages,
@@ -57,7 +65,7 @@ const DELETE_EXCHANGE = removal({ verb: "Delete", noun: "exchange", last: "excha
                                   warning: "Its bindings are deleted. A client that publishes to it then loses its channel." });
 const UNBIND = removal({ verb: "Delete", noun: "binding", last: "binding", done: "The binding was deleted.", isFor: (binding) => binding.source !== "",
                          queryOf: (one) => ({ source: one.source, [one.destination_type]: one.destination, properties_key: one.properties_key }),
-                         nameOf: (one) => `${one.source} → ${one.destination}${one.routing_key ? ` (${one.routing_key})` : ""}`, warning: "New messages no longer take this way. Those in queues stay." });
+                         nameOf: bindingText, warning: "New messages no longer take this way. Those in queues stay." });
 const CLOSE = removal({ verb: "Close", noun: "connection", last: "connection", queryOf: ({ name }) => ({ connection: name }), done: "The connection was closed.",
                         warning: "Its unacknowledged messages are requeued, and its exclusive queues are deleted. The client may connect again." });
 
@@ -73,8 +81,8 @@ const tabs = {
     ] },
     bindings: { title: "Bindings", noun: "binding", search: "Destination contains", actions: [UNBIND], add: ["Add a binding…", bindingDialog], columns: [
         { title: "Source", name: "id", cell: (one) => exchangeName(one.source) },
-        { title: "Key", name: "id", cell: (one) => one.routing_key || "–" },
-        { title: "Destination", name: "id", cell: (one) => [one.destination, one.destination_type === "exchange" ? tag("exchange") : null] },
+        { title: "Key", name: "id", cell: (one) => shownName(one.routing_key) || "–" },
+        { title: "Destination", name: "id", cell: (one) => [shownName(one.destination), one.destination_type === "exchange" ? tag("exchange") : null] },
         settingsColumn,
     ] },
     policies: { title: "Policies", noun: "policy", columns: [
@@ -121,9 +129,9 @@ function totalsDraw(overview) {
     return tilesDraw(figures);
 }
 
-function fieldDraw(query, name, label, list) {
+function fieldDraw(query, name, label, list, valueOf = (text) => text) {
     return h("input", { type: "search", "data-key": name, list, value: query[name], placeholder: label, "aria-label": label, spellcheck: "false", onchange(event) {
-        location.hash = link({ ...query, [name]: event.target.value, page: 1 });
+        location.hash = link({ ...query, [name]: valueOf(event.target.value), page: 1 });
     } });
 }
 
@@ -134,7 +142,8 @@ export function amqpPage(root, address) {
     let vhosts = null;
     async function load() {
         try {
-            const [overview, list] = await Promise.all([get(routeOf(namespace, "overview")), get(routeOf(namespace, shown, { name, page, sort, sort_reverse: sort !== "name" }))]);
+            const route = routeOf(namespace, shown, { name, page, sort, sort_reverse: sort !== "name" });
+            const [overview, list] = await Promise.all([get(routeOf(namespace, "overview")), ask("GET", route, undefined, longsKept)]);
             vhosts ??= await getIfAllowed(`${ROOT}/vhosts?disable_stats=true`, []);
             return { overview, list };
         } catch (error) {
@@ -143,12 +152,13 @@ export function amqpPage(root, address) {
         }
     }
     const refresh = () => updates.now(), isSuperuser = () => vhosts.length > 0;
+    const namespaceOf = (text) => vhosts?.find((one) => one.name === text)?.namespace ?? text;
     const actionsDraw = () => h("span", { class: "actions" },
         tab.add ? h("button", { class: "main", onclick: () => tab.add[1](namespace, refresh) }, tab.add[0]) : null,
         isSuperuser() ? h("button", { onclick: vhostDialog }, "Add a vhost…") : null,
         h("button", { onclick: () => importDialog(namespace, isSuperuser(), refresh) }, "Import…"));
     const draw = (result, error) => render(root, h("div", { class: "head" }, h("div", null, h("h1", null, "AMQP")), result?.list ? actionsDraw() : null),
-        h("div", { class: "filters" }, fieldDraw(query, "namespace", "Namespace", "vhosts"), fieldDraw(query, "name", tab.search ?? "Name contains"),
+        h("div", { class: "filters" }, fieldDraw(query, "namespace", "Namespace", "vhosts", namespaceOf), fieldDraw(query, "name", tab.search ?? "Name contains"),
             h("datalist", { id: "vhosts" }, vhosts?.map((one) => h("option", { value: one.namespace }, `vhost ${one.name}`)))),
         h("div", null, result?.overview ? totalsDraw(result.overview) : null),
         h("div", { class: "tabs" }, Object.entries(tabs).map(([key, one]) =>

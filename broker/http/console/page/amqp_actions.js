@@ -11,15 +11,22 @@ const ROOT = "../v3/amqp", NOTES_MAX = 50;
 const EXCHANGE_TYPES = ["direct", "fanout", "topic", "headers", "x-consistent-hash", "x-local-random", "x-delayed-message"];
 const KINDS = { exchanges: "exchange", queues: "queue", bindings: "binding", policies: "policy", users: "user", permissions: "permission" };
 
+// Numbers are sent as they were typed, since parsing would round long ones and turn 1.0 into an integer.
 function objectOf(text, title) {
     let value;
     try {
-        value = JSON.parse(text.trim() || "{}");
+        value = JSON.parse(text.trim() || "{}", (_, item, { source }) => (typeof item === "number" ? JSON.rawJSON(source) : item));
     } catch (error) {
         throw new Error(`${title} are not JSON: ${error.message}`);
     }
     if (value?.constructor !== Object) throw new Error(`${title} must be a JSON object.`);
     return value;
+}
+
+// AMQP permits such a name, but it would look like another one.
+function typedName(text, title = "The name") {
+    if (text !== text.trim()) throw new Error(`${title} begins or ends with a blank; remove it.`);
+    return text;
 }
 
 // `content` gets the fields, and returns what openDialog needs.
@@ -34,7 +41,7 @@ export function queueDialog(namespace, finished) {
                argumentsField(field, '{"x-message-ttl": 60000}')],
         async run() {
             const body = { durable: true, arguments: { ...objectOf(values.arguments, "The arguments"), ...(values.type ? { "x-queue-type": values.type } : {}) } };
-            await ask("PUT", listenerRoute("amqp", namespace, "queue", { name: values.name }), body);
+            await ask("PUT", listenerRoute("amqp", namespace, "queue", { name: typedName(values.name) }), body);
             return "The queue was declared.";
         },
     }), finished);
@@ -47,7 +54,7 @@ export function exchangeDialog(namespace, finished) {
         body: [field.text("name", "Name"), field.choice("type", "Type", EXCHANGE_TYPES, "The exchange is durable."), field.check("internal", "Internal: only other exchanges publish to it"),
                argumentsField(field, values.type === "x-delayed-message" ? '{"x-delayed-type": "direct"}' : '{"alternate-exchange": "unrouted"}')],
         async run() {
-            const { name, type, internal } = values;
+            const { type, internal } = values, name = typedName(values.name);
             await ask("PUT", listenerRoute("amqp", namespace, "exchange", { name }), { durable: true, type, internal, arguments: objectOf(values.arguments, "The arguments") });
             return "The exchange was declared.";
         },
@@ -62,7 +69,7 @@ export function bindingDialog(namespace, finished) {
                field.text("destination", `Name of the ${values.kind}`), argumentsField(field, '{"x-match": "any", "region": "eu"}')],
         async run() {
             await ask("POST", listenerRoute("amqp", namespace, "binding", { source: values.source, [values.kind]: values.destination }),
-                { routing_key: values.key, arguments: objectOf(values.arguments, "The arguments") });
+                { routing_key: typedName(values.key, "The routing key"), arguments: objectOf(values.arguments, "The arguments") });
             return "The binding was added.";
         },
     }), finished);
@@ -75,7 +82,7 @@ export function vhostDialog() {
         title: "Add a vhost", action: "Add", isReady: values.name !== "",
         body: [field.text("name", "Name"), h("p", null, "A vhost is a namespace, which is created with it. Other users than superusers need permissions there.")],
         async run() {
-            await ask("PUT", ROOT + path`/vhost?vhost=${values.name}`, {});
+            await ask("PUT", ROOT + path`/vhost?vhost=${typedName(values.name)}`, {});
             namespace = (await get(`${ROOT}/vhosts?disable_stats=true`).catch(() => [])).find((one) => one.name === values.name)?.namespace;
             return "The vhost was added.";
         },

@@ -1,7 +1,7 @@
 // The first messages of an AMQP queue, and the queues that get dead letters.
 import { ask, get, getIfAllowed } from "./api.js";
 import { listenerRoute } from "./brokers.js";
-import { fromBase64, payloadText, plain } from "./decode.js";
+import { fromBase64, longsKept, payloadText, plain } from "./decode.js";
 import { openDialog } from "./dialog.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
@@ -26,7 +26,7 @@ function messageDraw({ payload, payload_bytes: size, exchange, routing_key: key,
 
 export async function messagesDialog(namespace, name) {
     try {
-        const messages = await ask("POST", listenerRoute("amqp", namespace, "get", { name }), { count: MESSAGES_MAX, ackmode: "peek", encoding: "base64", truncate: PAYLOAD_BYTES });
+        const messages = await ask("POST", listenerRoute("amqp", namespace, "get", { name }), { count: MESSAGES_MAX, ackmode: "peek", encoding: "base64", truncate: PAYLOAD_BYTES }, longsKept);
         openDialog(() => ({
             title: `Messages in ${name}`,
             body: [h("p", { class: "hint" }, messages.length ? `Up to ${MESSAGES_MAX} ready messages, the next one first. They stay in the queue.` : "No message is ready."), messages.map(messageDraw)],

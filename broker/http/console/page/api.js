@@ -11,6 +11,11 @@ export class ApiError extends Error {
         super(reason);
         this.status = status;
     }
+
+    // Such an error says nothing about the subject of the request.
+    get isTransient() {
+        return this.status === 0 || this.status === 429 || this.status >= 500;
+    }
 }
 
 // Characters of names are encoded one by one, also in a topic's local name, which may contain slashes.
@@ -80,12 +85,12 @@ export async function askRaw(method, where, body) {
     throw new ApiError(response.status, reason);
 }
 
-// Returns the decoded JSON of the answer, or null if it is empty.
-export async function ask(method, where, body) {
+// Returns the decoded JSON of the answer, or null if it is empty. `reviver` is that of JSON.parse.
+export async function ask(method, where, body, reviver) {
     const text = await textOf(await askRaw(method, where, body));
     if (!text) return null;
     try {
-        return JSON.parse(text);
+        return JSON.parse(text, reviver);
     } catch {
         return text;
     }
@@ -95,12 +100,13 @@ export function get(where) {
     return ask("GET", where);
 }
 
-// Returns `fallback` if the role may not see it, or if the broker has no such thing.
-export async function getIfAllowed(where, fallback = null) {
-    try {
-        return await get(where);
-    } catch (error) {
-        if ([401, 403, 404, 405].includes(error.status)) return fallback;
-        throw error;
-    }
-}
+const getUnless = (statuses, where, fallback) => get(where).catch((error) => (statuses.includes(error.status) ? fallback : Promise.reject(error)));
+
+// Returns `fallback` only if the broker says that there is no such thing.
+export const getIfExists = (where, fallback = null) => getUnless([404], where, fallback);
+
+// Also returns `fallback` if the role may not see it, so the page must not report it as absent.
+export const getIfAllowed = (where, fallback = null) => getUnless([401, 403, 404, 405], where, fallback);
+
+// For a part without which the rest of a page is still of use: the error takes the place of the result, and is drawn there.
+export const resultOrError = (request) => request.catch((error) => (error instanceof ApiError ? error : Promise.reject(error)));

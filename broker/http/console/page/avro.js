@@ -2,7 +2,7 @@
 // message was written.
 
 const text = new TextDecoder();
-const FULL_NAME_MAX = 512;
+const FULL_NAME_MAX = 512, DECIMAL_BYTES_MAX = 32, DECIMAL_DIGITS_MAX = 80;
 export const DEPTH_MAX = 64;  // of values within values
 export const STEPS_MAX = 1000000, NAME_STEP = 32;  // a step is a value, or so many characters of a name
 
@@ -59,7 +59,7 @@ const primitives = {
     boolean: (reader) => reader.take(1)[0] === 1,
     int: (reader) => reader.long(),
     long: (reader) => reader.long(),
-    float: (reader) => reader.number("getFloat32", 4),
+    float: (reader) => shortFloat(reader.number("getFloat32", 4)),
     double: (reader) => reader.number("getFloat64", 8),
     bytes: (reader) => hex(reader.take(reader.long())),
     string: (reader) => text.decode(reader.take(reader.long())),
@@ -67,6 +67,19 @@ const primitives = {
 
 export function hex(bytes) {
     return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+// The shortest decimal that stands for the same 32 bits.
+export function shortFloat(value) {
+    return [6, 7, 8, 9].map((digits) => Number(value.toPrecision(digits))).find((short) => Math.fround(short) === value) ?? value;
+}
+
+// `digits` is the unscaled value in two's complement, in hexadecimal. It is returned as it is if it is no decimal of a usual size.
+function decimalText(digits, { logicalType, scale = 0 }) {
+    const fits = digits && digits.length <= 2 * DECIMAL_BYTES_MAX && Number.isInteger(scale) && scale >= 0 && scale <= DECIMAL_DIGITS_MAX;
+    if (logicalType !== "decimal" || !fits) return digits;
+    const value = BigInt.asIntN(4 * digits.length, BigInt(`0x${digits}`)), plain = String(value < 0 ? -value : value).padStart(scale + 1, "0");
+    return (value < 0 ? "-" : "") + (scale ? `${plain.slice(0, -scale)}.${plain.slice(-scale)}` : plain);
 }
 
 // A full name is built for each use of a type, so a long namespace would multiply the work.
@@ -86,7 +99,7 @@ const complex = {
         return out;
     },
     enum: (reader, schema) => reader.name(schema.symbols[reader.long()] ?? "(no such symbol)"),
-    fixed: (reader, schema) => hex(reader.take(schema.size)),
+    fixed: (reader, schema) => decimalText(hex(reader.take(schema.size)), schema),
     array(reader, schema, names, space) {
         const out = [];
         blocks(reader, () => out.push(read(reader, schema.items, names, space)));
@@ -112,6 +125,7 @@ function read(reader, schema, names, space) {
         return read(reader, known.schema, names, known.space);
     }
     if (!schema || typeof schema !== "object") throw new TypeError("the schema is not valid");
+    if (schema.type === "bytes") return decimalText(primitives.bytes(reader), schema);
     if (typeof schema.type === "object" || Object.hasOwn(primitives, schema.type)) return read(reader, schema.type, names, space);
     if (!Object.hasOwn(complex, schema.type)) return read(reader, schema.type, names, space);
     if (++reader.depth > DEPTH_MAX) throw new RangeError(`it is nested more than ${DEPTH_MAX} levels deep`);

@@ -1,5 +1,6 @@
 // Reasons why a subscription is blocked, as the broker names them, and what to do.
 import { h } from "./dom.js";
+import { isNameOfLetters } from "./topic_names.js";
 
 const reasons = {
     noConsumers: ["No consumer", "Start the application that reads this subscription, or delete the subscription if it is no longer needed: its backlog keeps room on the disks."],
@@ -33,7 +34,7 @@ const reasons = {
     lostEntries: ["Entries are lost", "Start the missing bookies. If they are gone, skip these entries."],
     unreadableEntry: ["Entry is damaged", "Skip it to go on."],
     storageUnavailable: ["Storage is not available", "Bring the bookies or the object store back, or skip these entries."],
-    kafkaGroup: ["Group does not commit", "See whether its members hang, or fail at one record. The group's page leads to that record."],
+    kafkaGroup: ["Group does not commit", "See whether its members hang, or fail at one record. The group's page leads to that record. Consumers that assign partitions themselves are no members, and may also have stopped."],
     rocketmqGroup: ["Group does not commit", "See whether its consumers hang, or fail at one message. mqadmin consumerProgress names the client of each queue."],
     caughtUp: ["Has everything", "There is nothing to deliver."],
     none: ["Delivers", "Messages are being delivered."],
@@ -44,7 +45,8 @@ export function titleOf(reason) {
 }
 
 // The subscription of a group is only a view, and that of a queue cannot be deleted by itself.
-export function adviceOf(reason, subscription = "", isGroup = subscription.startsWith("kafka.")) {
+export function adviceOf(reason, subscription = "", isGroup = subscription.startsWith("kafka."), holdsLetters = false) {
+    if (reason === "noConsumers" && holdsLetters) return "It keeps dead letters. Send them back, or skip those that are no longer needed.";
     if (reason === "noConsumers" && isGroup)
         return "Start the group's consumers, or delete the group. Retention does not wait for it, so it may miss records.";
     if (reason === "noConsumers" && subscription === "amqp") return "Start a consumer, or purge or delete the queue: its messages keep room on the disks.";
@@ -56,7 +58,7 @@ export function isFault(reason) {
     return reason !== "noConsumers";
 }
 
-export function tagOf({ reason, subscription }, topic) {
-    if (!isFault(reason) && topic.endsWith("-DLQ")) return h("a", { class: "tag warn", href: "#/dead-letters" }, "Dead letters");
+export function tagOf({ reason, subscription, holdsDeadLetters }, topic) {
+    if (!isFault(reason) && (holdsDeadLetters || isNameOfLetters(topic))) return h("a", { class: "tag warn", href: "#/dead-letters" }, "Dead letters");
     return h("span", { class: `tag ${isFault(reason) ? "bad" : "warn"}`, title: adviceOf(reason, subscription) }, titleOf(reason));
 }

@@ -1,5 +1,5 @@
 // Routes on which each broker answers with its own share.
-import { ask, path } from "./api.js";
+import { ApiError, ask, path } from "./api.js";
 
 // The first answer names the other brokers. Returns the answers, and the ids of the brokers that gave none.
 export async function askEachBroker(route, query = {}, body = undefined) {
@@ -13,6 +13,7 @@ export async function askEachBroker(route, query = {}, body = undefined) {
 // "tenant/namespace" as two segments of a path.
 export function namespacePath(namespace) {
     const [tenant, ...rest] = namespace.split("/");
+    if (!tenant || !rest[0]) throw new ApiError(400, `“${namespace}” is not the name of a namespace. Write it as tenant/namespace.`);
     return path`${tenant}/${rest.join("/")}`;
 }
 

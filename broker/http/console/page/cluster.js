@@ -119,7 +119,7 @@ const bookieColumns = (racks) => [
 function ledgersDraw({ underReplicatedCount, underReplicatedLedgers: ids }) {
     if (underReplicatedCount === undefined) return h("p", { class: "hint" }, "Whether ledgers lack copies is not known: the metadata service did not answer in time.");
     if (!underReplicatedCount) return h("p", { class: "hint" }, "No ledger is marked as lacking copies. Auto-recovery marks them a while after it has lost a bookie.");
-    return h("details", { class: "more-rows" }, h("summary", null, `${format.plural(underReplicatedCount, "ledger")} that lack copies`),
+    return h("details", { class: "more-rows" }, h("summary", null, format.plural(underReplicatedCount, "ledger that lacks copies", "ledgers that lack copies")),
         h("p", { class: "code" }, ids.join(", "), ids.length < underReplicatedCount ? " …" : ""));
 }
 

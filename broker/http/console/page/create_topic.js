@@ -1,9 +1,8 @@
 // The dialog that creates a topic.
-import { ask, get } from "./api.js";
+import { ApiError, ask, get } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { h } from "./dom.js";
 import { namespacesAll } from "./namespaces.js";
-import * as notice from "./notice.js";
 import { addressOf, pathOf, split, subscriptionPath } from "./topic_names.js";
 
 const RETENTIONS = [["", "As the namespace says"], [60, "For an hour"], [1440, "For a day"], [10080, "For 7 days"], [43200, "For 30 days"], [-1, "For ever"]];
@@ -27,11 +26,8 @@ export async function createDialog(namespace) {
     async function run() {
         const name = nameOf(form), partitions = Number(form.partitions);
         await (partitions ? ask("PUT", `${pathOf(name)}/partitions`, partitions) : ask("PUT", pathOf(name)));
-        await topicPrepare(name, form).catch((error) => {
-            error.message = `The topic exists, but may lack its retention or subscription: ${error.message}`;
-            notice.failed("creation", error);
-        });
-        return `${name.local} was created.`;
+        return topicPrepare(name, form).then(() => `${name.local} was created.`,
+            (error) => new ApiError(error.status, `${name.local} was created, but may lack its retention or subscription: ${error.message}`));
     }
     openDialog((update) => {
         const bound = (key) => ({ id: `new-${key}`, value: form[key], autocomplete: "off", spellcheck: "false", oninput(event) {

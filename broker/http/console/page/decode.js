@@ -1,10 +1,10 @@
 // Keys and payloads as text, by their schema.
-import { decodeAvro, DEPTH_MAX, hex } from "./avro.js";
+import { decodeAvro, DEPTH_MAX, hex, shortFloat } from "./avro.js";
 import { decodeProtobuf, readableText } from "./protobuf.js";
 import { listedType, nativeType } from "./protobuf_schema.js";
 
 const HEX_MAX = 4096, CHARACTER_BYTES_MAX = 4;
-const numbers = { INT8: "getInt8", INT16: "getInt16", INT32: "getInt32", INT64: "getBigInt64", FLOAT: "getFloat32", DOUBLE: "getFloat64" };
+const numbers = { INT8: "getInt8", INT16: "getInt16", INT32: "getInt32", INT64: "getBigInt64", DOUBLE: "getFloat64" };
 const times = new Set(["DATE", "TIMESTAMP", "INSTANT"]);
 
 export function fromBase64(text) {
@@ -20,6 +20,9 @@ function print(value) {
     const isBeyondJson = (item) => typeof item === "bigint" || (typeof item === "number" && !Number.isFinite(item));
     return JSON.stringify(value, (_, item) => (isBeyondJson(item) ? String(item) : item), 2) ?? "";
 }
+
+// A reviver for JSON.parse: an integer beyond 2^53 keeps its digits for JSON.stringify.
+export const longsKept = (_, value, { source }) => (Number.isInteger(value) && !Number.isSafeInteger(value) ? JSON.rawJSON(source) : value);
 
 // WITHOUT A SCHEMA
 
@@ -83,6 +86,7 @@ function decoderOf(schema) {
     }
     if (type === "KEY_VALUE") return keyValueDecoder(schema);
     if (type === "BOOLEAN") return (bytes) => String(viewOf(bytes).getInt8(0) !== 0);
+    if (type === "FLOAT") return (bytes) => String(shortFloat(viewOf(bytes).getFloat32(0)));
     if (Object.hasOwn(numbers, type)) return (bytes) => String(viewOf(bytes)[numbers[type]](0));
     if (times.has(type)) return (bytes) => (bytes.length === 8 ? new Date(Number(viewOf(bytes).getBigInt64(0))).toISOString() : plain(bytes).text);
     return (bytes) => (type === "JSON" ? json(bytes) : plain(bytes)).text;

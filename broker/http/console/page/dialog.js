@@ -3,7 +3,8 @@ import { h, render } from "./dom.js";
 import * as notice from "./notice.js";
 
 // `draw` returns the contents, and is called again after each input: {title, body, action, isDanger, confirm, run}.
-// `confirm`: a text that has to be typed first, for actions that cannot be undone. `run` returns what was done. Without `action` it only shows something.
+// `confirm`: a text that has to be typed first, for actions that cannot be undone. Without `action` it only shows something.
+// `run` returns what was done: a text, or an ApiError if only a part was done.
 export function openDialog(draw, finished = () => {}) {
     const dialog = h("dialog", { "aria-labelledby": "dialog-title" });
     let fault = "", isRunning = false;
@@ -36,9 +37,11 @@ export function openDialog(draw, finished = () => {}) {
         fault = "";
         update();
         try {
-            notice.done("done", await content.run());
+            const outcome = await content.run();
             dialog.close();
             finished();
+            if (outcome instanceof Error) notice.failed("done", outcome);
+            else notice.done("done", outcome);
         } catch (error) {
             fault = error.message;
             if (!dialog.open) notice.failed("done", error);

@@ -39,11 +39,29 @@ export function duration(ms) {
     return `${whole.format(Math.round(seconds / 86400))} days`;
 }
 
+// A setting is never rounded: 2 days 12 h.
+export function exactDuration(ms) {
+    const parts = [];
+    for (const [size, one, many = one] of [[86400000, "day", "days"], [3600000, "h"], [60000, "min"], [1000, "s"], [1, "ms"]]) {
+        if (ms >= size) parts.push(plural(Math.floor(ms / size), one, many));
+        ms %= size;
+    }
+    return parts.join(" ") || "0 s";
+}
+
+// The same for a size: 1,500 MiB.
+export function exactBytes(value) {
+    const unit = units.findLastIndex((_, i) => i === 0 || (value > 0 && value % 1024 ** i === 0));
+    return `${count(value / 1024 ** unit)} ${units[unit]}`;
+}
+
+export const timeToLive = (seconds) => (seconds > 0 ? exactDuration(seconds * 1000) : "none: messages do not expire");
+
 // A negative limit is none.
 export function retention(ms, size) {
     if (ms === 0 || size === 0) return "none: messages are deleted once all subscriptions have acknowledged them";
     if (ms < 0 && size < 0) return "for ever";
-    return [ms > 0 ? duration(ms) : "any age", size > 0 ? `up to ${bytes(size)}` : "any size"].join(", ");
+    return [ms > 0 ? exactDuration(ms) : "any age", size > 0 ? `up to ${exactBytes(size)}` : "any size"].join(", ");
 }
 
 export function retentionPolicy({ retentionTimeInMinutes: minutes, retentionSizeInMB: megabytes }) {
@@ -64,6 +82,9 @@ export function time(ms) {
 export function plural(value, one, many = `${one}s`) {
     return `${count(value)} ${value === 1 ? one : many}`;
 }
+
+// An entry is a message, a batch, or a chunk of a message.
+export const entries = (value) => plural(value, "entry", "entries");
 
 // A name in JSON as words: "retryWaiting" becomes "retry waiting".
 export function words(name) {

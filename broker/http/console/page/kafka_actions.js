@@ -15,8 +15,10 @@ const columns = [
     { title: "Now", isNumber: true, cell: (row) => format.count(row.offset) }, { title: "New", isNumber: true, cell: (row) => format.count(row.newOffset) },
 ];
 
+// Only stored records count. Without a commit, the group has read none of them.
+const placeOf = ({ offset = 0, startOffset, endOffset }) => Math.min(Math.max(offset, startOffset), endOffset);
 // Offsets that the group moves over. `sign` 1: forwards.
-const distanceOf = (rows, sign) => rows.reduce((sum, row) => sum + Math.max(0, sign * (row.newOffset - (row.offset ?? row.newOffset))), 0);
+const distanceOf = (rows, sign) => rows.reduce((sum, row) => sum + Math.max(0, sign * (row.newOffset - placeOf(row))), 0);
 
 function outcomeDraw({ partitions: rows }) {
     const skipped = distanceOf(rows, 1), repeated = distanceOf(rows, -1);

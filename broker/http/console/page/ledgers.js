@@ -1,10 +1,11 @@
 // The ledgers of a topic: which bookies have their copies, and which were offloaded.
-import { getIfAllowed } from "./api.js";
+import { get } from "./api.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
 import { live } from "./live.js";
 import { table } from "./table.js";
 import { addressOf, pathOf } from "./topic_names.js";
+import { waitingDraw } from "./widgets.js";
 
 const INTERVAL_MS = 10000;
 
@@ -41,15 +42,16 @@ function rowsOf(internals) {
 }
 
 export function ledgersTab(page) {
-    let internals = null;
+    let internals = null, fault = null;
     if (page.partitions) return { draw: () => choosePartition(page, "ledgers") };
-    const updates = live(() => getIfAllowed(`${pathOf(page.name)}/internalStats?metadata=true`), (result) => {
+    const updates = live(() => get(`${pathOf(page.name)}/internalStats?metadata=true`), (result, error) => {
         internals = result;
+        fault = error;
         page.draw();
     }, INTERVAL_MS);
 
     function draw() {
-        if (!internals) return h("div", { class: "empty" }, "Reading the metadata of the ledgers…");
+        if (!internals) return waitingDraw(fault);
         const compacted = internals.compactedLedger;
         return [
             table(columns, rowsOf(internals), ({ ledger }) => String(ledger.ledgerId), {}, "No ledger yet. The first message makes one."),

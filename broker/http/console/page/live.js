@@ -1,14 +1,18 @@
 // Repeats a request while a page is open and visible. After an error it goes on, so that the page recovers by itself when
-// the broker is back; the page keeps what it shows.
+// the broker is back.
 import * as notice from "./notice.js";
 
 const INTERVAL_MS = 3000;
 // A request that takes long, as with a million topics, is repeated less often.
 const PAUSE_FACTOR = 3, PAUSE_MAX_MS = 15000;
 
-// Calls `load`, then `show` with the result. Returns functions that run it at once and that stop it.
+let count = 0;
+
+// Calls `load`, then `show(result)` or `show(null, error)`. After a transient error the page keeps an earlier result, and the
+// notice says so. Returns functions that run it at once and that stop it.
 export function live(load, show, interval = INTERVAL_MS) {
-    let timer = 0, isStopped = false, round = 0;
+    const subject = `load-${++count}`;
+    let timer = 0, isStopped = false, round = 0, hasResult = false;
 
     async function run() {
         clearTimeout(timer);
@@ -16,12 +20,14 @@ export function live(load, show, interval = INTERVAL_MS) {
         try {
             const result = await load();
             if (isStopped || own !== round) return;
-            notice.clear("load");
+            notice.clear(subject);
             show(result);
+            hasResult = true;
         } catch (error) {
             if (isStopped || own !== round) return;
-            notice.failed("load", error);
-            if (error.status !== 0 && error.status < 500) show(null, error);
+            hasResult &&= Boolean(error.isTransient);
+            notice.failed(subject, error, { retry: run, isStale: hasResult });
+            if (!hasResult) show(null, error);
         }
         if (!document.hidden) timer = setTimeout(run, Math.max(interval, Math.min(PAUSE_MAX_MS, PAUSE_FACTOR * (performance.now() - began))));
     }
@@ -36,7 +42,7 @@ export function live(load, show, interval = INTERVAL_MS) {
         stop() {
             isStopped = true;
             clearTimeout(timer);
-            notice.clear("load");
+            notice.clear(subject);
             document.removeEventListener("visibilitychange", onVisible);
         },
     };

@@ -6,7 +6,7 @@ import { deadLettersPage, lettersPage } from "./dead_letters.js";
 import { h, render } from "./dom.js";
 import { groupPage, kafkaPage } from "./kafka.js";
 import { devicePage, mqttPage } from "./mqtt.js";
-import { namespacePage, namespacesPage } from "./namespaces.js";
+import { homeNamespace, namespacePage, namespacesPage, ownNamespacesLoad } from "./namespaces.js";
 import * as notice from "./notice.js";
 import { overviewPage } from "./overview.js";
 import { regionPage } from "./region.js";
@@ -76,7 +76,8 @@ function signInShow(reason) {
     close = () => {};
     shown = "";
     needsSignIn = true;
-    notice.clear("load");
+    notice.clear("done");
+    for (const dialog of document.querySelectorAll("dialog")) dialog.close();
     headerDraw();
     root.replaceChildren(signInForm(session.hasEnded() ? "Your token has ended. Sign in with a new one." : reason, start));
     root.querySelector("textarea, input")?.focus();
@@ -85,6 +86,7 @@ function signInShow(reason) {
 function pageOpen() {
     if (needsSignIn) return;
     const { name, query } = addressNow();
+    if (!query.get("namespace") && homeNamespace()) query.set("namespace", homeNamespace());
     close();
     if (shown !== name) root.replaceChildren();
     shown = name;
@@ -95,11 +97,13 @@ function pageOpen() {
 
 async function start() {
     needsSignIn = false;
+    notice.clear("done");
     try {
         const settings = await getIfAllowed("brokers/configuration/runtime"), clusters = settings ? [] : await get("clusters");
         cluster = clusters.length === 1 ? clusters[0] : "";
         cluster = settings?.clusterName ?? cluster;
         hasAuthentication = String(settings?.authenticationEnabled) !== "false";
+        await ownNamespacesLoad(!settings);
     } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         if (error.status === 401) return;  // the sign-in form is shown
@@ -111,7 +115,7 @@ whenSignedOut((reason) => {
     if (!needsSignIn) signInShow(session.current() ? reason : "");
 });
 addEventListener("hashchange", () => {
-    notice.clear("done");
+    notice.clearOtherPages();
     pageOpen();
     window.scrollTo(0, 0);
 });

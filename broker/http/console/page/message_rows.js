@@ -34,8 +34,9 @@ function keyOf({ key, keySize }) {
     return kind === "text" ? { title: "Key", text } : { title: "Key in Base64", text: key };
 }
 
-function schemaText({ schemaId, schemaType, schemaVersion }, { kind }) {
+function schemaText({ schemaId, schemaType, schemaVersion, unknownSchemaId }, { kind }) {
     if (schemaId !== undefined) return `${schemaType}, id ${schemaId} in the schema registry`;
+    if (unknownSchemaId !== undefined) return `unknown, shown as ${kind}: it begins like a record with the id ${unknownSchemaId}, which the namespace's schema registry lacks`;
     return schemaVersion === undefined ? `none, shown as ${kind}` : `${kind}, version ${schemaVersion}`;
 }
 

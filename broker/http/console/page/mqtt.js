@@ -42,7 +42,8 @@ function sessionsDraw({ sessions, next }, query) {
         { title: "Address", minor: true, cell: (one) => one.address ?? "–" },
         countColumn("Filters", "subscriptionCount", true), countColumn("In flight", "inFlight", true), countColumn("Waiting", "waiting"),
     ];
-    return [table(columns, sortedBy(sessions, "clientId"), (one) => one.clientId, {}, "No session was found."), nextDraw(query, next)];
+    return [table(columns, sortedBy(sessions, "clientId"), (one) => one.clientId, {}, "No session was found."), nextDraw(query, next),
+            query.search && !sessions.length ? h("p", null, h("a", { href: pageLink("device", { namespace: query.namespace, name: query.search }) }, "Why has this device no session?")) : null];
 }
 
 async function payloadDialog(namespace, topic) {
@@ -161,13 +162,13 @@ function sessionDraw(session, topic) {
     return [
         tilesDraw([["State", stateDraw(session)], ["Waiting", format.count(session.waiting)], ["In flight", format.count(session.inFlight)], ["Inbox", format.bytes(session.inboxBytes)]]),
         h("dl", { class: "facts" }, facts.filter(([, value]) => value).map(([title, value]) => [h("dt", null, title), h("dd", null, value)])),
-        h("h2", null, topic ? "Subscriptions that match the topic" : "Subscriptions"),
-        table(subscriptionColumns, session.subscriptions, (one) => one.filter, {}, "There is none."),
+        h("h2", null, topic && session.subscriptions.length ? "Subscriptions that match the topic" : "Subscriptions"),
+        table(subscriptionColumns, session.otherSubscriptions ?? session.subscriptions, (one) => one.filter, {}, "There is none."),
     ];
 }
 
 export function devicePage(root, address) {
-    const query = { namespace: "", name: "", topic: "", ...Object.fromEntries(address) }, { namespace, name, topic } = query;
+    const query = { namespace: "", name: "", topic: "", role: "", ...Object.fromEntries(address) }, { namespace, name, topic, role } = query;
     const end = () => deletionDialog({
         title: "End the session", name, action: "End session", route: routeOf(namespace, "session", { clientId: name }), done: "The session was ended.",
         warning: "The device is disconnected and its will is published. Its subscriptions and waiting messages are discarded, and so is the backlog of a shared group whose last member it is. It may connect again.",
@@ -175,9 +176,10 @@ export function devicePage(root, address) {
     const draw = (result, error) => render(root,
         h("div", { class: "head" }, h("div", null, h("p", { class: "path" }, h("a", { href: pageLink("mqtt", { namespace }) }, `MQTT in ${namespace}`)), h("h1", null, name)),
             result?.session ? h("span", { class: "actions" }, h("button", { onclick: end }, "End session…")) : null),
-        h("div", { class: "filters" }, addressField("device", query, "topic", "MQTT topic that it should get")),
+        h("div", { class: "filters" }, addressField("device", query, "topic", "MQTT topic that it should get"),
+            role || (result && !result.session) ? addressField("device", query, "role", "Its user or role") : null),
         result ? [findingsDraw(result.findings), result.session ? sessionDraw(result.session, topic) : null] : waitingDraw(error));
-    const updates = live(() => get(routeOf(namespace, "why", { clientId: name, topic })), draw, INTERVAL_MS);
+    const updates = live(() => get(routeOf(namespace, "why", { clientId: name, topic, role })), draw, INTERVAL_MS);
     draw(null);
     return updates.stop;
 }

@@ -8,35 +8,56 @@ import * as notice from "./notice.js";
 import { permissionsDraw } from "./permissions.js";
 import { editors, policyChooser, policyDialog } from "./policies.js";
 import { table } from "./table.js";
-import { pageLink } from "./widgets.js";
+import { pageLink, waitingDraw } from "./widgets.js";
 
 const INTERVAL_MS = 15000, SHOWN_MAX = 500;
 
+// {namespaces, complete} of a role that may not list the tenants, or null. It is costly, so it is kept until the next sign-in.
+let own = null;
+
+export async function ownNamespacesLoad(isRestricted) {
+    own = null;
+    if (isRestricted) own = await getIfAllowed("own-namespaces");
+}
+
+// The namespace on which the pages of such a role open, if it has one.
+export function homeNamespace() {
+    return own?.namespaces.find((name) => name === "public/default") ?? own?.namespaces[0];
+}
+
 export async function namespacesAll() {
-    const tenants = (await getIfAllowed("tenants")) ?? [];
+    const tenants = await getIfAllowed("tenants");
+    if (!tenants) return (own ??= await getIfAllowed("own-namespaces"))?.namespaces ?? [];
     return (await Promise.all(tenants.map((tenant) => getIfAllowed(path`namespaces/${tenant}`, [])))).flat();
 }
 
 // POLICIES as sentences. `read` gets the value of the member and returns a text, or null if the default of the brokers holds.
 
-const rateText = (messages, bytes, period = 1) => [messages > 0 && `${format.count(messages)} messages`, bytes > 0 && format.bytes(bytes)].filter(Boolean).join(" and ") + ` every ${period} s`;
+const isGiven = (value) => value !== null && value !== undefined;
+
+function rateText(messages, bytes, period = 1) {
+    const limits = [messages > 0 && format.plural(messages, "message"), bytes > 0 && format.exactBytes(bytes)].filter(Boolean);
+    return limits.length ? `${limits.join(" and ")} every ${period} s` : "no limit";
+}
+
 const ofCluster = (map) => Object.values(map ?? {})[0];
 const dispatch = (map) => {
     const rate = ofCluster(map);
     return rate ? rateText(rate.dispatchThrottlingRateInMsg, rate.dispatchThrottlingRateInByte, rate.ratePeriodInSecond) : null;
 };
-const limit = (value) => (value === null || value === undefined ? null : value > 0 ? format.count(value) : "no limit");
-const onOff = (value) => (value === null || value === undefined ? null : value ? "on" : "off");
+const limit = (value) => (!isGiven(value) ? null : value > 0 ? format.count(value) : "no limit");
+const threshold = (text) => (value) => (!isGiven(value) ? null : value > 0 ? text(value) : "never");
+const onOff = (value) => (!isGiven(value) ? null : value ? "on" : "off");
 
 function quota(map) {
-    const texts = Object.entries(map ?? {}).map(([kind, one]) => `${kind === "message_age" ? `${format.duration(one.limitTime * 1000)} old` : format.bytes(one.limitSize ?? one.limit)}: ${one.policy}`);
+    const texts = Object.entries(map ?? {}).map(([kind, one]) => `${kind === "message_age" ? `${format.exactDuration(one.limitTime * 1000)} old` : format.exactBytes(one.limitSize ?? one.limit)}: ${one.policy}`);
     return texts.join("; ") || null;
 }
 
 const policies = [
     ["Replicates to", "replication_clusters", (value) => value?.join(", ") || null],
     ["Retention", "retention_policies", (value) => (value ? format.retentionPolicy(value) : null)],
-    ["Time to live", "message_ttl_in_seconds", (value) => (value ? format.duration(value * 1000) : null)],
+    ["Time to live", "message_ttl_in_seconds", (value) => (isGiven(value) ? format.timeToLive(value) : null)],
     ["Backlog quota", "backlog_quota_map", quota],
     ["Copies", "persistence", (value) => (value ? `${value.bookkeeperWriteQuorum} on ${value.bookkeeperEnsemble} bookies, ${value.bookkeeperAckQuorum} acknowledged` : null)],
     ["Publish rate", "publishMaxMessageRate", (map) => {
@@ -48,8 +69,8 @@ const policies = [
     ["Replication rate", "replicatorDispatchRate", dispatch],
     ["Deduplication", "deduplicationEnabled", onOff],
     ["Encryption required", "encryption_required", (value) => (value ? "yes" : null)],
-    ["Compaction from", "compaction_threshold", (value) => (value > 0 ? format.bytes(value) : null)],
-    ["Offload from", "offload_threshold", (value) => (value >= 0 ? format.bytes(value) : null)],
+    ["Compaction from", "compaction_threshold", threshold(format.exactBytes)],
+    ["Offload from", "offload_threshold", (value) => (isGiven(value) && value >= 0 ? format.exactBytes(value) : null)],
     ["Schema compatibility", "schema_compatibility_strategy", (value) => (!value || value === "UNDEFINED" ? null : value)],
     ["Schemas are enforced", "schema_validation_enforced", (value) => (value ? "yes" : null)],
     ["Topics", "max_topics_per_namespace", limit],
@@ -58,7 +79,7 @@ const policies = [
     ["Consumers of a subscription", "max_consumers_per_subscription", limit],
     ["Unacknowledged messages of a consumer", "max_unacked_messages_per_consumer", limit],
     ["Unacknowledged messages of a subscription", "max_unacked_messages_per_subscription", limit],
-    ["Subscriptions expire after", "subscription_expiration_time_minutes", (value) => (value ? format.duration(value * 60000) : null)],
+    ["Subscriptions expire after", "subscription_expiration_time_minutes", threshold((minutes) => format.exactDuration(minutes * 60000))],
     ["Subscription types", "subscription_types_enabled", (value) => value?.join(", ") || null],
     ["Resource group", "resource_group_name", (value) => value || null],
 ];
@@ -66,7 +87,7 @@ const policies = [
 const HIDDEN = new Set(["auth_policies", "bundles", "deleted", "migrated", "properties", "clusterSubscribeRate", "subscription_auth_mode", "is_allow_auto_update_schema", "offload_threshold_in_seconds"]);
 
 function isSet(value) {
-    return value !== null && value !== undefined && value !== false && (typeof value !== "object" || Object.keys(value).length > 0);
+    return isGiven(value) && value !== false && (typeof value !== "object" || Object.keys(value).length > 0);
 }
 
 function policiesDraw(record, change) {
@@ -83,12 +104,12 @@ function policiesDraw(record, change) {
 export function namespacePage(root, query) {
     const name = query.get("name") ?? "", [tenant, ...rest] = name.split("/");
     const base = path`namespaces/${tenant}/${rest.join("/")}`, refresh = () => updates.now();
-    const change = (editor) => policyDialog(editor, base, "namespace", name, refresh).catch((error) => notice.failed("done", error));
+    const change = (editor) => notice.attempt(() => policyDialog(editor, base, "namespace", name, refresh));
     let record = null, history = null, fault = null;
     const draw = () => render(root,
         h("div", { class: "head" }, h("div", null, h("p", { class: "path" }, h("a", { href: "#/namespaces" }, "Namespaces")), h("h1", null, name)),
             h("span", { class: "actions" }, h("a", { href: `#/topics?namespace=${encodeURIComponent(name)}` }, "Its topics"))),
-        fault ? h("div", { class: "empty" }, fault.message) : record ? [historyDraw(history), h("h2", null, "Policies"), h("div", { class: "card" }, policiesDraw(record, change)), h("h2", null, "Permissions"), permissionsDraw(name, record.auth_policies?.namespace_auth, refresh), h("p", null, h("a", { href: pageLink("rules", { namespace: name }) }, "Rules of Kafka, RabbitMQ and Mosquitto")), h("h2", null, "Bundles"), h("p", null, format.count(record.bundles?.numBundles))] : h("div", { class: "empty" }, "Asking the broker…"));
+        record ? [historyDraw(history), h("h2", null, "Policies"), h("div", { class: "card" }, policiesDraw(record, change)), h("h2", null, "Permissions"), permissionsDraw(name, record.auth_policies?.namespace_auth, refresh), h("p", null, h("a", { href: pageLink("rules", { namespace: name }) }, "Rules of Kafka, RabbitMQ and Mosquitto")), h("h2", null, "Bundles"), h("p", null, format.count(record.bundles?.numBundles))] : waitingDraw(fault));
     draw();
     const updates = live(() => Promise.all([get(base), historyLoad(`${base}/rateHistory`)]), (result, error) => {
         [record, history] = result ?? [];
@@ -107,7 +128,7 @@ const columns = [
 ];
 
 export function namespacesPage(root) {
-    let names = null, search = "";
+    let names = null, fault = null, search = "";
     function draw() {
         const found = names?.filter((name) => name.toLowerCase().includes(search.toLowerCase()));
         render(root, h("h1", null, "Namespaces"),
@@ -115,12 +136,14 @@ export function namespacesPage(root) {
                 search = event.target.value;
                 draw();
             } })),
-            found ? table(columns, found.slice(0, SHOWN_MAX), (name) => name, {}, names.length ? "No namespace has this name." : "Your role may not list the namespaces. Open one by its name on the page Topics.") : h("div", { class: "empty" }, "Asking the broker…"),
-            found ? h("p", { class: "hint" }, found.length > SHOWN_MAX ? `The first ${SHOWN_MAX} of ${format.plural(found.length, "namespace")}.` : format.plural(found.length, "namespace")) : null);
+            found ? table(columns, found.slice(0, SHOWN_MAX), (name) => name, {}, names.length ? "No namespace has this name." : "Your role may not list the namespaces. Open one by its name on the page Topics.") : waitingDraw(fault),
+            found ? h("p", { class: "hint" }, found.length > SHOWN_MAX ? `The first ${SHOWN_MAX} of ${format.plural(found.length, "namespace")}.` : format.plural(found.length, "namespace"),
+                own?.complete === false ? ". The cluster has too many to check them all for your role." : null) : null);
     }
     draw();
-    return live(namespacesAll, (result) => {
-        names = result ?? [];
+    return live(namespacesAll, (result, error) => {
+        names = result;
+        fault = error;
         draw();
     }, INTERVAL_MS).stop;
 }

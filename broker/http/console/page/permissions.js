@@ -5,45 +5,43 @@ import { h } from "./dom.js";
 import * as notice from "./notice.js";
 import { writeUnchanged } from "./policies.js";
 import { table } from "./table.js";
+import { unknownUserHint } from "./users.js";
 
 const ACTIONS = { produce: "Produce", consume: "Consume", functions: "Functions", sources: "Sources", sinks: "Sinks", packages: "Packages" };
 
+// The boxes show what the role has, with the person's changes on top, whether the role is typed before or after them.
 function permissionDialog(base, space, given, finished) {
-    const read = async () => (await get(`${base}/permissions`)) ?? {};
-    let role = given, before = null, actions = new Set();
-    const take = (all) => {
-        before = all[role] ?? null;
-        actions = new Set(before ?? []);
-    };
-    // The list of a role that is typed here is read when it is stored.
-    const isKnown = read().then((all) => {
-        if (given) take(all);
-    });
-    isKnown.then(() => openDialog((update) => ({
-        title: given ? `Permissions of ${given}` : "Grant permissions",
-        body: [
-            given ? null : h("label", { class: "field" }, "Role", h("input", { id: "role", value: role, autocomplete: "off", spellcheck: "false", oninput: (event) => {
-                role = event.target.value.trim();
-                update();
-            } })),
-            h("fieldset", null, h("legend", null, `On all topics of ${space}`), Object.entries(ACTIONS).map(([action, title]) =>
-                h("label", { class: "check" }, h("input", { type: "checkbox", "data-action": action, checked: actions.has(action), onchange: (event) => {
-                    if (event.target.checked) actions.add(action);
-                    else actions.delete(action);
+    const read = async () => new Map(Object.entries((await get(`${base}/permissions`)) ?? {}));
+    const changes = new Map();
+    let role = given;
+    read().then((grants) => openDialog((update) => {
+        const before = grants.get(role) ?? [], wanted = [...new Set([...before, ...changes.keys()])].filter((action) => changes.get(action) ?? true);
+        const revokes = before.length > 0 && !wanted.length;
+        return {
+            title: given ? `Permissions of ${given}` : "Grant permissions",
+            body: [
+                given ? null : h("label", { class: "field" }, "Role", h("input", { id: "role", value: role, autocomplete: "off", spellcheck: "false", oninput: (event) => {
+                    role = event.target.value.trim();
                     update();
-                } }), title))),
-            h("p", { class: "hint" }, "Connected producers and consumers that lose their permission are disconnected."),
-        ],
-        action: actions.size || !given ? "Grant" : "Revoke all",
-        isDanger: Boolean(given) && !actions.size,
-        isReady: role !== "" && (actions.size > 0 || Boolean(given)),
-        async run() {
-            const where = `${base}/permissions/${encodeURIComponent(role)}`, wanted = [...actions];
-            await writeUnchanged(async () => (await read())[role] ?? null, before, (now) => take({ [role]: now }),
-                () => (wanted.length ? ask("POST", where, wanted) : ask("DELETE", where)));
-            return wanted.length ? `${role} may now: ${wanted.join(", ")}.` : `${role} has no permissions on ${space} any more.`;
-        },
-    }), finished)).catch((error) => notice.failed("done", error));
+                } })),
+                h("fieldset", null, h("legend", null, `On all topics of ${space}`), Object.entries(ACTIONS).map(([action, title]) =>
+                    h("label", { class: "check" }, h("input", { type: "checkbox", "data-action": action, checked: wanted.includes(action), onchange: (event) => {
+                        changes.set(action, event.target.checked);
+                        update();
+                    } }), title))),
+                h("p", { class: "hint" }, "Connected producers and consumers that lose their permission are disconnected."),
+            ],
+            action: revokes ? "Revoke all" : "Grant",
+            isDanger: revokes,
+            isReady: role !== "" && (wanted.length > 0 || revokes),
+            async run() {
+                const where = `${base}/permissions/${encodeURIComponent(role)}`;
+                await writeUnchanged(async () => (await read()).get(role) ?? [], before, (now) => grants.set(role, now),
+                    () => (revokes ? ask("DELETE", where) : ask("POST", where, wanted)));
+                return revokes ? `${role} has no permissions on ${space} any more.` : `${role} may now: ${wanted.join(", ")}.${await unknownUserHint(role)}`;
+            },
+        };
+    }, finished)).catch((error) => notice.failed("done", error));
 }
 
 export function permissionsDraw(space, roles, finished) {

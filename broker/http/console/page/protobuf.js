@@ -1,6 +1,6 @@
 // Decodes Protocol Buffers to JavaScript values. A type is a Map from field numbers to {name, kind, isRepeated}, with `type` for
 // a message and `symbols` for an enum. A field that the type lacks is shown by its number, as "#7".
-import { DEPTH_MAX, hex, NAME_STEP, STEPS_MAX } from "./avro.js";
+import { DEPTH_MAX, hex, NAME_STEP, shortFloat, STEPS_MAX } from "./avro.js";
 
 const [VARINT, FIXED64, SIZED, GROUP, GROUP_END, FIXED32] = [0, 1, 2, 3, 4, 5];
 const loose = new TextDecoder("utf-8", { ignoreBOM: true }), strict = new TextDecoder("utf-8", { fatal: true });
@@ -46,11 +46,6 @@ class Reader {
         const bytes = this.take(wire === FIXED32 ? 4 : 8);
         return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     }
-}
-
-// The shortest decimal that stands for the same 32 bits.
-function shortFloat(value) {
-    return [6, 7, 8, 9].map((digits) => Number(value.toPrecision(digits))).find((short) => Math.fround(short) === value) ?? value;
 }
 
 const zigzag = (value) => (value >> 1n) ^ -(value & 1n);

@@ -5,6 +5,7 @@ import { h, render } from "./dom.js";
 import * as format from "./format.js";
 import { live } from "./live.js";
 import { table } from "./table.js";
+import { unknownUserHint } from "./users.js";
 import { addressField, pageLink, tag, waitingDraw } from "./widgets.js";
 
 const INTERVAL_MS = 15000, PRINCIPALS_MAX = 200, PREFIX = "User:";
@@ -60,7 +61,7 @@ function additionDialog(where, finished) {
             isReady: values.user !== "",
             async run() {
                 await edit(where, { principal: principalOf(values.user), add: { [kind]: [Object.fromEntries(fields.map((field) => [field[0], valueOf(field)]))] } });
-                return "The rule was added.";
+                return `The rule was added.${await unknownUserHint(principalOf(values.user).slice(PREFIX.length))}`;
             },
         };
     }, finished);

@@ -1,8 +1,12 @@
 // The versions of a topic's schema, the newest first.
-import { getIfAllowed, path } from "./api.js";
+import { getIfExists, path } from "./api.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { live } from "./live.js";
 import { partitionOf, split } from "./topic_names.js";
+import { waitingDraw } from "./widgets.js";
+
+const INTERVAL_MS = 10000;
 
 function textOf(data) {
     try {
@@ -21,16 +25,16 @@ function versionDraw(one, i) {
 
 export function schemaTab(page) {
     const name = split(partitionOf(page.name.full)?.base ?? page.name.full);  // all partitions have one schema
-    let versions = null;
-    getIfAllowed(path`schemas/${name.tenant}/${name.namespace}/${name.local}/schemas`, {}).then((answer) => {
-        versions = (answer?.getSchemaResponses ?? []).sort((a, b) => b.version - a.version);
+    let versions = null, fault = null;
+    const updates = live(() => getIfExists(path`schemas/${name.tenant}/${name.namespace}/${name.local}/schemas`), (answer, error) => {
+        versions = error ? null : (answer?.getSchemaResponses ?? []).sort((a, b) => b.version - a.version);
+        fault = error;
         page.draw();
-    }, () => {
-        versions = [];
-        page.draw();
-    });
-    return {
-        draw: () => (versions === null ? h("div", { class: "empty" }, "Reading the schema…")
-            : versions.length ? versions.map(versionDraw) : h("div", { class: "empty" }, "This topic has no schema: messages are bytes.")),
-    };
+    }, INTERVAL_MS);
+
+    function draw() {
+        if (!versions) return waitingDraw(fault);
+        return versions.length ? versions.map(versionDraw) : h("div", { class: "empty" }, "This topic has no schema: messages are bytes.");
+    }
+    return { draw, close: updates.stop };
 }

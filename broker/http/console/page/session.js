@@ -33,10 +33,13 @@ function claimsOf(token) {
     }
 }
 
+// A token that was copied from a terminal may have line breaks. Returns false if a header cannot carry it.
 export function signInWithToken(text) {
-    const token = text.trim().replace(/^(token:|Bearer\s+)/i, "");
+    const token = text.trim().replace(/^(token:|Bearer\s+)/i, "").replace(/\s/g, "");
+    if (!/^[!-~]+$/.test(token)) return false;
     const claims = claimsOf(token);
     write({ authorization: `Bearer ${token}`, name: String(claims.sub ?? "token"), endsAt: claims.exp ? claims.exp * 1000 : 0 });
+    return true;
 }
 
 export function signInWithPassword(name, password) {

@@ -10,9 +10,10 @@ export function signInForm(reason, signedIn) {
 
     function submit(event) {
         event.preventDefault();
-        if (token.value.trim()) session.signInWithToken(token.value);
-        else if (name.value) session.signInWithPassword(name.value, password.value);
-        else return fault.replaceChildren("Enter a token, or a user name with its password.");
+        const hasToken = token.value.trim() !== "";
+        if (!hasToken && !name.value) return fault.replaceChildren("Enter a token, or a user name with its password.");
+        if (!hasToken) session.signInWithPassword(name.value, password.value);
+        else if (!session.signInWithToken(token.value)) return fault.replaceChildren("This is no token: it has characters outside of ASCII. Copy it again.");
         signedIn();
     }
 

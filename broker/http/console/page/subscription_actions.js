@@ -1,5 +1,5 @@
 // Dialogs that change a subscription: reset, skip, delete. Each says what will happen to which messages.
-import { ask, get } from "./api.js";
+import { ApiError, ask, get, resultOrError } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
@@ -46,7 +46,7 @@ export function resetDialog(name, key, subscription, isPartitioned, finished) {
         };
         const at = new Date(time).getTime();
         const skips = where === "time" && subscription.msgBacklog > 0 && at > (subscription.earliestMsgPublishTimeInBacklog ?? 0);
-        if (isFirst) measure(update);
+        if (isFirst) queueMicrotask(() => measure(update));
         isFirst = false;
         return {
             title: `Reset ${key}`,
@@ -72,49 +72,95 @@ export function resetDialog(name, key, subscription, isPartitioned, finished) {
     }, finished);
 }
 
+// The backlog in the statistics counts entries, so the broker reads the messages while the dialog is open. `text` names them,
+// and `fault` is why they could not be counted.
+class Waiting {
+    constructor(name, key, subscription) {
+        Object.assign(this, { route: `${subscriptionPath(name, key)}/countMessages`, isAsked: !subscription.msgBacklog, text: "The messages that wait", fault: null });
+    }
+
+    async count(update) {
+        if (this.isAsked) return;
+        this.isAsked = true;
+        const answer = await resultOrError(get(this.route));
+        if (answer instanceof Error) this.fault = answer;
+        else this.text = answer.complete ? `The ${format.plural(answer.messages, "message that waits", "messages that wait")}` : `The ${format.count(answer.messages)} or more messages that wait`;
+        update();
+    }
+
+    faultDraw() {
+        return this.fault ? h("p", { class: "fault" }, `The messages cannot be counted: ${this.fault.message}`) : null;
+    }
+}
+
+// A call of the broker reads a limited number of entries.
+async function messagesSkip(route, key, wanted) {
+    let skipped = 0, answer;
+    const outcome = () => `${key} has skipped ${format.plural(skipped, "message")}.`;
+    do {
+        answer = await resultOrError(ask("POST", `${route}/skipMessages/${wanted - skipped}`));
+        if (answer instanceof Error) return skipped ? new ApiError(answer.status, `${outcome()} Then: ${answer.message}`) : Promise.reject(answer);
+        skipped += answer.messages;
+    } while (!answer.complete && answer.messages);
+    if (answer.undividedBatch) return `${outcome()} The next ${format.count(answer.undividedBatch)} are a batch, which this broker skips only as a whole.`;
+    return skipped < wanted && answer.complete ? `${outcome()} No more were waiting.` : outcome();
+}
+
+// Entries that cannot be read can only be skipped by their number.
+const UNREADABLE = new Set(["lostEntries", "unreadableEntry", "storageUnavailable"]);
+
 export function skipDialog(name, key, subscription, isPartitioned, finished) {
-    let isAll = isPartitioned, count = 1;
+    const route = subscriptionPath(name, key), waiting = new Waiting(name, key, subscription), counts = { messages: 1, entries: 1 };
+    let what = isPartitioned ? "all" : UNREADABLE.has(subscription.blockedReason) ? "entries" : "messages";
+    const isUnreadable = what === "entries";
+
+    async function run() {
+        if (what === "messages") return messagesSkip(route, key, counts.messages);
+        await ask("POST", `${route}/${what === "all" ? "skip_all" : `skip/${counts.entries}`}`);
+        return `${key} has skipped ${what === "all" ? "its backlog" : `at most ${format.entries(counts.entries)}`}.`;
+    }
     openDialog((update) => {
-        const choose = (value) => () => {
-            isAll = value;
+        const choose = (value) => {
+            what = value;
             update();
         };
-        const text = isAll ? `All ${format.count(subscription.msgBacklog)} messages that wait now count` : count === 1 ? "The next message counts" : `The next ${format.count(count)} messages count`;
+        const choice = (value, ...label) => h("label", { class: "check", "data-key": value }, h("input", { type: "radio", name: "what", checked: what === value, onchange: () => choose(value) }), label);
+        const next = (unit, title) => choice(unit, "the next", h("input", { type: "number", min: 1, value: counts[unit], "aria-label": `Number of ${unit}`, oninput(event) {
+            counts[unit] = Number(event.target.value);
+            event.target.previousElementSibling.checked = true;
+            choose(unit);
+        } }), title);
+        waiting.count(update);
         return {
             title: `Skip messages of ${key}`,
             body: [
                 h("fieldset", null, h("legend", null, "Skip"),
-                    isPartitioned ? null : h("label", { class: "check" }, h("input", { type: "radio", name: "what", checked: !isAll, onchange: choose(false) }), "the next",
-                        h("input", { type: "number", min: 1, value: count, "aria-label": "Number of messages", oninput: (event) => {
-                            count = Number(event.target.value);
-                            choose(false)();
-                        } }), "messages"),
-                    h("label", { class: "check" }, h("input", { type: "radio", name: "what", checked: isAll, onchange: choose(true) }), "the whole backlog")),
-                h("p", null, `${text} as acknowledged, without being delivered to ${key}. Other subscriptions do not change. A reset brings the messages back only while a retention or another subscription keeps them.`),
+                    isPartitioned ? null : next("messages", "messages"),
+                    !isPartitioned && (isUnreadable || waiting.fault) ? next("entries", "entries, each of which may be a batch") : null,
+                    choice("all", "the whole backlog")),
+                h("p", null, what === "all" ? `${waiting.text} now, and all that arrive until you skip, count` : "They count",
+                    ` as acknowledged, and are not delivered to ${key} any more. Other subscriptions do not change. A reset brings the messages back only while a retention or another subscription keeps them.`),
+                waiting.faultDraw(),
             ],
             action: "Skip",
             isDanger: true,
-            isReady: isAll || (Number.isInteger(count) && count > 0),
-            async run() {
-                await ask("POST", `${subscriptionPath(name, key)}/${isAll ? "skip_all" : `skip/${count}`}`);
-                return `${key} has skipped ${isAll ? "its backlog" : format.plural(count, "message")}.`;
-            },
+            isReady: what === "all" || (Number.isSafeInteger(counts[what]) && counts[what] > 0),
+            run,
         };
     }, finished);
 }
 
 export function deleteDialog(name, key, subscription, finished) {
-    const consumers = subscription.consumers?.length ?? 0;
-    openDialog(() => ({
-        title: `Delete subscription ${key}`,
-        body: h("p", null, `${key} forgets which messages it has acknowledged. ${subscription.msgBacklog ? `${format.plural(subscription.msgBacklog, "message")} that it has not acknowledged may be deleted from the topic.` : ""}`,
-            consumers ? ` ${format.plural(consumers, "consumer")} will be disconnected. If they connect again, a new subscription begins with new messages.` : ""),
-        action: "Delete",
-        isDanger: true,
-        confirm: key,
-        async run() {
-            await ask("DELETE", `${subscriptionPath(name, key)}?force=${consumers > 0}`);
-            return `Subscription ${key} is deleted.`;
-        },
-    }), finished);
+    const consumers = subscription.consumers?.length ?? 0, waiting = new Waiting(name, key, subscription);
+    async function run() {
+        await ask("DELETE", `${subscriptionPath(name, key)}?force=${consumers > 0}`);
+        return `Subscription ${key} is deleted.`;
+    }
+    openDialog((update) => {
+        waiting.count(update);
+        return { title: `Delete subscription ${key}`, action: "Delete", isDanger: true, confirm: key, run, body: h("div", null,
+            h("p", null, `${key} forgets which messages it has acknowledged.`, subscription.msgBacklog ? ` ${waiting.text} for it may be deleted from the topic.` : "",
+                consumers ? ` ${format.plural(consumers, "consumer")} will be disconnected. If they connect again, a new subscription begins with new messages.` : ""),
+            waiting.faultDraw()) };
+    }, finished);
 }

@@ -1,5 +1,5 @@
 // Subscriptions that stand for a group or queue of another protocol: what they are, and which actions have an effect on them.
-import { partitionOf } from "./topic_names.js";
+import { isNameOfLetters, partitionOf } from "./topic_names.js";
 import { pageLink } from "./widgets.js";
 
 const MQTT = /^geminga\.own\.mqtt\/([^@]+)(?:@\d+\/(.*))?$/s, AMQP_FEED = /^amqp\..*\.[0-9a-f]{16}$/s;
@@ -7,6 +7,8 @@ const MQTT = /^geminga\.own\.mqtt\/([^@]+)(?:@\d+\/(.*))?$/s, AMQP_FEED = /^amqp
 export const isKafkaGroup = (subscription) => subscription.kafkaOffset !== undefined;
 export const isGroup = (subscription) => isKafkaGroup(subscription) || subscription.rocketmqOffset !== undefined;
 export const isQueue = (name, key) => key === "amqp" && name.local.startsWith("amqp.");
+// A client's own policy marks no subscription.
+export const holdsLetters = (name, subscription) => Boolean(subscription.holdsDeadLetters) || isNameOfLetters(name.full);
 
 // The name that the users of its protocol know.
 export function shownNameOf(key) {
@@ -28,5 +30,7 @@ export function kindOf(name, key, subscription) {
     if (AMQP_FEED.test(key)) return { title: "source of an AMQP queue", link: queues, isInner: true };
     const [, devices, group] = MQTT.exec(key) ?? [];
     if (devices) return { title: group ? `MQTT group $share/${group}` : "MQTT sessions", link: ["Sessions", pageLink("mqtt", { namespace: devices })], cannotMove: !group };
-    return { link: ["Dead letters", pageLink("letters", { name: partitionOf(name.full)?.base ?? name.full, subscription: key })] };
+    const whole = partitionOf(name.full)?.base ?? name.full;
+    if (holdsLetters(name, subscription)) return { link: ["Show letters", pageLink("letters", { name: whole, holder: key })] };
+    return { link: ["Dead letters", pageLink("letters", { name: whole, subscription: key })] };
 }

@@ -1,11 +1,11 @@
 // The subscriptions of a topic: figures, why one is blocked and what to do, each consumer.
-import { getIfAllowed } from "./api.js";
+import { getIfAllowed, resultOrError } from "./api.js";
 import * as blocked from "./blocked.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
 import { queueFiguresDraw } from "./queue_figures.js";
 import { deleteDialog, resetDialog, skipDialog } from "./subscription_actions.js";
-import { isGroup, isQueue, kindOf, shownNameOf } from "./subscription_kinds.js";
+import { holdsLetters, isGroup, isQueue, kindOf, shownNameOf } from "./subscription_kinds.js";
 import { table } from "./table.js";
 import { partitionOf, split, subscriptionPath } from "./topic_names.js";
 import { tag } from "./widgets.js";
@@ -13,13 +13,14 @@ import { tag } from "./widgets.js";
 const REASONS_MAX = 20;  // subscriptions whose reasons are asked for, those with the largest backlogs
 const CALM = new Set(["none", "caughtUp", "moving", "takeover", "delayed", "retryWaiting", "kafkaGroup", "rocketmqGroup"]);
 
-// Returns a map: blocked subscription → reasons, the most important first. Of a partitioned topic, one blocked partition is asked.
+// Returns a map: blocked subscription → reasons, the most important first, or an error. Of a partitioned topic, one blocked partition is asked.
 export async function reasonsOf(name, stats) {
     const waiting = Object.entries(stats.subscriptions ?? {}).filter(([, one]) => one.blockedReason)
         .sort(([, a], [, b]) => b.msgBacklog - a.msgBacklog).slice(0, REASONS_MAX);
     return new Map(await Promise.all(waiting.map(async ([key, { blockedReason }]) => {
         const [partition] = Object.entries(stats.partitions ?? {}).find(([, one]) => one.subscriptions?.[key]?.blockedReason === blockedReason) ?? [];
-        const reasons = await getIfAllowed(`${subscriptionPath(partition ? split(partition) : name, key)}/why-blocked`, []);
+        const reasons = await resultOrError(getIfAllowed(`${subscriptionPath(partition ? split(partition) : name, key)}/why-blocked`, []));
+        if (reasons instanceof Error) return [key, reasons];
         return [key, reasons.filter((one) => one.reason === blockedReason || !CALM.has(one.reason)).map((one) => (partition ? { ...one, text: `Partition ${partitionOf(partition).number}: ${one.text}` } : one))];
     })));
 }
@@ -43,11 +44,14 @@ const queueConsumerColumns = [
 ];
 
 // The broker decides whether a subscription is blocked, so this page agrees with the lists and with `geminga status`.
-function why(key, subscription, reasons) {
+function why(name, key, subscription, reasons) {
     const reason = subscription.blockedReason;
     if (!reason) return null;
-    return h("div", { class: blocked.isFault(reason) ? "why" : "why mild" }, (reasons?.some((one) => one.reason === reason) ? reasons : [{ reason, text: blocked.titleOf(reason) }])
-        .map((one) => h("p", null, h("b", null, one.text), `. ${blocked.adviceOf(one.reason, key, isGroup(subscription))}`)));
+    const hasFailed = reasons instanceof Error;
+    const shown = !hasFailed && reasons?.some((one) => one.reason === reason) ? reasons : [{ reason, text: blocked.titleOf(reason) }];
+    return h("div", { class: blocked.isFault(reason) ? "why" : "why mild" },
+        shown.map((one) => h("p", null, h("b", null, one.text), `. ${blocked.adviceOf(one.reason, key, isGroup(subscription), holdsLetters(name, subscription))}`)),
+        hasFailed ? h("p", { class: "fault" }, `The details are missing, and the page asks again: ${reasons.message}`) : null);
 }
 
 function stateDraw(one) {
@@ -73,15 +77,15 @@ function figuresOf(name, key, one) {
     if (isQueue(name, key)) {
         const rateOf = (what) => format.rate(queue.message_stats?.[`${what}_details`]?.rate);
         return queue ? [["Ready", format.count(queue.messages_ready)], ["Unacked", format.count(queue.messages_unacknowledged)], ["Out msg/s", rateOf("deliver_get")], ["Acks/s", rateOf("ack")], oldest]
-            : [["Backlog", format.count(one.msgBacklog)], oldest];
+            : [["Backlog", format.entries(one.msgBacklog)], oldest];
     }
     return [
-        ["Backlog", format.count(one.msgBacklog)],
+        ["Backlog", one.groupBacklog === undefined ? format.entries(one.msgBacklog) : format.count(one.msgBacklog)],
         ["Out msg/s", format.rate(one.msgRateOut)],
         ["Acks/s", format.rate(one.messageAckRate)],
-        countsUnacked(one) ? ["Unacked", format.count(one.unackedMessages)] : null,
+        countsUnacked(one) ? ["Unacked", format.plural(one.unackedMessages, "message")] : null,
         one.lastAckedTimestamp || one.consumers?.length ? ["Last ack", format.ago(one.lastAckedTimestamp)] : null,
-        one.msgDelayed ? ["Delayed", format.count(one.msgDelayed)] : null,
+        one.msgDelayed ? ["Delayed", format.entries(one.msgDelayed)] : null,
         one.msgRateRedeliver > 0 ? ["Redelivered/s", format.rate(one.msgRateRedeliver)] : null,
         oldest,
     ];
@@ -102,7 +106,7 @@ function subscriptionDraw(page, key, one) {
             h("h3", { title: key }, kind.name ?? (kind.title ? shownNameOf(key) : key)), stateDraw(one),
             h("span", { class: "weak" }, [kind.title ?? (one.type === "None" ? null : one.type), isDurable ? null : "not durable", one.isReplicated ? "replicated" : null].filter(Boolean).join(" · ")),
             h("span", { class: "actions" }, isDurable ? actionsDraw(page, key, one, kind) : null)),
-        why(key, one, page.reasons.get(key)),
+        why(page.name, key, one, page.reasons.get(key)),
         h("dl", { class: "figures" }, figuresOf(page.name, key, one).filter(Boolean).map(([title, value]) => h("div", null, h("dt", null, title), h("dd", null, value)))),
         queueFiguresDraw(one), consumersDraw(one, kind));
 }

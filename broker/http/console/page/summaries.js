@@ -28,6 +28,7 @@ function rowOf(shares) {
     for (const key of ADDED) row[key] = sumOf(shares, key);
     for (const key of ON_EACH_PARTITION) row[key] = Math.max(...shares.map((share) => share[key]));
     for (const key of HISTORIES) row[key] = seriesSum(shares.map((share) => stretched(share[key], step / share.stepSeconds)));
+    row.holder = shares.find((share) => share.holder)?.holder;
     row.blocked = shares.map((share) => share.blocked).filter(Boolean).sort((a, b) => isFault(b.reason) - isFault(a.reason) || b.msgBacklog - a.msgBacklog)[0];
     return row;
 }
@@ -39,9 +40,9 @@ function rowsOf(answers) {
     return new Map([...shares].map(([topic, list]) => [topic, rowOf(list)]));
 }
 
-// wish: {namespace, search, sort, limit, blocked, system, history}
-export async function summariesLoad({ namespace = "", search = "", sort, limit, blocked = false, system = false, history = false }) {
-    const query = { sort, history, mergePartitions: true, includeSystemTopic: system };
+// wish: {namespace, search, sort, limit, blocked, system, history, deadLetters}
+export async function summariesLoad({ namespace = "", search = "", sort, limit, blocked = false, system = false, history = false, deadLetters = false }) {
+    const query = { sort, history, deadLetters, mergePartitions: true, includeSystemTopic: system };
     const { answers, missing } = await askEachBroker(routeOf(namespace), { ...query, search, limit, ...(blocked && { state: "blocked" }) });
     const order = (a, b) => (sort !== "topic" && b[sort] - a[sort]) || (a.topic < b.topic ? -1 : 1);
     const shares = answers.flatMap((answer) => answer.topics), rows = [...rowsOf(answers).values()].sort(order);
@@ -56,6 +57,7 @@ export async function summariesLoad({ namespace = "", search = "", sort, limit, 
     return {
         answers, missing, topics,
         matchedCount: rows.length + unseen,
+        isLoading: answers.some((answer) => answer.loading),
         isEstimate: unseen > 0 && answers.length > 1,
         blockedCount: sumOf(answers, "blockedCount") - blockedIn(shares) + blockedIn(rows),
         totals: Object.fromEntries(ADDED.map((key) => [key, sumOf(answers.map((answer) => answer.totals), key)])),

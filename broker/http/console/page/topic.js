@@ -8,6 +8,7 @@ import { hasOffsets, kafkaTab } from "./kafka_topic.js";
 import { ledgersTab } from "./ledgers.js";
 import { live } from "./live.js";
 import { messagesTab } from "./messages.js";
+import * as notice from "./notice.js";
 import { protocolFiguresLoad } from "./protocol_figures.js";
 import { queueFiguresDraw, queueFiguresLoad } from "./queue_figures.js";
 import { schemaTab } from "./schema.js";
@@ -19,7 +20,7 @@ import { table } from "./table.js";
 import { addressOf, partitionOf, pathOf, split } from "./topic_names.js";
 import { Rates } from "./topics.js";
 import { traceTab } from "./trace.js";
-import { tilesDraw } from "./widgets.js";
+import { tag, tilesDraw, waitingDraw } from "./widgets.js";
 
 // TABS. `draw(page)` returns elements; `open(page)` is called when the tab is chosen and returns an object with `draw`.
 const tabs = {
@@ -66,7 +67,7 @@ function partitionsDraw({ stats }) {
 const replicationColumns = [
     { title: "Cluster", name: "name", cell: ([cluster]) => cluster },
     { title: "State", cell: ([, one]) => h("span", { class: `tag ${one.connected ? "good" : "bad"}` }, one.connected ? "connected" : "not connected") },
-    { title: "Backlog", isNumber: true, hint: "Messages that the other cluster lacks", cell: ([, one]) => format.count(one.replicationBacklog) },
+    { title: "Backlog", isNumber: true, hint: "Entries that the other cluster lacks: a batch counts as one", cell: ([, one]) => format.count(one.replicationBacklog) },
     { title: "Out msg/s", isNumber: true, cell: ([, one]) => format.rate(one.msgRateOut) },
     { title: "In msg/s", isNumber: true, cell: ([, one]) => format.rate(one.msgRateIn) },
     { title: "Delay", isNumber: true, cell: ([, one]) => format.duration(1000 * (one.replicationDelayInSeconds ?? 0)) },
@@ -172,23 +173,30 @@ function tabsDraw(page) {
             tab.count ? h("span", { class: "badge" }, format.count(tab.count(page.stats, page.partitions))) : null)));
 }
 
+// The partitions of a topic can be terminated one by one.
+function isTerminated({ stats, partitions }) {
+    const all = Object.values(stats?.partitions ?? {});
+    return Boolean(stats?.terminated) && all.length >= partitions && all.every((one) => one.terminated);
+}
+
 function headDraw(page) {
-    const { name } = page, partition = partitionOf(name.full);
+    const { name } = page, partition = partitionOf(name.full), hasEnded = isTerminated(page);
     return h("div", { class: "head" },
         h("div", null,
             h("p", { class: "path" }, h("a", { href: `#/topics?namespace=${encodeURIComponent(name.space)}` }, name.space),
                 partition ? [" / ", h("a", { href: addressOf(partition.base) }, split(partition.base).local)] : null,
                 name.domain === "persistent" ? null : " · non-persistent"),
             h("h1", null, name.local)),
+        page.stats?.terminated ? tag(hasEnded ? "terminated" : "partly terminated", "warn") : null,
         page.stats ? h("span", { class: "actions" },
-            partition ? null : h("button", { onclick: () => sendDialog(name, page.refresh) }, "Send…"),
+            partition || hasEnded ? null : h("button", { onclick: () => notice.attempt(() => sendDialog(name, page.refresh)) }, "Send…"),
             h("button", { onclick: () => unloadDialog(page) }, "Unload…"),
-            name.domain === "persistent" ? h("button", { onclick: () => terminateDialog(page) }, "Terminate…") : null,
+            name.domain === "persistent" && !hasEnded ? h("button", { onclick: () => terminateDialog(page) }, "Terminate…") : null,
             partition ? null : h("button", { onclick: () => deleteDialog(page) }, "Delete…")) : null);
 }
 
 function gone(error) {
-    return h("div", { class: "empty" }, error.status === 404 ? "This topic does not exist. It may have been deleted, or nobody has used it yet." : error.message);
+    return error?.status === 404 ? h("div", { class: "empty" }, "This topic does not exist. It may have been deleted, or nobody has used it yet.") : waitingDraw(error);
 }
 
 export function topicPage(root, query) {
@@ -203,7 +211,7 @@ export function topicPage(root, query) {
     let fault = null, opened = null;
 
     function draw() {
-        if (!page.stats) return render(root, headDraw(page), fault ? gone(fault) : h("div", { class: "empty" }, "Asking the broker…"));
+        if (!page.stats) return render(root, headDraw(page), gone(fault));
         opened ??= tabs[tab].open?.(page) ?? { draw: () => tabs[tab].draw(page) };
         return render(root, headDraw(page), figures(page), h("div", null, queueFiguresDraw(page.stats)), tabsDraw(page), historyDraw(page.history, historyNoteOf(page)), h("div", { "data-key": tab }, opened.draw()));
     }

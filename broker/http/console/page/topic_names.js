@@ -45,3 +45,6 @@ export function partitionOf(full) {
     const match = PARTITION.exec(full);
     return match ? { base: full.slice(0, match.index), number: Number(match[1]) } : null;
 }
+
+// The name that brokers and clients give a dead-letter topic by default.
+export const isNameOfLetters = (full) => /-DLQ(-partition-\d+)?$/.test(full);

@@ -10,7 +10,7 @@ import { shownNameOf } from "./subscription_kinds.js";
 import { summariesLoad } from "./summaries.js";
 import { table } from "./table.js";
 import { addressOf, split } from "./topic_names.js";
-import { missingDraw, tilesDraw } from "./widgets.js";
+import { gapsDraw, tilesDraw, waitingDraw } from "./widgets.js";
 
 const STEP = 100, MOST = 1000, TYPING_MS = 250;
 const NAMESPACE = /^[^/\s]+\/[^/\s]+$/;
@@ -61,7 +61,7 @@ const columns = [
     { title: "In msg/s", sort: "msgRateIn", isNumber: true, cell: (row) => format.rate(row.in) },
     { title: "Out msg/s", sort: "msgRateOut", isNumber: true, cell: (row) => format.rate(row.out) },
     { title: "", minor: true, hint: "Messages in, during the last hour", cell: (row) => sparkline(row.msgRateInHistory, "Rate of messages in") },
-    { title: "Backlog", sort: "msgBacklog", isNumber: true, hint: "What subscriptions have not acknowledged. For Pulsar's consumers a batch counts as one", cell: (row) => format.count(row.msgBacklog) },
+    { title: "Backlog", sort: "msgBacklog", isNumber: true, hint: "What subscriptions have not acknowledged. For Pulsar's consumers these are entries: a batch counts as one", cell: (row) => format.count(row.msgBacklog) },
     { title: "", minor: true, hint: "Backlog, during the last hour", cell: (row) => sparkline(row.msgBacklogHistory, "Backlog", 3) },
     { title: "Blocked subscription", name: "blocked", hint: "The subscription with the largest backlog of those that are blocked", cell: blockedCell },
     { title: "Stored", sort: "storageSize", isNumber: true, minor: true, cell: (row) => format.bytes(row.storageSize) },
@@ -74,6 +74,11 @@ function emptyText(wish) {
     if (wish.blocked) return "No subscription is blocked.";
     if (wish.search) return `No topic has “${wish.search}” in its name.`;
     return "No topics yet. A topic is created when the first producer or consumer connects, or with the button above.";
+}
+
+function faultDraw(wish, error) {
+    if (error?.status !== 401 || wish.namespace) return waitingDraw(error);
+    return h("div", { class: "empty" }, "Your role may not list the topics of all namespaces. Choose a namespace above.");
 }
 
 // THE PAGE
@@ -139,17 +144,16 @@ export function topicsPage(root, query) {
         render(root,
             h("div", { class: "head" }, h("h1", null, "Topics"), h("span", { class: "actions" }, h("button", { class: "main", onclick: () => createDialog(wish.namespace) }, "Create topic…"))),
             filters(wish, namespaces, answer, change),
-            missingDraw(answer?.missing, "topics"),
-            !answer && !fault ? h("div", { class: "empty" }, "Asking the brokers…") : null,
+            gapsDraw(answer),
             answer?.matchedCount ? totalsDraw(answer) : null,
-            answer ? [h("div", { class: "topics" }, table(columns, answer.topics, (row) => row.topic, order, emptyText(wish))), footer(wish, answer, change)] : null,
-            fault ? h("div", { class: "empty" }, "Your role may not list the topics of all namespaces. Choose a namespace above.") : null);
+            answer ? [h("div", { class: "topics" }, table(columns, answer.topics, (row) => row.topic, order, emptyText(wish))), footer(wish, answer, change)] : faultDraw(wish, fault));
     }
 
-    const updates = live(() => summariesLoad({ ...wish, history: true }), (result, error) => {
-        fault = error?.status === 401 && !wish.namespace;
-        answer = result;
-        if (result) rates.add([result.totals, ...result.topics]);
+    // For most roles the refusal of all namespaces is a state of the page, not a failure.
+    const load = () => summariesLoad({ ...wish, history: true }).catch((error) => (error.status === 401 && !wish.namespace ? error : Promise.reject(error)));
+    const updates = live(load, (result, error) => {
+        [answer, fault] = result instanceof Error ? [null, result] : [result, error];
+        if (answer) rates.add([answer.totals, ...answer.topics]);
         draw();
     });
     namespacesAll().then((names) => {

@@ -7,6 +7,7 @@ import * as format from "./format.js";
 import { live } from "./live.js";
 import { table } from "./table.js";
 import { addressOf, split } from "./topic_names.js";
+import { waitingDraw } from "./widgets.js";
 
 const ROOT = "../v3/transactions", SHOWN_MAX = 200, NAMESPACES_MAX = 20;
 
@@ -22,16 +23,17 @@ function topicsOf(transaction) {
     return [...names].map((full) => h("div", null, split(full) ? h("a", { href: addressOf(full), title: full }, split(full).local, h("span", { class: "space" }, split(full).space)) : full));
 }
 
-function abortDialog(id, finished) {
+function abortDialog(id, { transactionalId }, finished) {
+    const shown = transactionalId ? `of ${transactionalId}` : id;
     openDialog(() => ({
-        title: `Abort transaction ${id}`,
+        title: `Abort the transaction ${shown}`,
         body: h("p", null, "Its messages are never delivered, and its acknowledgements do not count: those messages are delivered again. The client gets an error at its next step. ", h("b", null, "This cannot be undone.")),
         action: "Abort",
         isDanger: true,
         async run() {
             const [most, least] = id.replace(/[()]/g, "").split(",");
             await ask("POST", `${ROOT}/abortTransaction/${most}/${least}`);
-            return `Transaction ${id} was aborted.`;
+            return `The transaction ${shown} was aborted.`;
         },
     }), finished);
 }
@@ -43,7 +45,7 @@ const transactionColumns = (finished) => [
     { title: "Ends by itself in", isNumber: true, minor: true, cell: ([, one]) => format.duration(one.openTimestamp + one.timeoutAt - Date.now()) },
     { title: "Topics", name: "name", cell: ([, one]) => [topicsOf(one), one.waitsFor ? h("div", { class: "weak" }, `waits for ${one.waitsFor.topic}: ${one.waitsFor.reason}`) : null] },
     { title: "Owner", minor: true, cell: ([, one]) => one.owner ?? "–" },
-    { title: "", cell: ([id, one]) => (one.status === "OPEN" ? h("button", { class: "quiet", onclick: () => abortDialog(id, finished) }, "Abort…") : null) },
+    { title: "", cell: ([id, one]) => (one.status === "OPEN" ? h("button", { class: "quiet", onclick: () => abortDialog(id, one, finished) }, "Abort…") : null) },
 ];
 
 // Kafka's transactional ids belong to a namespace, which is mostly that of the transaction's topics.
@@ -59,8 +61,8 @@ async function load() {
     try {
         return { coordinators: await get(`${ROOT}/coordinatorStats`), open: await transactionalIdsAdd((await get(`${ROOT}/slowTransactions/0`)) ?? {}) };
     } catch (error) {
-        // 503: the brokers have no coordinators.
-        if (error.status === 503) return { isOff: true };
+        // As in Pulsar, only the text tells this from a coordinator that is away.
+        if (error.status === 503 && error.message.includes("transactionCoordinatorEnabled")) return { isOff: true };
         throw error;
     }
 }
@@ -79,7 +81,7 @@ function resultDraw({ isOff, coordinators, open }, finished) {
 
 export function transactionsPage(root) {
     const draw = (result, error) => render(root, h("h1", null, "Transactions"),
-        result ? resultDraw(result, () => updates.now()) : h("div", { class: "empty" }, error?.message ?? "Asking the broker…"));
+        result ? resultDraw(result, () => updates.now()) : waitingDraw(error));
     const updates = live(load, draw);
     draw(null);
     return updates.stop;

@@ -47,7 +47,8 @@ function passwordDialog(given, finished) {
 function removalDialog(name, finished) {
     openDialog(() => ({
         title: `Remove ${name}`,
-        body: h("p", null, "Connections with its password end. Its grants, rules and other rights are removed; denials stay."),
+        body: [h("p", null, "Connections with its password end. Its grants, rules and other rights are removed; denials stay."),
+               name === session.current()?.name ? h("p", { class: "why" }, "You are signed in as this user, and lose its rights.") : null],
         action: "Remove",
         isDanger: true,
         confirm: name,
@@ -65,6 +66,13 @@ async function usersLoad(search) {
     const users = page.users.filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
     const exact = page.next && search && !users.some(({ name }) => name === search) ? await getIfAllowed(path`users/${search}`) : null;
     return { users: [...users, ...(exact ? [exact] : [])].sort((a, b) => a.name.localeCompare(b.name)), hasMore: Boolean(page.next) };
+}
+
+// A right for a misspelled name has no effect. Returns a sentence if no user has the name, and "" if one has or it is not known.
+export async function unknownUserHint(name) {
+    const found = name.includes("*") || name === "ANONYMOUS" ? null : await usersLoad(name).catch(() => null);
+    if (!found || found.isOwn || found.users.some((user) => user.name === name)) return "";
+    return ` No user is named “${name}”: check the spelling, unless a token, a certificate or basicAuthConf gives this role.`;
 }
 
 export function usersPage(root, query) {

@@ -3,7 +3,8 @@ import { h } from "./dom.js";
 
 export const tag = (text, color = "") => h("span", { class: `tag ${color}` }, text);
 export const pageLink = (page, query) => `#/${page}?${new URLSearchParams(query)}`;
-export const waitingDraw = (error) => h("div", { class: "empty" }, error?.message ?? "Asking the brokers…");
+// Takes the place of a result that has not come. An empty list would state a fact.
+export const waitingDraw = (error) => h("div", { class: "empty" }, error ? h("span", { class: "fault" }, error.message) : "Asking the brokers…");
 
 // The main figures of a page. rows: [title, value], or null.
 export function tilesDraw(rows) {
@@ -13,6 +14,12 @@ export function tilesDraw(rows) {
 // `what` is missing from the page, because these brokers gave no answer.
 export function missingDraw(ids, what) {
     return h("div", null, ids?.length ? h("p", { class: "notice waiting" }, `No answer from ${ids.join(", ")}: ${what} may be missing.`) : null);
+}
+
+// What a result of summariesLoad may lack.
+export function gapsDraw(summaries) {
+    return h("div", null, missingDraw(summaries?.missing, "topics"),
+        summaries?.isLoading ? h("p", { class: "notice waiting" }, "Brokers are still loading topics, so lists and sums may be incomplete.") : null);
 }
 
 // A field whose value is part of the page's address.

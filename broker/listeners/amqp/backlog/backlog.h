@@ -137,6 +137,7 @@ struct amqp_backlog_options {  // `address` and `terms` are borrowed during the 
     struct amqp_server *server;
     struct amqp_queue_address address;
     const struct amqp_queue_terms *terms;
+    const uint64_t *held;  // the number of messages at clients, for statistics; may be NULL
     const struct amqp_backlog_events *events;
     void *context;
 };

@@ -472,6 +472,7 @@ struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *
                                                  .needs_bytes = terms->bytes_max != AMQP_NO_LIMIT,
                                                  .needs_count = terms->length_max != AMQP_NO_LIMIT,
                                                  .keeps_horizon = terms->is_quorum,
+                                                 .held = options->held,
                                                  .cache = &options->server->backlogs->cache,
                                                  .events = &inner_events,
                                                  .context = self};

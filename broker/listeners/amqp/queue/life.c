@@ -202,6 +202,7 @@ static void backlog_open(struct amqp_queue *queue, const struct amqp_queue_defin
     const struct amqp_backlog_options options = {.server = queue->server,
                                                  .address = queue->definition->address,
                                                  .terms = queue->terms,
+                                                 .held = &queue->taken.held,
                                                  .events = &backlog_events,
                                                  .context = queue};
     queue->backlog =

@@ -112,10 +112,18 @@ void mqtt_conn_check_time(struct mqtt_conn *conn) {
 
 // ENDING
 
+// Empty: no CONNECT has come.
+static struct rt_bytes client_of(const struct mqtt_conn *conn) {
+    struct proto_mqtt_packet packet;
+    if (conn->channel) return mqtt_channel_device(conn->channel)->client;
+    if (!conn->connect.size ||
+        proto_mqtt_decode_from_client(rt_buf_bytes(&conn->connect), PROTO_MQTT_NO_VERSION, &packet))
+        return RT_BYTES(NULL, 0);
+    return packet.connect.client;
+}
+
 void mqtt_conn_log(struct mqtt_conn *conn, const char *event, const char *reason) {
-    broker_net_conn_log(&conn->net, event, reason,
-                        conn->channel ? mqtt_channel_device(conn->channel)->client
-                                      : RT_BYTES(NULL, 0));
+    broker_net_conn_log(&conn->net, event, reason, client_of(conn));
 }
 
 void mqtt_conn_leave(struct mqtt_conn *conn, const struct mqtt_disconnect *disconnect) {

@@ -75,8 +75,9 @@ void mqtt_job_list_sessions(struct mqtt_job *job) {
 }
 
 void mqtt_job_list_retained(struct mqtt_job *job) {
+    // No filter matches all names. A shard that does not know "all" takes the nearest one.
     if (!json_object_get(job->question, "filter"))
-        json_object_set_new(job->question, "filter", json_string("#"));
+        json_object_update_new(job->question, json_pack("{ss sb}", "filter", "#", "all", true));
     if (!proto_mqtt_filter_is_valid(mqtt_json_text(job->question, "filter")))
         return mqtt_job_refuse(
             job, BROKER_MANAGE_MALFORMED,

@@ -8,7 +8,7 @@
 #include "broker/listeners/mqtt/rules/value.h"
 #include "proto/mqtt/names.h"
 
-enum { BEHIND_MS_MAX = 10000, FINDINGS_MAX = 50, FULL_SESSIONS_MAX = 10 };
+enum { BEHIND_MS_MAX = 10000, FINDINGS_MAX = 50, FULL_SESSIONS_MAX = 10, NAMED_FILTERS_MAX = 5 };
 
 RT_PRINTF(3, 4)
 static void finding_add(json_t *findings, const char *kind, const char *format, ...) {
@@ -199,12 +199,10 @@ static const struct advice {
     const char *kind, *text;
 } state_advice[] =
     {
-        {"offline",
-         "The device is not connected. Messages with QoS 1 and 2 wait for it; messages with QoS 0 "
-         "do not."},
         {"unclaimed", "The server that has the device's connection has not reached its shard yet."},
         {"notAcknowledging",
-         "The device has not acknowledged the messages in its window, so it is sent no more."},
+         "The device has not acknowledged its messages in flight. While they fill its window, it "
+         "is sent no more."},
         {"notReading", "The device does not read from its connection."},
         {"subscribing", "A SUBSCRIBE of the device waits for the data topics."},
         {"waitingForStorage",
@@ -219,7 +217,35 @@ static const struct advice {
       {0},
 };
 
+static void offline_add(json_t *findings, const json_t *subscriptions) {
+    const size_t count = json_array_size(subscriptions);
+    size_t keeping = 0;
+    for (size_t i = 0; i < count; i++)
+        keeping += mqtt_json_number(json_array_get(subscriptions, i), "qos") > 0;
+    finding_add(findings, "offline", "The device is not connected.%s",
+                !count     ? ""
+                : !keeping ? " It has subscribed with QoS 0, so no message waits for it."
+                : keeping < count
+                    ? " Messages with QoS 1 and 2 wait for it, except for its subscriptions with "
+                      "QoS 0."
+                    : " Messages with QoS 1 and 2 wait for it; messages with QoS 0 do not.");
+}
+
+static void mismatch_add(json_t *findings, const json_t *others) {
+    struct rt_buf filters = {0};
+    for (size_t i = 0; i < json_array_size(others) && i < NAMED_FILTERS_MAX; i++)
+        rt_buf_print(&filters, "%s '%s'", i ? "," : " It has",
+                     text_of(json_array_get(others, i), "filter"));
+    if (filters.size)
+        rt_buf_print(&filters, json_array_size(others) > NAMED_FILTERS_MAX ? " and more." : ".");
+    finding_add(findings, "noMatch", "No subscription of the session matches the topic.%.*s",
+                (int)filters.size, filters.size ? (const char *)filters.data : "");
+    rt_buf_fini(&filters);
+}
+
 static void session_check(json_t *findings, const json_t *session) {
+    if (strcmp(text_of(session, "state"), "offline") == 0)
+        offline_add(findings, json_object_get(session, "subscriptions"));
     for (const struct advice *advice = state_advice; advice->kind; advice++) {
         if (strcmp(text_of(session, "state"), advice->kind) == 0)
             finding_add(findings, advice->kind, "%s", advice->text);
@@ -227,7 +253,7 @@ static void session_check(json_t *findings, const json_t *session) {
     if (!mqtt_json_number(session, "subscriptionCount"))
         finding_add(findings, "noSubscription", "The session has no subscription.");
     else if (!json_array_size(json_object_get(session, "subscriptions")))
-        finding_add(findings, "noMatch", "No subscription of the session matches the topic.");
+        mismatch_add(findings, json_object_get(session, "otherSubscriptions"));
     for (const struct advice *advice = drop_advice; advice->kind; advice++) {
         json_int_t count = mqtt_json_number(json_object_get(session, "dropped"), advice->kind);
         if (count)
@@ -261,13 +287,40 @@ static rt_err filter_permission(const struct mqtt_rules *rules, const struct mqt
     return mqtt_check_delivery(rules, actor, &message);
 }
 
+static void refusal_add(json_t *findings, const char *kind, const struct broker_ruling *ruling,
+                        const char *action, const char *name) {
+    struct rt_buf text = {0};
+    rt_buf_print(&text, "The device is not permitted to %s '%s'.", action, name);
+    if (ruling->verdict == BROKER_RULES_DENY && ruling->rule) {
+        rt_buf_print(&text, " This rule denies it: ");
+        broker_rule_print(ruling->of->principal, ruling->rule, &text);
+    }
+    finding_add(findings, kind, "%.*s", (int)text.size, (const char *)text.data);
+    rt_buf_fini(&text);
+}
+
 // `actor` is NULL if the device's role is not known.
 static void filter_check(json_t *findings, const struct mqtt_rules *rules,
                          const struct mqtt_actor *actor, const char *filter) {
     mapping_check(findings, rules, filter);
-    if (actor && filter_permission(rules, actor, rt_bytes_of(filter)) == RT_EACCESS)
-        finding_add(findings, "notPermitted", "The device is not permitted to receive '%s'.",
-                    filter);
+    if (!actor) return;
+    actor->standing->ruling = (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
+    if (filter_permission(rules, actor, rt_bytes_of(filter)) == RT_EACCESS)
+        refusal_add(findings, "notPermitted", &actor->standing->ruling, "receive", filter);
+}
+
+// Logins are checked before a shard hears of the device, so only the log knows of a refused one.
+static void absence_add(json_t *findings, const struct mqtt_actor *actor, rt_err refusal) {
+    finding_add(
+        findings, "noSession", "The namespace has no session with this client id.%s%s",
+        !actor    ? " Give the device's role to check its permissions."
+        : refusal ? ""
+                  : " Its role may connect.",
+        refusal == RT_EACCESS
+            ? ""
+            : " If its login has failed, the server's log has 'refused a connection' with "
+              "the reason and the client id. Otherwise it has not connected, or its session "
+              "has ended.");
 }
 
 static void explanation_report(struct mqtt_job *job) {
@@ -284,18 +337,17 @@ static void explanation_report(struct mqtt_job *job) {
                                       .role_list = mqtt_json_text(answer, "roleList"),
                                       .standing = &standing};
     const struct mqtt_actor *actor = session || given_role.size ? &device : NULL;
+    const rt_err refusal = actor ? mqtt_check_connect(rules, actor) : RT_OK;
     if (session)
         session_check(findings, session);
     else
-        finding_add(findings, "noSession",
-                    "The namespace has no session with this client id: the device has not "
-                    "connected, was refused, or its session has ended.");
+        absence_add(findings, actor, refusal);
     if (given_role.size && !rt_bytes_equal(given_role, device.role))
         finding_add(findings, "otherRole",
                     "The session belongs to another role. End it, or the device is refused.");
-    if (actor && mqtt_check_connect(rules, actor) == RT_EACCESS)
-        finding_add(findings, "mayNotConnect",
-                    "The role is not permitted to connect with this client id.");
+    if (refusal == RT_EACCESS)
+        refusal_add(findings, "mayNotConnect", &standing.ruling, "connect with the client id",
+                    text_of(job->question, "clientId"));
     if (*topic) filter_check(findings, rules, actor, topic);
     for (size_t i = 0; !*topic && i < json_array_size(subscriptions); i++)
         filter_check(findings, rules, actor, text_of(json_array_get(subscriptions, i), "filter"));

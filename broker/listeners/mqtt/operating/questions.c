@@ -66,6 +66,7 @@ static const char *state_of(enum mqtt_hindrance hindrance) {
     case MQTT_HINDRANCE_NONE: break;
     case MQTT_HINDRANCE_OFFLINE: return "offline";
     case MQTT_HINDRANCE_UNCLAIMED: return "unclaimed";
+    case MQTT_HINDRANCE_UNACKNOWLEDGED:
     case MQTT_HINDRANCE_WINDOW_FULL: return "notAcknowledging";
     case MQTT_HINDRANCE_SOCKET_FULL: return "notReading";
     case MQTT_HINDRANCE_SUBSCRIBING: return "subscribing";
@@ -171,7 +172,11 @@ static json_t *session_show(const struct question *question) {
                                 mqtt_json_text(question->members, "clientId"), &arena, &details)) {
         json_t *session = session_json(&details.view);
         number_set(session, "shard", question->shard->index);
-        json_object_set_new(session, "subscriptions", subscriptions_json(&details, name));
+        json_t *matching = subscriptions_json(&details, name);
+        if (!json_array_size(matching) && details.view.subscriptions)
+            json_object_set_new(session, "otherSubscriptions",
+                                subscriptions_json(&details, RT_BYTES(NULL, 0)));
+        json_object_set_new(session, "subscriptions", matching);
         json_object_set_new(answer, "session", session);
         text_set(answer, "roleList", details.view.role_list);
     }
@@ -188,9 +193,11 @@ static json_t *session_end(const struct question *question) {
 // RETAINED MESSAGES
 
 static void retained_append(const struct question *question, struct page *page) {
+    const struct rt_bytes filter = json_object_get(question->members, "all")
+                                       ? RT_BYTES(NULL, 0)
+                                       : mqtt_json_text(question->members, "filter");
     struct mqtt_retained_view view;
-    if (!mqtt_retained_list(question->shard, question->space,
-                            mqtt_json_text(question->members, "filter"), &page->cursor, &view, 1))
+    if (!mqtt_retained_list(question->shard, question->space, filter, &page->cursor, &view, 1))
         return;
     json_t *row = json_pack("{s:o,s:i}", "topic", broker_json_text(view.topic), "qos", view.qos);
     number_set(row, "storedBytes", view.size);

@@ -116,7 +116,7 @@ struct mqtt_retained_topic *mqtt_retained_search_next(struct mqtt_retained_searc
     while (search->next && search->visits_left) {
         struct mqtt_retained_topic *topic = search->next;
         const struct rt_bytes name = mqtt_retained_name(topic);
-        bool matches = proto_mqtt_filter_matches(search->filter, name);
+        bool matches = !search->filter.size || proto_mqtt_filter_matches(search->filter, name);
         search->visits_left--;
         search->next = matches ? seek(search->index, name, false) : mismatch_skip(search, name);
         if (matches) return topic;

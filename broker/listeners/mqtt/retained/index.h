@@ -52,7 +52,7 @@ struct mqtt_retained_topic *mqtt_retained_after(const struct mqtt_retained_index
 // The index must not change during a search. A later one goes on from the name of `next`.
 struct mqtt_retained_search {
     const struct mqtt_retained_index *index;
-    struct rt_bytes filter;            // valid
+    struct rt_bytes filter;            // valid, or empty for all names
     struct mqtt_retained_topic *next;  // NULL: the search has ended
     size_t visits_left;
     struct rt_buf *scratch;

@@ -60,8 +60,9 @@ struct mqtt_retained_view {
     uint32_t size;  // of the stored message
     uint8_t qos;
 };
-// Fills `views` with messages that match a valid filter, and returns their number. `cursor` is
-// empty at first, and again after the last message. A call may find none before the end.
+// Fills `views` with messages that match a valid filter, or all without one, and returns their
+// number. `cursor` is empty at first, and again after the last message. A call may find none before
+// the end.
 size_t mqtt_retained_list(struct mqtt_shard *shard, struct rt_bytes space, struct rt_bytes filter,
                           struct rt_buf *cursor, struct mqtt_retained_view *views,
                           size_t count_max);

@@ -60,6 +60,7 @@ static void item_remove(struct mqtt_engine *engine, struct mqtt_session *session
 
 static void item_finish(struct mqtt_attachment *conn, uint32_t index) {
     item_remove(conn->engine, conn->session, index);
+    conn->awaited_s = mqtt_attachment_now_s(conn);
     if (conn->finished < FINISHED_MAX) conn->finished++;
     if (conn->window < conn->window_max &&
         conn->session->inbox.count > conn->window + GROWTH_BACKLOG)
@@ -308,6 +309,7 @@ static bool item_send_next(struct mqtt_attachment *conn) {
         mqtt_releasing_precede(conn, item);
         item_publish(conn, item, &message);
     }
+    mqtt_attachment_await(conn);
     conn->sent++;
     conn->sent_qos2 += item->qos == 2;
     conn->passed++;

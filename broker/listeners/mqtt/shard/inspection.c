@@ -3,6 +3,12 @@
 #include "broker/listeners/mqtt/shard/internal.h"
 
 enum { LIST_SLOTS_MAX = 32768 };  // that one call looks at
+enum { PATIENCE_S = 10 };
+
+static bool has_stopped_acknowledging(const struct mqtt_attachment *conn) {
+    return (conn->sent || conn->loans) &&
+           mqtt_attachment_now_s(conn) - conn->awaited_s > PATIENCE_S;
+}
 
 static enum mqtt_hindrance hindrance_of(const struct mqtt_session *session) {
     const struct mqtt_attachment *conn = session->attachment;
@@ -10,6 +16,7 @@ static enum mqtt_hindrance hindrance_of(const struct mqtt_session *session) {
     if (conn->phase != MQTT_PHASE_OPEN) return MQTT_HINDRANCE_STORAGE;
     if (mqtt_delivering_is_window_full(conn)) return MQTT_HINDRANCE_WINDOW_FULL;
     if (!mqtt_peer_can_take(conn->peer)) return MQTT_HINDRANCE_SOCKET_FULL;
+    if (has_stopped_acknowledging(conn)) return MQTT_HINDRANCE_UNACKNOWLEDGED;
     if (conn->is_subscribing || conn->subacks) return MQTT_HINDRANCE_SUBSCRIBING;
     if (conn->sent < session->inbox.count || conn->scanning) return MQTT_HINDRANCE_STORAGE;
     return session->subscriptions ? MQTT_HINDRANCE_NONE : MQTT_HINDRANCE_NO_SUBSCRIPTION;

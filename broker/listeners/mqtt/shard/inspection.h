@@ -17,6 +17,7 @@ enum mqtt_hindrance {
     MQTT_HINDRANCE_UNCLAIMED,        // the front of its connection has not reached this shard yet
     MQTT_HINDRANCE_WINDOW_FULL,      // the device does not acknowledge
     MQTT_HINDRANCE_SOCKET_FULL,      // the device does not read
+    MQTT_HINDRANCE_UNACKNOWLEDGED,   // its window has room, but it has stopped acknowledging
     MQTT_HINDRANCE_SUBSCRIBING,      // a SUBSCRIBE waits for the data topics
     MQTT_HINDRANCE_STORAGE,          // the next message is being stored or read
     MQTT_HINDRANCE_NO_SUBSCRIPTION,  // it has no filter

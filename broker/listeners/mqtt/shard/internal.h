@@ -123,6 +123,7 @@ struct mqtt_attachment {
     uint32_t loans;       // unacknowledged messages of shared subscriptions
     uint32_t passed;      // counts the items that were sent or dropped, and may wrap
     uint32_t finished;    // counts the finished deliveries, up to a limit
+    uint32_t awaited_s;   // time of the loop since which messages in flight get no acknowledgement
     uint64_t sweep_mark;  // of the latest drops of unfit items; sending waits for it
     uint64_t sweep_ms;    // their time, by which items expire until sending has resumed; 0: none
     struct rt_list transients;
@@ -159,6 +160,15 @@ struct mqtt_attachment {
 
 static inline struct mqtt_engine *mqtt_engine_of(const struct mqtt_shard *shard) {
     return shard->parts[MQTT_PART_SESSIONS];
+}
+
+static inline uint32_t mqtt_attachment_now_s(const struct mqtt_attachment *conn) {
+    return (uint32_t)(rt_loop_now(conn->engine->shard->loop) / RT_NS_PER_S);
+}
+
+// Precedes each message that begins its flight.
+static inline void mqtt_attachment_await(struct mqtt_attachment *conn) {
+    if (!conn->sent && !conn->loans) conn->awaited_s = mqtt_attachment_now_s(conn);
 }
 
 static inline uint64_t mqtt_lesser(uint64_t a, uint64_t b) {

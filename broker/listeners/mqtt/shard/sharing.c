@@ -113,6 +113,7 @@ static void flight_add(struct mqtt_attachment *conn, struct mqtt_loan *loan,
                        struct mqtt_delivery *delivery) {
     struct mqtt_sharing *sharing = conn->sharing;
     conn->served->attachment_bytes += LOAN_BYTES;
+    mqtt_attachment_await(conn);
     if (++conn->loans > sharing->capacity / 2) flights_grow(sharing);
     do {
         delivery->packet_id = ++sharing->last_id | FIRST_ID;
@@ -170,5 +171,6 @@ void mqtt_sharing_acknowledge(struct mqtt_attachment *conn, const struct mqtt_re
     mqtt_loan_settle(flight->loan);
     flight->loan = NULL;
     conn->loans--;
+    conn->awaited_s = mqtt_attachment_now_s(conn);
     conn->served->attachment_bytes -= LOAN_BYTES;
 }

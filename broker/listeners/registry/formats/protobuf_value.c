@@ -5,6 +5,7 @@
 
 #include "broker/listeners/registry/formats/json_text.h"
 #include "broker/listeners/registry/formats/protobuf.h"
+#include "runtime/text/short_float.h"
 
 enum { DEPTH_MAX = 100, VALUE_BYTES = 64 };
 
@@ -29,7 +30,7 @@ static json_t *name_of(struct decoder *self, const json_t *node) {
 
 static json_t *real_decode(uint64_t bits, bool is_double) {
     const double value = pb_real_of(bits, is_double);
-    json_t *number = json_real(value);
+    json_t *number = json_real(is_double ? value : rt_short_float((float)value));
     return number ? number : json_sprintf("%f", value);  // JSON has no infinity and no NaN
 }
 

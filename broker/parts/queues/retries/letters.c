@@ -160,21 +160,28 @@ static bool is_topic_or_partition(struct rt_bytes full, struct rt_bytes whole) {
     return rt_bytes_equal(RT_BYTES(full.data, size), whole);
 }
 
-// Returns false unless all messages of the entry came from the subscription, and from one
-// partition.
-static bool origin_find(const struct walk *self, struct rt_bytes *origin) {
-    for (uint32_t i = 0; i < self->messages.count; i++) {
-        struct broker_properties properties = self->messages.items[i].properties;
-        struct rt_bytes topic = {0}, subscription = {0};
+// Sets the origin only if all messages of the entry name one subscription of one partition.
+static void origin_find(struct broker_letter *letter) {
+    struct rt_bytes origin = {0}, subscription = {0};
+    for (uint32_t i = 0; i < letter->messages->count; i++) {
+        struct broker_properties properties = letter->messages->items[i].properties;
+        struct rt_bytes topic = {0}, name = {0};
         if (!broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_TOPIC), &topic) ||
-            !broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_SUBSCRIPTION),
-                                  &subscription) ||
-            !rt_bytes_equal(subscription, self->call->subscription) ||
-            (i && !rt_bytes_equal(topic, *origin)))
-            return false;
-        *origin = topic;
+            !broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_SUBSCRIPTION), &name) ||
+            (i && !(rt_bytes_equal(topic, origin) && rt_bytes_equal(name, subscription))))
+            return;
+        origin = topic;
+        subscription = name;
     }
-    return self->messages.count && is_topic_or_partition(*origin, self->call->origin);
+    letter->origin = origin;
+    letter->subscription = subscription;
+}
+
+static bool is_of_origin(const struct broker_letters_call *call,
+                         const struct broker_letter *letter) {
+    if (call->found && !call->subscription.size) return true;
+    return rt_bytes_equal(letter->subscription, call->subscription) &&
+           is_topic_or_partition(letter->origin, call->origin);
 }
 
 // A call for one position goes on only for the other chunks of a large message.
@@ -198,7 +205,7 @@ static bool is_hidden(struct walk *self, const struct managed_entry *entry,
 
 static void entry_consider(struct walk *self, const struct managed_entry *entry) {
     struct broker_letters_call *call = self->call;
-    struct rt_bytes bytes = rt_slice_bytes(entry->payload), origin = {0};
+    struct rt_bytes bytes = rt_slice_bytes(entry->payload);
     struct broker_entry_facts facts;
     bool is_readable =
         !broker_entry_facts(bytes, &facts) && !broker_entry_messages_read(&self->messages, bytes);
@@ -206,11 +213,14 @@ static void entry_consider(struct walk *self, const struct managed_entry *entry)
     if (is_first && (!is_readable || is_later_chunk(&facts))) self->last = 0;
     if (!is_readable || !self->last || !is_asked_for(self, entry)) return;
     if (!is_held(self, entry->ordinal) || is_hidden(self, entry, &facts)) return;
-    if ((call->before_ms && facts.publish_ms >= call->before_ms) || !origin_find(self, &origin))
-        return;
-    if (!call->found) return move_add(self, entry->ordinal, origin);
-    const struct broker_letter letter = {entry->position, &facts, &self->messages,
-                                         self->messages.items[0].properties};
+    if ((call->before_ms && facts.publish_ms >= call->before_ms) || !self->messages.count) return;
+    struct broker_letter letter = {.position = entry->position,
+                                   .facts = &facts,
+                                   .messages = &self->messages,
+                                   .properties = self->messages.items[0].properties};
+    origin_find(&letter);
+    if (!is_of_origin(call, &letter)) return;
+    if (!call->found) return move_add(self, entry->ordinal, letter.origin);
     if (!is_later_chunk(&facts)) self->has_stopped = !call->found(call, &letter);
 }
 

@@ -20,6 +20,7 @@ struct broker_letter {
     const struct broker_entry_facts *facts;
     struct broker_entry_messages *messages;
     struct broker_properties properties;  // of its first message
+    struct rt_bytes origin, subscription;  // where all its messages came from; empty: not known
 };
 
 // Owned by the caller, which holds the topic. Texts are borrowed until `done`.
@@ -27,7 +28,8 @@ struct broker_letters_call {
     struct broker_topic *topic;
     struct rt_bytes holder;
     // Only letters of this subscription of this topic, or of its partitions. The caller has checked
-    // that its client may produce there, if they are sent back.
+    // that its client may produce there, if they are sent back. A list without a subscription has
+    // the whole backlog of the holder.
     struct rt_bytes origin, subscription;
     // Required for sending back: the partitions that `origin` has now, or 0. It may have had
     // another number when a letter was made, if it was deleted and created again.

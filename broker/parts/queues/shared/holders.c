@@ -56,12 +56,15 @@ static void mark(struct managed_cursor *cursor) {
 }
 
 // The mark is stored a moment after the first letter, so the usual name counts without it.
+bool queue_holds_letters(const struct broker_subscription *subscription) {
+    return subscription->cursor && (is_marked(subscription->cursor) ||
+                                    rt_bytes_equal(rt_bytes_of(subscription->name),
+                                                   queue_dead_letters_holder(subscription->topic)));
+}
+
 bool queue_holder_is_needed(const struct broker_subscription *subscription) {
-    if (has_mover(subscription)) return true;
-    return broker_subscription_backlog(subscription) &&
-           (is_marked(subscription->cursor) ||
-            rt_bytes_equal(rt_bytes_of(subscription->name),
-                           queue_dead_letters_holder(subscription->topic)));
+    return has_mover(subscription) ||
+           (broker_subscription_backlog(subscription) && queue_holds_letters(subscription));
 }
 
 // MOMENTS

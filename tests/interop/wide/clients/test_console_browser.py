@@ -8,16 +8,21 @@ import json
 import os
 import signal
 import subprocess
+import tempfile
 import time
 import unittest
 import urllib.request
+from decimal import Decimal
+from pathlib import Path
 
 import fastavro
 import pulsar
 from pulsar.schema import AvroSchema, Integer, Record, String
 
 from tests.interop.support.browser import Browser
-from tests.interop.support.servers import START_TIMEOUT_S, program
+from tests.interop.support.issuers import AUDIENCE, OPENID, Issuer
+from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
+from tests.interop.support.teams import request
 from tests.interop.listeners.test_pulsar_access import SECRET, token
 from tests.interop.listeners.test_pulsar_python import Standalone
 
@@ -191,7 +196,7 @@ class Console(unittest.TestCase):
         self.browser.wait_text('"name": "Order"')
         self.pictures("schema")
         self.browser.click("button", "Send…")
-        self.browser.type("#payload", '{"number": {"int": 77}, "note": {"string": "by hand"}}')
+        self.browser.type("#field-payload", '{"number": {"int": 77}, "note": {"string": "by hand"}}')
         self.pictures("send")
         self.browser.click("dialog button", "Send")
         self.browser.wait_text("The message was stored as")
@@ -238,10 +243,25 @@ class Console(unittest.TestCase):
         }""")
         self.assertEqual(fault, "it has too many values for its size")
 
+    def test_avro_decimals_and_floats_are_shown_as_they_were_written(self):
+        money = {"logicalType": "decimal", "precision": 38, "scale": 2}
+        schema = {"type": "record", "name": "Bill", "fields": [
+            {"name": "sums", "type": {"type": "array", "items": {"type": "bytes", **money}}},
+            {"name": "fixed", "type": {"type": "fixed", "name": "Money", "size": 16, **money}},
+            {"name": "share", "type": "float"}]}
+        sums, out = ["-12.34", "0.05", "-1.28", "90071992547409.93"], io.BytesIO()
+        fastavro.schemaless_writer(out, fastavro.parse_schema(schema),
+                                   {"sums": list(map(Decimal, sums)), "fixed": Decimal("-0.01"), "share": 0.1})
+        found = self.browser.run("""async (bytes, schema) =>
+            (await import("/console/avro.js")).decodeAvro(Uint8Array.from(bytes), schema)""",
+                                 list(out.getvalue()), schema)
+        self.assertEqual(found, {"sums": sums, "fixed": "-0.01", "share": 0.1})
+
     def test_a_role_of_one_namespace_begins_with_the_topics(self):
         self.browser.run("() => { location.hash = '#/'; }")
         self.sign_in(token({"sub": "guest"}))
         self.browser.wait_text("Choose a namespace above.")
+        self.assertNotIn("super-user", self.browser.text())
         self.check_faults()
 
     def test_cluster_and_namespaces(self):
@@ -404,6 +424,127 @@ class Console(unittest.TestCase):
         self.pictures("away")
         self.server.start()
         self.browser.wait("recovery", "() => !document.body.innerText.includes('does not answer')")
+
+
+class Access(unittest.TestCase):
+    """Stored users and tokens of OpenID. The user root is the only superuser."""
+
+    @classmethod
+    def setUpClass(cls):
+        folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.issuer = cls.enterClassContext(contextlib.closing(Issuer(folder)))
+        (folder / "users").write_text(json.dumps({"root": {"password": "secret", "superuser": True}}))
+        (folder / "secret").write_text(os.urandom(32).hex())
+        cls.server = Standalone((
+            "authenticationEnabled=true", f"authenticationProviders={OPENID},AuthenticationProviderBasic",
+            f"openIDAllowedTokenIssuers={cls.issuer.url}", f"openIDAllowedAudiences={AUDIENCE}",
+            "openIDRequireIssuersUseHttps=false", f"geminga.firstUsersFile={folder}/users",
+            f"geminga.brokerSecretFile={folder}/secret"))
+        cls.server.start()
+        cls.addClassCleanup(cls.server.folder.cleanup)
+        cls.addClassCleanup(cls.server.end, signal.SIGTERM)
+        wait_until("the keys are fetched", lambda: cls.attempt("GET", "tenants")[0] == 200)
+        cls.browser = cls.enterClassContext(Browser())
+
+    @classmethod
+    def attempt(cls, method, path, body=None, role="root"):
+        return request(cls.server.http_port, method, f"/admin/v2/{path}", body,
+                       headers={"Authorization": f"Bearer {cls.issuer.token(role)}"})
+
+    def ask(self, *words, **options):
+        status, text = self.attempt(*words, **options)
+        self.assertLess(status, 300, text)
+        return json.loads(text or "null")
+
+    def setUp(self):
+        self.browser.new_tab()
+
+    def tearDown(self):
+        self.assertEqual(self.browser.faults, [])
+
+    def sign_in(self, words):
+        self.browser.type("#token", words)
+        self.browser.click("button", "Sign in")
+
+    def open(self, page, role="root"):
+        self.browser.open(f"http://127.0.0.1:{self.server.http_port}/console/#/{page}")
+        self.sign_in(self.issuer.token(role))
+
+    def test_a_token_signs_in_unless_it_has_expired_or_is_garbled(self):
+        self.browser.open(f"http://127.0.0.1:{self.server.http_port}/console/#/users")
+        self.sign_in(self.issuer.token("root", -HOUR_S))
+        self.browser.wait_text("Your token has ended. Sign in with a new one.")
+        valid = self.issuer.token("root")
+        self.sign_in(f"{valid[:40]}…")
+        self.browser.wait_text("This is no token")
+        self.sign_in(f"{valid[:40]}\n{valid[40:]}")
+        self.browser.wait_text("Add a user…")
+
+    def test_a_new_user_begins_in_its_namespace(self):
+        for tenant, administrators in (("shop", ["boss"]), ("bank", [])):
+            self.ask("PUT", f"tenants/{tenant}", {"adminRoles": administrators, "allowedClusters": ["standalone"]})
+        for space in ("shop/eu", "shop/us", "bank/vault"):
+            self.ask("PUT", f"namespaces/{space}")
+        self.ask("PUT", "persistent/shop/us/orders/subscription/s")
+        self.ask("POST", "namespaces/shop/us/permissions/ann", ["consume"])
+        for role, spaces in (("ann", ["shop/us"]), ("boss", ["shop/eu", "shop/us"]), ("stranger", [])):
+            self.assertEqual(self.ask("GET", "own-namespaces", role=role), {"namespaces": spaces, "complete": True})
+        self.open("", "ann")
+        self.browser.wait_text("orders")
+        self.assertNotIn("super-user", self.browser.text())
+        self.browser.click("nav a", "Namespaces")
+        self.browser.wait_text("1 namespace")
+        self.browser.click("nav a", "Kafka")
+        self.browser.wait("the namespace", "() => document.querySelector('[data-key=namespace]')?.value === 'shop/us'")
+
+    def test_a_further_action_is_added_to_a_grant(self):
+        self.ask("POST", "namespaces/public/default/permissions/dora", ["consume"])
+        self.open("namespace?name=public/default")
+        self.browser.click("button", "Grant…")
+        self.browser.click("dialog input[data-action=produce]")
+        self.browser.type("#role", "dora")
+        self.browser.click("dialog button", "Grant")
+        self.browser.wait_text("dora may now: consume, produce. No user is named “dora”")
+        self.assertCountEqual(self.ask("GET", "namespaces/public/default/permissions")["dora"], ["consume", "produce"])
+
+    def test_a_rule_that_cannot_act_is_refused_or_gets_a_hint(self):
+        self.open("rules")
+        self.browser.click("button", "Add a rule…")
+        for user, name, text in (("carl ", "pub", "The user's name begins or ends with a blank"),
+                                 ("carl", "pub ", "The name of the resource begins or ends with a blank"),
+                                 ("carl", "persistent://public/default/pub", "names a topic without"),
+                                 ("carl", "pub", "The rule was added. No user is named “carl”")):
+            self.browser.type("#rule-user", user)
+            self.browser.type("#rule-name", name)
+            self.browser.click("dialog button", "Add")
+            self.browser.wait_text(text)
+
+    def test_a_superuser_removes_itself_only_if_another_remains(self):
+        self.open("users?search=root")
+        self.browser.click("button", "Remove…")
+        self.browser.wait_text("You are signed in as this user")
+        self.browser.type("#confirm", "root")
+        self.browser.click("dialog button", "Remove")
+        self.browser.wait_text("This is the last superuser")
+        self.assertEqual(self.attempt("PUT", "users/root", {"superuser": False})[0], 400)
+        self.ask("PUT", "users/second", {"password": "secret", "superuser": True})
+        removals = [{"name": name, "action": "remove"} for name in ("second", "root")]
+        results = self.ask("POST", "users?dryRun=true", removals)
+        self.assertEqual([one["result"] for one in results], ["removed", "invalid"])
+
+        self.browser.new_tab()
+        self.browser.open(f"http://127.0.0.1:{self.server.http_port}/console/#/users?search=second")
+        self.browser.type("#user", "second")
+        self.browser.type("#password", "secret")
+        self.browser.click("button", "Sign in")
+        self.browser.click("button", "Remove…")
+        self.browser.type("#confirm", "second")
+        self.browser.click("dialog button", "Remove")
+        self.browser.wait_text("Create one with")
+        wait_until("it is removed", lambda: self.attempt("GET", "users/second")[0] == 404)
+        self.sign_in(self.issuer.token("root"))
+        self.browser.wait_text("No user has this name.")
+        self.assertNotIn("was removed", self.browser.text())
 
 
 if __name__ == "__main__":

@@ -110,6 +110,12 @@ class ConsoleCluster(unittest.TestCase):
         self.browser.wait("the filter", "() => document.querySelector('#blocked').checked")
         self.wait_row("48")
 
+    def test_the_messages_of_all_brokers_are_counted(self):
+        self.open(topic_page("spread"))
+        self.browser.click("button", "Skip…")
+        self.check_page("The 48 messages that wait now")
+        self.browser.click("dialog button", "Cancel")
+
     def test_a_topic_is_created_and_its_name_is_then_refused(self):
         for outcome in ("No producer is connected.", "already exists"):
             self.open("topics")
@@ -138,7 +144,7 @@ class ConsoleCluster(unittest.TestCase):
             consumer.negative_acknowledge(consumer.receive(1000 * START_TIMEOUT_S))
         self.open("dead-letters")
         self.wait_row("jobs-mail-out-DLQ", "3")
-        self.browser.click("button", "Show letters")
+        self.browser.click("a", "Show letters")
         self.check_page("3 letters in", "<img src=x>", "refused")
         self.browser.screen(400)
         self.assertGreater(self.browser.run("() => document.querySelector('.letter').offsetWidth"), 300)

@@ -7,6 +7,7 @@ import urllib.parse
 
 import confluent_kafka
 from confluent_kafka import TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from tests.interop.support.amqp_servers import AmqpCase, AmqpStandalone
 from tests.interop.support.amqp_wire import PATIENCE_S
@@ -166,6 +167,29 @@ class ConsoleDialogs(AmqpCase):
         self.browser.click("dialog button.danger:enabled")
         wait_until("the group is gone", lambda: committed() == [confluent_kafka.OFFSET_INVALID] * 2)
 
+    def test_the_preview_of_a_reset_counts_stored_records_of_all_partitions(self):
+        self.group_with_lag("steps", "walkers")
+        consumer = confluent_kafka.Consumer(self.kafka | {"group.id": "runners"})
+        self.addCleanup(consumer.close)
+        consumer.commit(offsets=[TopicPartition("steps", 0, 100)], asynchronous=False)
+        client = AdminClient(self.kafka)
+        (deletion,) = client.delete_records([TopicPartition("steps", 0, 400)]).values()
+        deletion.result(PATIENCE_S)
+        self.open("group?name=runners")
+        self.browser.click("button:enabled", "Reset offsets…")
+        self.wait_cells("dialog tr", "steps · 0", "100", "400")
+        self.assertNotIn("skips", self.browser.text())
+        self.fill(topic="steps", to="latest")
+        self.browser.wait_text("The group skips up to 1,600 records.")
+
+    def test_a_record_with_an_unknown_schema_id_says_so(self):
+        server = self.enterContext(RegistryStandalone())
+        server.produce("odd", [(None, b"\0\0\0\0\7strange")])
+        self.browser.open(f"{server.http}/console/#/{TOPIC}odd&tab=messages")
+        self.browser.click(".found summary")
+        self.browser.wait_text("the id 7, which the namespace's schema registry lacks")
+        self.browser.open("about:blank")
+
     def test_an_open_transaction_has_its_transactional_id(self):
         producer = confluent_kafka.Producer(self.kafka | {"transactional.id": HARD})
         producer.init_transactions(PATIENCE_S)
@@ -173,7 +197,8 @@ class ConsoleDialogs(AmqpCase):
         producer.produce("payments", b"x")
         producer.flush(PATIENCE_S)
         self.open("transactions")
-        self.browser.wait_text(HARD)
+        self.browser.click("button", "Abort…")
+        self.browser.wait_text(f"Abort the transaction of {HARD}")
         producer.abort_transaction(PATIENCE_S)
 
     def test_a_consumer_sees_the_subjects_and_its_own_group(self):
@@ -260,6 +285,41 @@ class ConsoleDialogs(AmqpCase):
         self.look("delete-exchange", "Its bindings are deleted.")
         self.submit("The exchange was deleted.")
         self.assertNotIn("orders", [one["name"] for one in self.server.manage("GET", "exchanges/shop")])
+
+    def test_long_numbers_keep_their_digits(self):
+        channel, odd = self.channel(), (1 << 53) + 1
+        channel.declare("exact")
+        self.open("amqp?tab=bindings&name=exact")
+        self.browser.click("button", "Add a binding…")
+        self.fill(source="amq.match", destination="exact", arguments=f'{{"id": {odd}}}')
+        self.submit(f"id: {odd}")
+        self.act("amq.match", "Delete…")
+        self.browser.wait_text(f'amq.match → exact {{"id":{odd}}}')
+        self.open("amqp?tab=exchanges")
+        self.act("amq.match", "Publish…")
+        self.fill(headers=f'{{"id": {odd}, "share": 1.0}}')
+        self.submit("The message was published.")
+        self.open("amqp?name=exact")
+        self.act("exact", "Messages")
+        self.browser.click("dialog summary")
+        self.browser.wait_text(str(odd))
+        headers = wait_until("the message is ready", lambda: channel.get("exact")).headers
+        self.assertEqual((headers["id"], repr(headers["share"])), (odd, "1.0"))
+
+    def test_names_that_look_like_others_are_told_apart(self):
+        self.channel().declare("south ")
+        self.server.manage("PUT", "vhosts/depot", {})
+        self.open("amqp?name=south")
+        self.browser.wait_text("“south ”")
+        self.browser.click("button", "Declare a queue…")
+        self.fill(name="north ")
+        self.submit("The name begins or ends with a blank")
+        self.browser.click("dialog button", "Cancel")
+        self.browser.type("[data-key=namespace]", "depot")
+        self.browser.press("Enter", 13)
+        self.wait_element(".tabs a[href*='public%2Fdepot']")
+        self.open("kafka?namespace=depot")
+        self.browser.wait_text("Write it as tenant/namespace.")
 
     def test_definitions_are_checked_before_they_are_imported(self):
         self.open("amqp")

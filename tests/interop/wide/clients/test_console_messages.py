@@ -1,4 +1,5 @@
-"""Search, live tail and decoding of the console in headless Chromium. GEMINGA_PICTURES=FOLDER keeps pictures."""
+"""Search, live tail, decoding, sending and skipping in the console, in headless Chromium. GEMINGA_PICTURES=FOLDER
+keeps pictures."""
 
 import base64
 import json
@@ -9,6 +10,8 @@ import struct
 import subprocess
 import unittest
 from pathlib import Path
+
+import pulsar
 
 from tests.interop.support.browser import Browser
 from tests.interop.support.listener_servers import ListenerStandalone
@@ -30,6 +33,14 @@ TROUBLE = """(kind) => {
         }
         return plain(address, options);
     };
+}"""
+
+TOPICS = "persistent/public/default"
+# Answers the requests whose address matches with an error, also before the page has started.
+FAIL = """(pattern, status, reason) => {
+    const plain = window.plainFetch ??= window.fetch;
+    window.fetch = async (address, options) => (pattern && new RegExp(pattern).test(address)
+        ? new Response(JSON.stringify({ reason }), { status }) : plain(address, options));
 }"""
 
 
@@ -294,3 +305,244 @@ class ConsoleMessages(unittest.TestCase):
         avro = {"type": "record", "name": "Order", "namespace": space, "fields": []}
         for kind, data in (("PROTOBUF_NATIVE", native), ("AVRO", avro)):
             self.assertIn("name of more than", self.decode(b"", {"type": kind, "data": json.dumps(data)})["fault"])
+
+
+class ConsoleTopics(unittest.TestCase):
+    """What the pages of topics say and do is true."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(ListenerStandalone("standalone", ["transactionCoordinatorEnabled=true"]))
+        cls.client = pulsar.Client(cls.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        cls.addClassCleanup(cls.client.close)
+        cls.browser = cls.enterClassContext(Browser())
+
+    def tearDown(self):
+        faults = self.browser.faults.copy()
+        self.browser.faults.clear()
+        self.assertEqual(faults, [])
+
+    def ask(self, method, path, body=None):
+        return self.server.ask(method, f"{TOPICS}/{path}", body)
+
+    def open(self, page, *texts):
+        self.browser.open("about:blank")
+        self.browser.open(f"{self.server.http}/console/#/{page}")
+        self.see(*texts)
+
+    def open_topic(self, local, *texts):
+        self.open(f"topic?name=persistent://public/default/{local}", *texts)
+
+    def see(self, *texts):
+        for text in texts:
+            self.browser.wait_text(text)
+
+    def submit(self, *texts):
+        self.browser.click("dialog[open] .buttons button:last-child:enabled")
+        self.see(*texts)
+
+    def subscribe(self, topic, name, **options):
+        consumer = self.client.subscribe(topic, name, consumer_type=pulsar.ConsumerType.Shared, **options)
+        self.addCleanup(consumer.close)
+        return consumer
+
+    def send_batches(self, topic, count):
+        """Batches of ten numbers, from 0 on."""
+        producer = self.client.create_producer(topic, batching_enabled=True, batching_max_messages=10,
+                                               batching_max_publish_delay_ms=1000 * PATIENCE_S)
+        for number in range(10 * count):
+            producer.send_async(b"%d" % number, None, partition_key=str(number // 10))
+        producer.flush()
+        producer.close()
+
+    def skip(self, count, outcome):
+        self.browser.click("button", "Skip…")
+        self.browser.type("dialog[open] [type=number]", str(count))
+        self.submit(outcome)
+
+    def test_a_skip_counts_messages(self):
+        self.ask("PUT", "batched/subscription/s")
+        self.send_batches("batched", 10)
+        self.open_topic("batched", "Backlog")
+        self.skip(1, "s has skipped 1 message.")
+        self.assertEqual(self.ask("GET", "batched/stats")["subscriptions"]["s"]["msgBacklog"], 10)
+        self.skip(24, "s has skipped 24 messages.")
+        self.ask("PUT", "batched/unload")
+        self.assertEqual(self.subscribe("batched", "s").receive(1000 * PATIENCE_S).data(), b"25")
+        self.see("Backlog\n8 entries", "Unacked\n75 messages")
+        self.browser.click("button", "Skip…")
+        self.browser.click("dialog[open] label", "the whole backlog")
+        self.see("The 75 messages that wait now")
+        self.browser.click("dialog[open] button", "Cancel")
+        self.skip(1000, "s has skipped 75 messages. No more were waiting.")
+
+    def test_a_chunked_message_is_skipped_as_one(self):
+        self.ask("PUT", "chunked/subscription/s")
+        producer = self.client.create_producer("chunked", chunking_enabled=True)
+        for payload in (bytes(6 << 20), b"small"):
+            producer.send(payload)
+        self.assertEqual(self.ask("GET", "chunked/subscription/s/countMessages"), {"messages": 2, "complete": True})
+        self.assertEqual(self.ask("POST", "chunked/subscription/s/skipMessages/1"), {"messages": 1, "complete": True})
+        self.assertEqual(self.ask("GET", "chunked/stats")["subscriptions"]["s"]["msgBacklog"], 1)
+
+    def test_the_dialogs_of_a_partitioned_topic_count_and_reset(self):
+        self.ask("PUT", "parts/partitions", 3)
+        self.ask("PUT", "parts/subscription/s")
+        self.send_batches("parts", 7)
+        self.open_topic("parts", "Backlog")
+        self.browser.click("button", "Reset…")
+        self.submit("s continues with the oldest message.")
+        self.browser.click("section.card button", "Delete…")
+        self.see("The 70 messages that wait for it may be deleted")
+
+    def send(self, outcome, **fields):
+        self.browser.click("button", "Send…")
+        for name, text in fields.items():
+            self.browser.type(f"dialog[open] #field-{name}", text)
+        self.submit(outcome)
+
+    def test_a_message_is_sent_with_key_and_properties_and_without_a_schema(self):
+        self.ask("PUT", "plain/partitions", 3)
+        consumer = self.subscribe("plain", "s")
+        self.open_topic("plain")
+        for key in "ab":
+            self.send(f"in partition {ord(key) % 3}.", key=key, properties="n=1=2\ncolor=red", payload=HARD)
+            message = consumer.receive(1000 * PATIENCE_S)
+            self.assertEqual((message.partition_key(), message.properties(), message.data().decode()),
+                             (key, {"n": "1=2", "color": "red"}, HARD))
+        self.send("Write the property “red” as name=value.", properties="red")
+        self.open_topic("plain&tab=schema", "This topic has no schema")
+
+    def test_a_json_schema_is_checked(self):
+        kinds = [{"name": "a", "type": "string"}, {"name": "n", "type": "int"},
+                 {"name": "tags", "type": ["null", {"type": "array", "items": "string"}]},
+                 {"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}, "default": 0}]
+        self.ask("PUT", "typed/subscription/s")
+        self.server.ask("POST", "schemas/public/default/typed/schema", {
+            "type": "JSON", "schema": json.dumps({"type": "record", "name": "R", "fields": kinds})})
+        for payload, outcome in (('{"a":5,"n":"x"}', "the field a does not have"), ('{"a":""}', "field n is missing"),
+                                 ('{"a":"","n":1,"tags":[1]}', "the field tags"), ("[]", "does not fit"),
+                                 ('{"a":"","n":1}', "was stored"),
+                                 ('{"a":"","n":1,"tags":["x"],"at":"2020-01-01","more":1}', "was stored")):
+            self.open_topic("typed")
+            self.send(outcome, payload=payload)
+        self.assertEqual(self.ask("GET", "typed/stats")["msgInCounter"], 2)
+
+    def refuse(self, topic, count, **options):
+        consumer = self.subscribe(topic, "w", negative_ack_redelivery_delay_ms=100, **options)
+        producer = self.client.create_producer(topic)
+        for _ in range(count):
+            producer.send(topic.encode())
+        for message in [consumer.receive(1000 * PATIENCE_S) for _ in range(count)]:
+            consumer.negative_acknowledge(message)
+        return consumer
+
+    def test_a_shared_dead_letter_topic_shows_and_sends_back_all_letters(self):
+        self.server.ask("PUT", "namespaces/public/shared")
+        space, consumers = "persistent/public/shared", {}
+        self.server.ask("PUT", f"{space}/failed/partitions", 4)
+        for local, count in (("left", 3), ("right", 2)):
+            self.server.ask("PUT", f"{space}/{local}", {"queue.retry.max": "0", "queue.deadLetterTopic": "failed"})
+            consumers[self.refuse(f"public/shared/{local}", count)] = [f"public/shared/{local}".encode()] * count
+        self.open("topics?namespace=public/shared")
+        self.browser.click("td a.tag", "Dead letters")
+        self.open("topic?name=persistent://public/shared/failed", "It keeps dead letters.", "Show letters")
+        self.open("letters?name=persistent://public/shared/right&subscription=w", "2 letters in", "other subscriptions")
+        self.open("dead-letters?namespace=public/shared")
+        self.browser.click("a", "Show letters")
+        self.see("5 letters in")
+        self.browser.click("button", "Send all back…")
+        self.submit("5 dead letters were sent back.", "No dead letter is waiting.")
+        for consumer, payloads in consumers.items():
+            self.assertEqual([consumer.receive(1000 * PATIENCE_S).data() for _ in payloads], payloads)
+
+    def test_the_letters_of_a_clients_policy_are_not_denied(self):
+        self.ask("PUT", "cli/subscription/w")
+        page = "letters?name=persistent://public/default/cli&subscription=w"
+        self.open(page, "No dead letter is waiting.")
+        producer = self.client.create_producer("cli-w-DLQ")
+        for _ in range(3):
+            producer.send(b"given up", properties={"REAL_TOPIC": "persistent://public/default/cli"})
+        self.open(page, "cli-w-DLQ may have letters of a client's own policy")
+        self.browser.click("a", "Show messages")
+        self.see("given up")
+        self.subscribe("cli-w-DLQ", "kept", initial_position=pulsar.InitialPosition.Earliest)
+        self.open(page)
+        self.browser.click("a", "Show letters")
+        self.see("3 letters in", "cannot be sent back")
+
+    def test_a_failed_request_is_an_error_with_a_retry(self):
+        self.ask("PUT", "shaky/subscription/s")
+        self.client.create_producer("shaky").send(b"x")
+        topic = "topic?name=persistent://public/default/shaky"
+        for page, pattern, status, truth in ((f"{topic}&tab=schema", "/schemas$", 500, "This topic has no schema"),
+                                             (f"{topic}&tab=policies", "/retention", 500, "Retention in effect"),
+                                             (f"{topic}&tab=ledgers", "/internalStats", 500, "Copies on"),
+                                             (topic, "/why-blocked", 500, "1 entry waits"),
+                                             ("transactions", "/coordinatorStats", 503, "No transaction is open"),
+                                             ("namespaces", "/tenants", 429, "public/default"),
+                                             ("topics", "/topic-summaries", 500, "shaky")):
+            with self.subTest(pattern):
+                self.open("users", "Users")
+                self.browser.run(FAIL, pattern, status, "It has failed")
+                self.browser.run("(page) => { location.hash = `#/${page}`; }", page)
+                self.browser.wait("error", "() => document.querySelector('main').innerText.includes('It has failed')")
+                self.assertNotIn(truth, self.browser.text())
+                self.browser.run(FAIL, "", 0, "")
+                # The page may have tried again by itself.
+                self.browser.run("() => document.querySelector('#notice button')?.click()")
+                self.see(truth)
+        self.open(topic, "Send…")
+        self.browser.run(FAIL, "/schema$", 500, "It has failed")
+        self.browser.click("button", "Send…")
+        self.see("It has failed")
+        self.browser.run(FAIL, "", 0, "")
+        self.browser.click("button", "Try again")
+        self.see("Send a message to shaky")
+        self.open("topics?namespace=public/absent", "Namespace does not exist")
+        self.assertNotIn("No topics yet", self.browser.text())
+
+    def test_lists_say_that_topics_are_still_being_loaded(self):
+        self.server.ask("PUT", "namespaces/public/moving")
+        self.server.ask("PUT", "persistent/public/moving/t/subscription/s")
+        self.open("topics", "Create topic…")
+
+        def hint():
+            return self.browser.run("""async () => (await import("/console/widgets.js")).gapsDraw(
+                await (await import("/console/summaries.js")).summariesLoad({ sort: "topic", limit: 1 })).innerText""")
+
+        def hint_after_move():
+            self.server.ask("PUT", "namespaces/public/moving/unload")
+            self.server.ask("GET", "persistent/public/moving/t/stats")
+            return hint()
+        wait_until("the hint is there", lambda: "still loading topics" in hint_after_move())
+        wait_until("the hint is gone", lambda: not hint())
+
+    def test_policies_are_exact_and_current(self):
+        space = "namespaces/public/exact"
+        self.server.ask("PUT", space)
+        self.server.ask("POST", f"{space}/retention", {"retentionTimeInMinutes": 3600, "retentionSizeInMB": 1500})
+        self.server.ask("POST", f"{space}/messageTTL", 0)
+        self.open("namespace?name=public/exact", "2 days 12 h, up to 1,500 MiB", "messages do not expire")
+        self.server.ask("PUT", "persistent/public/exact/t/subscription/s")
+        self.open("topic?name=persistent://public/exact/t&tab=policies", "Time to live in effect: none")
+        self.server.ask("POST", f"{space}/messageTTL", 150)
+        self.see("Time to live in effect: 2 min 30 s")
+
+    def test_the_notices_of_a_topics_life_stay_until_the_page_is_left(self):
+        self.open("topics", "Create topic…")
+        for local, failing, outcome in (("half", "/subscription/", "half was created, but may lack"),
+                                        ("whole", "", "whole was created.")):
+            self.browser.run(FAIL, failing, 500, "It has failed")
+            self.browser.click("button", "Create topic…")
+            self.browser.type("dialog[open] #new-local", local)
+            self.browser.type("dialog[open] #new-subscription", "s")
+            self.submit("Unload…", outcome)
+            self.browser.click("nav a", "Topics")
+            self.browser.wait("end of the notice", "() => !document.querySelector('#notice').innerText")
+        self.open_topic("whole")
+        for button, outcomes in (("Terminate…", ("whole\nterminated",)), ("Delete…", ("Create topic…", "is deleted."))):
+            self.browser.click(".head button", button)
+            self.browser.type("dialog[open] #confirm", "whole")
+            self.submit(*outcomes)
+            self.assertNotIn("Send…", self.browser.text())

@@ -6,7 +6,7 @@ import unittest
 from tests.interop.support.browser import Browser
 from tests.interop.support.mqtt_admin import GUARDED, Operator, login
 from tests.interop.support.mqtt_servers import MqttStandalone
-from tests.interop.support.mqtt_wire import Will
+from tests.interop.support.mqtt_wire import Refused, Will
 
 HARD = "<img src=x> &amp; 50%/a?b=заказы" + "x" * 40
 RULES = [{"filter": "fleet/+/telemetry/#", "topic": "telemetry", "orderBy": [2], "direction": "to-pulsar"}]
@@ -24,6 +24,47 @@ class ConsoleMqtt(unittest.TestCase):
             if folder := os.environ.get("GEMINGA_PICTURES"):
                 self.browser.picture(f"{folder}/mqtt-{name}-{width}.png")
             self.assertLessEqual(self.browser.run("() => document.documentElement.scrollWidth"), width, name)
+
+    def test_the_explanation_of_a_device_names_the_cause(self):
+        def explain(query, *texts):
+            browser.open(f"{server.http}/console/#/device?namespace=public/default&{query}")
+            for text in texts:
+                browser.wait_text(text)
+
+        server = self.enterContext(MqttStandalone(GUARDED))
+        operator = Operator(server.http_port)
+        lines = [{"access": "read", "topic": "fleet/#"}, {"access": "deny", "topic": "fleet/secret"}]
+        operator.pulsar("POST", "namespaces/public/default/rules",
+                        [{"principal": "User:van", "add": {"mosquitto": lines}}])
+        sender = self.enterContext(server.connect("sender", **login("admin")))
+        silent = self.enterContext(server.connect("silent", **login("van")))
+        silent.subscribe("fleet/cmd", 1)
+        for _ in range(3):
+            sender.publish("fleet/cmd", b"x", 1)
+        sender.publish("$own/state", b"x", 1, retain=True)
+        away = server.connect("away", session_expiry=3600, **login("van"))
+        away.subscribe("fleet/cmd", 0)
+        away.disconnect()
+        with self.assertRaises(Refused):
+            server.connect("mistyped", username="any", password="wrong")
+
+        browser = self.enterContext(Browser())
+        browser.open(f"{server.http}/console/#/mqtt?tab=retained")
+        browser.type("#token", operator.token)
+        browser.click("button", "Sign in")
+        browser.wait_text("$own/state")
+        explain("name=away", "It has subscribed with QoS 0, so no message waits for it.")
+        explain("name=silent&topic=fleet/cdm", "It has 'fleet/cmd'.")
+        self.assertEqual(browser.run("() => document.querySelector('td.name').textContent"), "fleet/cmd")
+        explain("name=silent&topic=fleet/secret", 'Mosquitto ACL: User:van deny "fleet/secret"')
+        explain("name=mistyped&role=stranger", "not permitted to connect")
+        explain("name=mistyped&role=van", "Its role may connect.", "refused a connection")
+        self.assertRegex(server.whole_log(), "refused a connection .* client=mistyped")
+        explain("name=silent", "has not acknowledged")
+        for _ in range(3):
+            silent.receive()
+        browser.wait_text("up to date")
+        self.assertEqual(browser.faults, [])
 
     def test_an_operator_finds_a_device_and_cleans_up(self):
         server = self.enterContext(MqttStandalone(GUARDED))

@@ -115,6 +115,25 @@ class ConsoleProtocols(AmqpCase):
         self.assertEqual({reason("unread") for _ in range(5)}, {"noConsumers"})
         self.assertNotEqual(reason("stuck"), "noConsumers")
 
+    def test_a_queue_whose_consumer_has_left_is_idle(self):
+        def stats():
+            return self.server.ask("GET", "persistent/public/default/amqp.left/stats")
+        channel = self.channel(confirms=True)
+        channel.declare("left")
+        for _ in range(5):
+            channel.publish("", "left")
+        channel.wait_confirms()
+        channel.qos(2)
+        channel.consume("left")
+        for _ in range(2):
+            channel.receive()
+        channel.close()
+        wait_until("the messages are back", lambda: self.amqp.count("left") == 5)
+        self.assertEqual((stats()["msgOutCounter"], stats()["subscriptions"]["amqp"]["unackedMessages"]), (2, 0))
+        wait_until("it has a verdict", lambda: stats()["subscriptions"]["amqp"].get("blockedReason"), STALL_PATIENCE_S)
+        self.open("topics?search=amqp.left", "amqp.left")
+        self.assertEqual(self.texts("tbody .tag.warn, tbody .tag.bad"), ["No consumer"])
+
     def test_without_members_a_group_is_said_to_keep_no_data(self):
         def reason():
             stats = self.server.ask("GET", "persistent/public/default/clicks-partition-1/stats")
