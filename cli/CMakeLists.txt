@@ -13,6 +13,8 @@ gem_program(geminga ""
     admin/admin_kafka.c admin/admin_kafka_commands.c
     admin/admin_mqtt.c admin/admin_mqtt_commands.c
     admin/admin_half_commands.c admin/admin_dead_letters.c admin/admin_queue_commands.c admin/admin_queue_settings.c
+    apply/amqp_kinds.c apply/changes.c apply/cluster.c apply/cmd_apply.c apply/document.c apply/file.c
+    apply/guards.c apply/items.c apply/kinds.c apply/policy_kinds.c apply/requests.c
     backup/cmd_backup.c backup/cmd_backup_check.c
     backup/cmd_restore_status.c backup/restore_dir.c
     backup/cmd_restore.c backup/cmd_restore_adopt.c backup/cmd_restore_topics.c backup/topics_plan.c
@@ -71,6 +73,7 @@ set_source_files_properties(init_files.c PROPERTIES COMPILE_DEFINITIONS "INIT_SA
 gem_version_header(geminga)
 gem_link(geminga gem_keeper gem_broker_proxy gem_broker_mqtt_front gem_broker_node gem_autorecovery gem_bookie_repairer gem_bookie_node gem_meta_node gem_meta_client gem_client
     gem_runtime)
+target_link_libraries(geminga PRIVATE gem::yaml)
 target_link_options(geminga PRIVATE ${GEMINGA_LTO_LINK})
 if(TARGET gem::jemalloc)
     # Named by nobody, wanted by everybody: it replaces malloc.

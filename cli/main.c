@@ -30,10 +30,10 @@ static const struct cli_command *const commands[] = {
     &cli_command_zk,           &cli_command_admin,   &cli_command_users,
     &cli_command_status,       &cli_command_region,  &cli_command_backup,
     &cli_command_restore,      &cli_command_tokens,  &cli_command_context,
-    &cli_command_topics,       &cli_command_groups,  &cli_command_produce,
-    &cli_command_consume,      &cli_command_read,    &cli_command_perf,
-    &cli_command_doctor,       &cli_command_migrate, &cli_command_config,
-    &cli_command_version,      &command_help,
+    &cli_command_apply,        &cli_command_topics,  &cli_command_groups,
+    &cli_command_produce,      &cli_command_consume, &cli_command_read,
+    &cli_command_perf,         &cli_command_doctor,  &cli_command_migrate,
+    &cli_command_config,       &cli_command_version, &command_help,
 };
 enum { COMMAND_COUNT = sizeof(commands) / sizeof(commands[0]), PARTS_MAX = 64 };
 

@@ -38,7 +38,7 @@ ORDER = {
                 "tls", "http", "real", "sim"),
     "proto": (".", "protobuf", "pulsar", "bookkeeper", "zookeeper", "kafka", "mqtt", "amqp", "rocketmq"),
     "cli": ("shared", "zk", "messages", "perf", "admin", "users", "status", "region", "bookie", "servers", "backup",
-            "topics", "migrate", "keeper", "."),
+            "topics", "apply", "migrate", "keeper", "."),
     "broker/storage": ("objects", "log", "offload", "backup", "."),
     "broker/cluster": ("placement", "unit_table", "owners"),
     "broker/catalog": ("avro", "policies", "schemas", "topic_policies"),

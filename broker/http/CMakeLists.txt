@@ -26,7 +26,7 @@ gem_library(gem_broker_admin
         stats/topic_internals.c stats/topic_ledgers.c stats/topic_stats.c stats/topic_summaries.c
         stats/topic_details.c
         topics/avro_encoding.c topics/backlog.c topics/compaction.c topics/coordinator_unload.c
-        topics/dead_letters.c topics/json_check.c
+        topics/dead_letters.c topics/json_check.c topics/topic_settings.c
         topics/encoding.c topics/halves.c topics/lookup.c topics/manage_call.c topics/messages.c topics/offload.c
         topics/message_json.c topics/partitions.c topics/positions.c
         topics/publishing.c topics/schema_json.c topics/schemas.c

@@ -51,6 +51,7 @@ extern const struct cli_command cli_command_init;
 extern const struct cli_command cli_command_zk;
 extern const struct cli_command cli_command_admin;
 extern const struct cli_command cli_command_users;
+extern const struct cli_command cli_command_apply;
 extern const struct cli_command cli_command_status;
 extern const struct cli_command cli_command_region;
 extern const struct cli_command cli_command_backup;

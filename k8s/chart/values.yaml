@@ -570,5 +570,13 @@ job:
   podAnnotations: {}
   ttl: {enabled: false, secondsAfterFinished: 3600}
 
+# A Job that runs `geminga apply` whenever these values change. See docs/commands.md.
+apply:
+  # The text of the file, as from --set-file apply.file=cluster.yaml
+  file: ""
+  prune: false
+  # The keys of this Secret are files beside it, for passwordFile.
+  passwordSecret: ""
+
 # Further objects of the release. They are evaluated as templates.
 extraDeploy: []

@@ -1,6 +1,7 @@
 // The routes of the properties that users give to topics.
 #include "broker/http/topics/manage_call.h"
 #include "broker/http/topics/topic_call.h"
+#include "broker/http/topics/topic_settings.h"
 
 static void get_properties(struct admin_call *call) {
     struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_GET_PROPERTIES);
@@ -24,5 +25,7 @@ static const struct admin_route routes[] = {
      "Set properties of a topic"},
     {"DELETE", TOPIC_PATH "/properties", ADMIN_DELETE_METADATA, set_properties, 0,
      "Remove a property of a topic"},
+    {"GET", "/admin/v2/namespaces/:tenant/:namespace/topicSettings", ADMIN_OF_TENANT,
+     admin_list_topic_settings, 0, "List topics with their properties and policies, ?after= one"},
 };
 const struct admin_table admin_topic_properties = ADMIN_TABLE(routes);

@@ -59,6 +59,13 @@ static void delete_topic(struct admin_call *call) {
     admin_manage_run(request, admin_manage_reply);
 }
 
+static void delete_if_empty(struct admin_call *call) {
+    struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_DELETE);
+    if (!request) return;
+    request->only_if_empty = true;
+    admin_manage_run(request, admin_manage_reply);
+}
+
 // UNLOADING
 
 static void each_unload(struct topic_call *self) {
@@ -191,6 +198,8 @@ static const struct admin_route routes[] = {
      get_partitioned, 0, "List the partitioned non-persistent topics of a namespace"},
     {"PUT", TOPIC_PATH, ADMIN_CREATE_TOPIC, put_topic, 0, "Create a topic"},
     {"DELETE", TOPIC_PATH, ADMIN_DELETE_TOPIC, delete_topic, 0, "Delete a topic"},
+    {"DELETE", TOPIC_PATH "/ifEmpty", ADMIN_DELETE_TOPIC, delete_if_empty, 0,
+     "Delete a topic, with or without partitions, unless it has messages"},
     {"PUT", TOPIC_PATH "/unload", ADMIN_UNLOAD, put_unload, TOPIC_CALL,
      "Unload a topic: close it until a client looks it up again"},
     {"POST", TOPIC_PATH "/terminate", ADMIN_TERMINATE, post_terminate, TERMINATE_CALL,

@@ -4,6 +4,7 @@ gem_library(gem_broker_manage
         bulk_end.c
         creation.c
         deletion.c
+        emptiness.c
         errors.c
         grants.c
         growth.c

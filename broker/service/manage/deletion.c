@@ -3,6 +3,7 @@
 // marked as deleted before the partitions are, so that clients cannot create them again meanwhile.
 // The partitions that a failed growth has prepared are deleted, too.
 #include <inttypes.h>
+#include <string.h>
 
 #include "broker/config/config.h"
 #include "broker/config/log_configs.h"
@@ -10,6 +11,7 @@
 #include "broker/own_names.h"
 #include "broker/parts/replication/shadows.h"
 #include "broker/service/manage/bulk_end.h"
+#include "broker/service/manage/emptiness.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/remote_partitions.h"
@@ -35,6 +37,7 @@ static struct deletion *deletion_of(struct manage_job *job) {
 }
 
 static const char *force_query(const struct manage_job *job) {
+    if (job->request->only_if_empty) return "/ifEmpty";
     return job->request->is_forced ? "?force=true" : "?force=false";
 }
 
@@ -88,6 +91,7 @@ static void plain_delete(struct manage_job *job) {
         return manage_refuse(job, BROKER_MANAGE_IN_USE, BROKER_QUEUE_REFUSAL ", or use force");
     if (broker_topic_is_used(job->topic) && !job->request->is_forced) return refuse_used(job);
     if (is_held(job->topic) && !job->request->is_forced) return refuse_held(job);
+    if (job->request->only_if_empty && !emptiness_holds(job)) return;
     topic_walk_delete(job);
 }
 
@@ -125,8 +129,14 @@ static void on_whole(struct broker_steps *steps, rt_err err) {
     broker_steps_read_current(steps, on_whole);
 }
 
+static void plain_begin(struct manage_job *job) {
+    topic_walk_start(job, &plain_plan);
+}
+
 static void single_delete(struct manage_job *job) {
-    if (job->name.partition < 0) return topic_walk_start(job, &plain_plan);
+    if (job->name.partition < 0 && job->request->only_if_empty)
+        return emptiness_check_companions(job, plain_begin);
+    if (job->name.partition < 0) return plain_begin(job);
     if (manage_whole_path(job)) broker_steps_read(&job->steps, on_whole);
 }
 
@@ -148,8 +158,12 @@ static void local_partition_delete(struct manage_job *job) {
     if (has_no_copies(job)) topic_walk_delete(job);
 }
 
+// A broker that lacks the path ifEmpty answers 404, too, but names no topic.
 static void on_remote_deleted(struct manage_job *job) {
-    bool is_missing = job->peer.status == 404;
+    const char *why = "";
+    const bool is_missing = job->peer.status == 404 &&
+                            (!job->request->only_if_empty ||
+                             (broker_peer_refusal(&job->peer, &why) && strstr(why, job->full)));
     if (!broker_peer_is_ok(&job->peer) && !is_missing) return manage_owner_refuse(job);
     topic_walk_next(job);
 }
@@ -189,6 +203,14 @@ static void partitions_delete(struct manage_job *job) {
                               .keeps_replicated = !job->request->is_forced,
                               .done = on_own_deleted};
     bulk_end(job->service, job->arena, bulk);
+}
+
+static void empty_partitions_delete(struct manage_job *job) {
+    static const struct topic_walk_plan plan = {.each = plain_delete,
+                                                .elsewhere = remote_partition_delete,
+                                                .last = record_delete,
+                                                .deletes = true};
+    topic_walk_start(job, &plan);
 }
 
 // THE MARK in the record
@@ -256,6 +278,8 @@ static void on_marked(struct broker_steps *steps, rt_err err) {
     job->undo = unmark;  // also after an error: the record may have been written
     if (err) return broker_steps_refuse_err(steps, err, NULL);
     if (!job->partitions) return record_delete(job);
+    if (job->request->only_if_empty)
+        return emptiness_check_companions(job, empty_partitions_delete);
     if (job->deletes_in_sharers)
         return remote_partitions_delete(job, deletion_of(job)->made_ms, partitions_delete);
     partitions_delete(job);
@@ -283,7 +307,8 @@ static void on_cursors(struct broker_steps *steps, rt_err err) {
 
 static void next_cursors_list(struct manage_job *job) {
     struct deletion *deletion = deletion_of(job);
-    if (deletion->listed == job->partitions || !job->name.is_persistent) return mark(job);
+    if (deletion->listed == job->partitions || !job->name.is_persistent)
+        return job->request->only_if_empty ? emptiness_check_partitions(job, mark) : mark(job);
     if (manage_log_path(job, deletion->listed++)) broker_steps_list(&job->steps, on_cursors);
 }
 

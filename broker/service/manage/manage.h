@@ -128,6 +128,7 @@ struct broker_manage_request {
     bool is_global;   // the policy, or the deletion, is that for all clusters
     bool is_applied;  // without a policy of the topic, gets that of the namespace or the broker
     bool is_dry_run;  // gives the results, and changes nothing
+    bool only_if_empty;  // a deletion that is not forced refuses a topic with messages
     void (*done)(struct broker_manage_request *request);  // called once, in a later turn
 
     // The caller has checked a right of its protocol that the admin API does not ask for. No

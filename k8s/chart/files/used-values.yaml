@@ -22,7 +22,7 @@ values:
     {nameOverride, fullnameOverride, namespace, namespaceCreate, clusterDomain, clusterName, metadataPrefix, labels, renderedManifests,
      secure, tcpPrefix, tlsPrefix, defaultPulsarImageRepository, defaultPulsarImageTag, defaultPullPolicy, components, persistence,
      volumes, podSecurityContext, containerSecurityContext, podMonitor, alertRules, grafanaDashboard, networkPolicy, scaleInGuard,
-     backup, standby, restoreFrom, extraInitCommand, job, extraDeploy, kube-prometheus-stack, victoria-metrics-k8s-stack}
+     backup, standby, restoreFrom, extraInitCommand, job, apply, extraDeploy, kube-prometheus-stack, victoria-metrics-k8s-stack}
   images:
     {imagePullSecrets, keeper: *image, zookeeper: *image, bookie: *image, autorecovery: *image, broker: *image, proxy: *image,
      toolset: *image, functions: *image, function_worker: *image}

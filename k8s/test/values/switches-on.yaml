@@ -56,3 +56,4 @@ broker:
   mqtt: {enabled: true, ports: {ws: 8083}}
   kafka: {enabled: true, outside: {enabled: true, type: NodePort, port: 31000, host: "kafka-{index}.example.com"}}
   packageManagement: {enabled: true, fileSystemStorage: *on}
+apply: {file: "users: {}"}

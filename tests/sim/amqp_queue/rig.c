@@ -125,7 +125,8 @@ static void change_complete(const struct later *later) {
 bool amqp_change_start(struct amqp_change *change, struct amqp_vhost *vhost,
                        const struct amqp_change_request *request) {
     (void)vhost, (void)request;
-    later_new(change_complete, change);
+    struct later *later = later_new(change_complete, change);
+    if (rig.change_ms) rt_timer_after(&later->timer, rig.change_ms * RT_NS_PER_MS);
     return false;
 }
 

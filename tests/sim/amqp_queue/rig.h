@@ -31,6 +31,7 @@ struct rig {
     enum amqp_queue_result target_results[RIG_TARGETS];
     uint64_t step_ns;
     uint64_t fetch_ms;       // 0: a fetch takes some microseconds
+    uint64_t change_ms;      // the same for the removal of the record
     bool has_storage;        // for the pages of a backlog in memory
     unsigned fault_percent;  // of their writes and reads
     void (*on_delivery)(const struct amqp_queue_event *event);

@@ -223,6 +223,23 @@ Test(amqp_queue, a_queue_goes_on_if_its_record_cannot_be_removed) {
     rig_close();
 }
 
+Test(amqp_queue, a_queue_that_is_deleted_as_empty_confirms_no_publish_meanwhile) {
+    for (int fails = 0; fails < 2; fails++) {
+        rig_open(1);
+        rig.change_ms = 100;
+        join(0);
+        rig.lacks_metadata = fails;
+        rig_send(0, REQUEST(DELETE, .deletion.if_empty = true));
+        rig_publish(1);
+        rig_wait_ms(50);
+        cr_assert_eq(rig.ends[0].answers, 0);
+        rig_wait_ms(100);
+        cr_assert_eq(rig.ends[0].answers, fails ? 2 : 1);
+        cr_assert_eq(rig.ends[0].end, fails ? AMQP_QUEUE_OK : AMQP_QUEUE_DELETED);
+        rig_close();
+    }
+}
+
 Test(amqp_queue, a_dead_letter_without_a_target_is_dropped_only_after_a_sync) {
     rig_open(1);
     terms->length_max = 0;

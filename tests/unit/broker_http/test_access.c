@@ -128,6 +128,7 @@ static const char *const superuser_routes[] = {
 static const char *const manage_routes[] = {
     "GET " N "/replicatedDefinitions",
     "GET /admin/v2/tenants/:tenant/limits",
+    "GET " N "/topicSettings",
     "GET /admin/v3/amqp/:tenant/:namespace/definitions",
     "POST /admin/v3/amqp/:tenant/:namespace/definitions",
     "GET /admin/v3/amqp/:tenant/:namespace/overview",
@@ -180,6 +181,7 @@ static const char *const manage_routes[] = {
     "GET " T "/:subscription/dispatchRate",
     "POST " T "/:subscription/dispatchRate",
     "POST " T "/createMissedPartitions",
+    "DELETE " T "/ifEmpty",
     "DELETE " T "/partitions",
     "POST " T "/partitions",
     "POST " T "/sharedPartitions",

@@ -17,7 +17,7 @@ struct amqp_deletion {
     uint32_t messages;
     uint64_t dead_total, patience_end_ns;
     struct amqp_change change;
-    bool is_removing_record;
+    bool is_removing_record, if_empty;
     bool is_requested;  // Only then may dead letters be deleted with the queue.
 };
 
@@ -99,9 +99,14 @@ static bool regions_agree(struct amqp_queue *queue, bool is_due) {
     return false;
 }
 
-void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker) {
+void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty) {
     deletion_join(queue, asker, false);
     queue->deletion->is_requested = true;
+    queue->deletion->if_empty |= if_empty;
+}
+
+bool amqp_deletion_bars_publishes(const struct amqp_queue *queue) {
+    return queue->deletion && queue->deletion->if_empty;
 }
 
 void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker asker) {

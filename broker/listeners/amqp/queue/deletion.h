@@ -7,7 +7,9 @@
 #include "broker/listeners/amqp/queue/queue.h"
 
 // Begins the deletion unless it is under way. The asker is answered at its end.
-void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker);
+void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty);
+// Whether publishes wait, since the queue is being deleted on condition that it is empty.
+bool amqp_deletion_bars_publishes(const struct amqp_queue *queue);
 // Answers a CANCEL or CLOSE, after the auto-delete that it may cause.
 void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker asker);
 // Cancels a postponed auto-delete, since the client takes the queue for a new one.

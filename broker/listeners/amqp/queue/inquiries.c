@@ -96,13 +96,16 @@ static void delete_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     if ((if_unused || if_empty) && (queue->grace.end_ns || queue->is_purging)) return;
     if (if_empty && queue->taken.dead && !amqp_queue_await(queue, inquiry->patience_end_ns)) return;
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
-    if (if_empty && (counts.ready || counts.delayed || counts.has_withheld ||
+    // Alone, if-empty ignores unacknowledged messages, as in RabbitMQ.
+    const bool has_unacked = if_unused && queue->taken.held;
+    if (if_empty && (counts.ready || counts.delayed || counts.has_withheld || has_unacked ||
                      queue->publishes.appending || queue->taken.dead))
         return amqp_inquiry_answer(inquiry,
                                    (struct amqp_queue_event){.result = AMQP_QUEUE_NOT_EMPTY});
     if (if_unused && queue->consumers.count)
         return amqp_inquiry_answer(inquiry, (struct amqp_queue_event){.result = AMQP_QUEUE_IN_USE});
-    amqp_deletion_request(queue, amqp_asker_of(inquiry->asker.attachment, inquiry->asker.serial));
+    amqp_deletion_request(queue, amqp_asker_of(inquiry->asker.attachment, inquiry->asker.serial),
+                          if_empty);
     amqp_inquiry_forget(inquiry);
 }
 

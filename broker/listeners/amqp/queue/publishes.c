@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/listeners/amqp/queue/dead_letters.h"
+#include "broker/listeners/amqp/queue/deletion.h"
 #include "broker/listeners/amqp/queue/relayed.h"
 
 struct publish {
@@ -57,6 +58,7 @@ static bool has_room(const struct amqp_queue_terms *terms, uint64_t length, uint
 static enum verdict verdict_of(const struct amqp_queue *queue, const struct amqp_message *message) {
     const struct amqp_queue_terms *terms = queue->terms;
     const size_t size = message->body.size;
+    if (amqp_deletion_bars_publishes(queue)) return VERDICT_WAIT;
     // A stream is read in the order of its offsets, so it cannot hold a message back.
     if (terms->is_stream) return message->deliver_at_ms ? VERDICT_REFUSE : VERDICT_APPEND;
     if (terms->overflow == AMQP_OVERFLOW_DROP_HEAD)

@@ -1,0 +1,211 @@
+#include "broker/http/topics/topic_settings.h"
+
+#include <string.h>
+
+#include "broker/catalog/topic_policies/topic_policies.h"
+#include "broker/half_names.h"
+#include "broker/http/call/known_rules.h"
+#include "broker/partitions.h"
+#include "broker/service/manage/manage.h"
+#include "broker/service/survey.h"
+#include "broker/topic/queue_topic.h"
+
+enum { PAGE_TOPICS = 2000, LANES = 64 };
+
+// Reads one topic after the other: its record, then its policies.
+struct lane {
+    struct listing *listing;
+    const struct broker_name *name;
+    json_t *row;  // borrowed from the call's result
+    struct broker_record_watch watch;
+    struct broker_manage_request request;
+};
+
+struct listing {
+    struct admin_call *call;
+    const char *space;
+    struct broker_wholes_query wholes;
+    struct topic_policies_ask policies;
+    struct broker_name *names;
+    size_t count, begun, busy_lanes;
+    const char *failure;
+    struct lane lanes[LANES];
+};
+
+static void lane_next(struct lane *lane);
+
+static void lane_fail(struct lane *lane, const char *why) {
+    lane->listing->failure =
+        rt_arena_print(lane->listing->call->arena, "Cannot read the settings of %.*s: %s",
+                       (int)lane->name->full.size, (const char *)lane->name->full.data, why);
+}
+
+// ONE TOPIC
+
+static void companion_note(json_t *row, const struct broker_name *name) {
+    struct rt_buf full = {0};
+    struct broker_name target;
+    if (broker_name_holds_delays(name)) broker_delays_target(name, &full);
+    const bool has_target = full.size || broker_half_target(name, &full);
+    const bool is_target = has_target && !broker_name_parse(rt_buf_bytes(&full), &target);
+    json_object_set_new(
+        row, "companionOf",
+        broker_json_text(is_target ? broker_partitions_local(&target) : RT_BYTES_LITERAL("")));
+    rt_buf_fini(&full);
+}
+
+static json_t *row_of(const struct lane *lane, const struct broker_topic_record *record) {
+    const bool has_index = lane->listing->call->site->topics->spaces.settings.adds_indexes;
+    const struct rt_bytes nonce = broker_log_json_property(record->properties, BROKER_LOG_NONCE);
+    json_t *row = json_object(), *properties = json_object(), *value;
+    const char *key;
+    json_object_foreach(record->properties, key, value) {
+        if (strcmp(key, BROKER_SHADOW_SOURCE) == 0)
+            json_object_set_new(row, "isShadow", json_true());
+        else if (json_is_string(value) && strncmp(key, "geminga.", 8) != 0 &&
+                 strcmp(key, "pulsar.topic.epoch") != 0 &&
+                 (!has_index || strcmp(key, "index") != 0))
+            json_object_set_new(properties, key, json_copy(value));
+    }
+    if (json_object_size(properties)) json_object_set(row, "properties", properties);
+    json_decref(properties);
+    if (record->partitions)
+        json_object_set_new(row, "partitions", json_integer(record->partitions));
+    const bool is_of_rocketmq =
+        rt_bytes_starts_with(nonce, RT_BYTES_LITERAL(BROKER_LOG_NONCE_OF_ROCKETMQ));
+    if (nonce.size)
+        json_object_set_new(row, "protocol", json_string(is_of_rocketmq ? "rocketmq" : "kafka"));
+    if (broker_half_role_of(lane->name, NULL) != BROKER_HALF_NONE) companion_note(row, lane->name);
+    return row;
+}
+
+// The offload policy may hold credentials, and a rule may hide the name of a subscription.
+static void policies_show(json_t *row, json_t *record) {
+    if (json_object_size(json_object_get(record, "offloadPolicies")))
+        json_object_set_new(record, "offloadPolicies", json_string("hidden"));
+    json_object_del(record, "subscriptionPolicies");
+    json_object_set(row, "policies", record);
+}
+
+static void on_policies(struct broker_manage_request *request) {
+    struct lane *lane = rt_container_of(request, struct lane, request);
+    if (request->result.error)
+        lane_fail(lane, request->result.why);
+    else if (request->result.value)
+        policies_show(lane->row, request->result.value);
+    broker_manage_fini(request);
+    lane_next(lane);
+}
+
+static bool is_made_by_queue(const json_t *properties) {
+    return json_string_length(json_object_get(properties, BROKER_QUEUE_ID_PROPERTY)) &&
+           !json_string_length(json_object_get(properties, BROKER_QUEUE_ADOPTED_PROPERTY));
+}
+
+static void on_record(struct broker_record_watch *watch, rt_err err,
+                      const struct broker_topic_record *record) {
+    struct lane *lane = rt_container_of(watch, struct lane, watch);
+    struct admin_call *call = lane->listing->call;
+    struct broker_principal principal;
+    broker_record_watch_end(watch);
+    if (err && err != RT_ENOTFOUND) lane_fail(lane, rt_err_text(err));
+    if (err || is_made_by_queue(record->properties)) return lane_next(lane);
+    json_t *row = lane->row = row_of(lane, record);
+    if (json_object_setn_new(json_object_get(call->result, "topics"),
+                             (const char *)lane->name->local.data, lane->name->local.size, row)) {
+        lane_fail(lane, "its name is not UTF-8");
+        return lane_next(lane);
+    }
+    lane->request = (struct broker_manage_request){.action = BROKER_MANAGE_READ_POLICIES,
+                                                   .topic = lane->name->full,
+                                                   .is_vouched = true,
+                                                   .is_permitted = true,
+                                                   .done = on_policies};
+    broker_principal_init(&principal, call->site->service, NULL);
+    broker_principal_assume_broker(&principal);
+    broker_manage_start(&lane->request, &principal);
+    broker_principal_fini(&principal);
+}
+
+static void lane_next(struct lane *lane) {
+    struct listing *self = lane->listing;
+    struct admin_call *call = self->call;
+    if (admin_is_closing(call->admin)) self->failure = "The broker is stopping";
+    if (!self->failure && self->begun < self->count) {
+        lane->name = &self->names[self->begun++];
+        lane->watch = (struct broker_record_watch){.read = on_record};
+        return broker_record_watch_start(&lane->watch, call->site->service, lane->name);
+    }
+    if (--self->busy_lanes) return;
+    if (self->failure) return admin_refuse(call, 503, "%s", self->failure);
+    admin_reply_json(call, json_incref(call->result));
+}
+
+// THE PAGE
+
+static void lanes_start(struct listing *self) {
+    self->busy_lanes = LANES;
+    for (size_t i = 0; i < LANES; i++) {
+        self->lanes[i].listing = self;
+        lane_next(&self->lanes[i]);  // only the last one can answer here
+    }
+}
+
+static void on_caught_up(struct topic_policies_ask *ask, rt_err err) {
+    struct listing *self = rt_container_of(ask, struct listing, policies);
+    rt_buf_fini(&ask->record);
+    if (!err) return lanes_start(self);
+    admin_refuse(self->call, 503, "Cannot read the policies of the topics: %s", rt_err_text(err));
+}
+
+// One exact read brings this broker's copy of all policies of the namespace up to date.
+static void policies_await(struct listing *self) {
+    const struct broker_admin_site *site = self->call->site;
+    if (!self->count || !site->topics->policies) return lanes_start(self);
+    self->policies = (struct topic_policies_ask){
+        .done = on_caught_up, .scope = TOPIC_POLICIES_LOCAL, .is_exact = true};
+    topic_policies_get(site->topics->policies, site->service->loop, self->names, &self->policies);
+}
+
+static void on_wholes(struct broker_wholes_query *query, rt_err err, const struct rt_bytes *locals,
+                      size_t count) {
+    struct listing *self = rt_container_of(query, struct listing, wholes);
+    struct admin_call *call = self->call;
+    const char *after = admin_query(call, "after");
+    if (err) return admin_refuse_err(call, err, "Namespace does not exist");
+    call->result = json_pack("{s:s, s:{}}", "cluster", call->site->cluster, "topics");
+    self->names = rt_arena_zero(call->arena, count < PAGE_TOPICS ? count + 1 : PAGE_TOPICS,
+                                sizeof(*self->names));
+    for (size_t i = 0; i < count && self->count < PAGE_TOPICS; i++) {
+        struct broker_name *name = &self->names[self->count];
+        if (after && rt_bytes_compare(locals[i], rt_bytes_of(after)) <= 0) continue;
+        const struct rt_bytes full =
+            rt_bytes_of(rt_arena_print(call->arena, "persistent://%s/%.*s", self->space,
+                                       (int)locals[i].size, (const char *)locals[i].data));
+        if (broker_name_parse(full, name) || !rt_bytes_equal(name->local, locals[i]) ||
+            name->partition >= 0 || broker_topic_is_internal(name))
+            continue;
+        if (!admin_is_denied(call, BROKER_LOOKUP, full))
+            self->count++;
+        else if (!admin_rules_are_known(call, full))
+            return;
+    }
+    if (self->count == PAGE_TOPICS)
+        json_object_set_new(call->result, "next",
+                            broker_json_text(self->names[PAGE_TOPICS - 1].local));
+    policies_await(self);
+}
+
+static void on_space(struct admin_call *call, rt_err err) {
+    if (err) return admin_finish_space(call, err);
+    struct listing *self = rt_arena_zero(call->arena, 1, sizeof(*self));
+    self->call = call;
+    self->space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
+                                 admin_param(call, "namespace"));
+    self->wholes.done = on_wholes;
+    broker_survey_wholes(call->site->service, self->space, &self->wholes);
+}
+
+void admin_list_topic_settings(struct admin_call *call) {
+    if (admin_space_path(call)) admin_read(call, on_space);
+}

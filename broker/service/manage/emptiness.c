@@ -1,0 +1,93 @@
+#include "broker/service/manage/emptiness.h"
+
+#include "broker/half_names.h"
+#include "broker/parts/compaction/compaction.h"
+#include "broker/service/manage/owner.h"
+#include "broker/service/manage/topic_walk.h"
+#include "broker/storage/log/managed_stats.h"
+
+static void refuse_filled(struct manage_job *job) {
+    manage_refuse(job, BROKER_MANAGE_IN_USE, "The topic has messages");
+}
+
+bool emptiness_holds(struct manage_job *job) {
+    const struct broker_topic *topic = job->topic;
+    if (!topic->log) return true;
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    const struct broker_compaction_figures compacted = broker_compaction_figures(topic);
+    struct managed_stats stats;
+    managed_ledger_stats(topic->log, &stats);
+    const bool is_empty = broker_ledger_list_first(spans) == broker_ledger_list_last(spans) &&
+                          !stats.pending_adds &&
+                          (compacted.ledger < 0 || !compacted.ledger_entries);
+    if (!is_empty) refuse_filled(job);
+    return is_empty;
+}
+
+// PARTITIONS
+
+static void own_look(struct manage_job *job) {
+    if (emptiness_holds(job)) topic_walk_next(job);
+}
+
+static void on_internals(struct manage_job *job) {
+    json_t *stats;
+    if (!manage_owner_stats(job, &stats)) return;
+    const json_t *compacted = json_object_get(stats, "compactedLedger");
+    const bool has_entries = json_integer_value(json_object_get(stats, "numberOfEntries")) > 0 ||
+                             json_integer_value(json_object_get(compacted, "entries")) > 0;
+    json_decref(stats);
+    (has_entries ? refuse_filled : topic_walk_next)(job);
+}
+
+static void owner_ask(struct manage_job *job) {
+    const struct manage_peer_call call = {
+        .method = "GET", .partition = job->at, .rest = "/internalStats"};
+    manage_owner_ask(job, &call, on_internals);
+}
+
+void emptiness_check_partitions(struct manage_job *job, manage_fn *next) {
+    const struct topic_walk_plan plan = {.each = own_look, .elsewhere = owner_ask, .last = next};
+    topic_walk_start(job, &plan);
+}
+
+// COMPANIONS. Each is listed before it takes a message.
+
+static bool is_companion_of(const struct manage_job *job, struct rt_bytes encoded) {
+    struct rt_buf full = {0}, target = {0};
+    struct broker_name name;
+    if (!broker_name_decode(encoded, &full) && !broker_name_parse(rt_buf_bytes(&full), &name)) {
+        if (broker_name_holds_delays(&name)) broker_delays_target(&name, &target);
+        if (broker_name_is_companion(&name)) broker_half_target(&name, &target);
+    }
+    const bool is =
+        target.size && !broker_name_parse(rt_buf_bytes(&target), &name) &&
+        rt_bytes_equal(broker_name_namespace(&name), broker_name_namespace(&job->name)) &&
+        (rt_bytes_equal(name.local, job->name.local) ||
+         rt_bytes_equal(broker_partitions_local(&name), job->name.local));
+    rt_buf_fini(&full);
+    rt_buf_fini(&target);
+    return is;
+}
+
+static void on_companions(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
+    for (size_t i = 0; !err && i < steps->record.name_count; i++) {
+        if (is_companion_of(job, steps->record.names[i]))
+            return manage_refuse(job, BROKER_MANAGE_IN_USE,
+                                 "The topic may have delayed or half messages");
+    }
+    job->then(job);
+}
+
+static void on_current(struct broker_steps *steps, rt_err err) {
+    if (err) return on_companions(steps, err);
+    broker_steps_list(steps, on_companions);
+}
+
+void emptiness_check_companions(struct manage_job *job, manage_fn *next) {
+    job->then = next;
+    if (broker_steps_path(&job->steps, BROKER_HALF_LIST_PATH))
+        broker_steps_read_current(&job->steps, on_current);
+}

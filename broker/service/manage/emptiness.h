@@ -1,0 +1,15 @@
+// The checks of a deletion with `only_if_empty`. Private to broker/service/manage.
+#ifndef GEMINGA_BROKER_SERVICE_MANAGE_EMPTINESS_H
+#define GEMINGA_BROKER_SERVICE_MANAGE_EMPTINESS_H
+
+#include "broker/service/manage/job.h"
+
+// Returns false after refusing the job, if job->topic stores an entry or is about to. The answer
+// holds only during this turn of the topic's loop.
+bool emptiness_holds(struct manage_job *job);
+// Looks at each of job->partitions, and changes nothing.
+void emptiness_check_partitions(struct manage_job *job, manage_fn *next);
+// Refuses a topic that has a companion (broker/half_names.h).
+void emptiness_check_companions(struct manage_job *job, manage_fn *next);
+
+#endif
