@@ -123,6 +123,7 @@ DOORS = {
     "zstd*.h": ("runtime/codec.c", "runtime/compression/framing.c"),
     "jemalloc/*": ("runtime/*", "cli/*"),
     "jansson*.h": ("broker/*", "cli/*", "k8s/keeper/*", "tests/*"),
+    "yaml.h": ("cli/apply/document.c",),
     "curl/*": ("runtime/real/fetch_*",),
     "roaring/*": ("broker/*",),
     "uthash.h": ("runtime/hash.h",),
