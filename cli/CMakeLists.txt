@@ -48,7 +48,7 @@ gem_program(geminga ""
     servers/changed_defaults.c
     status/bundle.c status/bundle_mask.c status/bundle_tar.c
     servers/sizing.c servers/standalone.c servers/standalone_bookie.c servers/standalone_options.c
-    shared/client_conf.c shared/http_fetch.c shared/log_options.c shared/print_report.c shared/pulsar_auth.c shared/pulsar_run.c
+    shared/client_conf.c shared/http_fetch.c shared/log_options.c shared/own_flags.c shared/print_report.c shared/pulsar_auth.c shared/pulsar_run.c
     shared/client_conf_file.c shared/pause.c shared/standby_key.c shared/unknown_word.c
     status/cmd_doctor.c status/cmd_status.c status/doctor_host.c status/doctor_server.c status/status_advice.c
     status/status_brokers.c status/status_damage.c status/status_findings.c status/status_groups.c status/status_json.c

@@ -180,7 +180,8 @@ static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_in
 static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
     struct reading *self = rt_container_of(walk, struct reading, walk);
     struct standby_pair *pair = self->pair;
-    if (err || !self->job.offloaded) return reading_fail(self, err ? err : RT_ENOTFOUND);
+    if (err || self->is_canceled || !self->job.offloaded)
+        return reading_fail(self, err ? err : self->is_canceled ? RT_ECANCELED : RT_ENOTFOUND);
     self->context = (struct managed_context){.loop = pair->loop,
                                              .records = pair->access.records,
                                              .sources = offload_sources,

@@ -8,6 +8,7 @@
 #include "cli/messages/message_choice.h"
 #include "cli/messages/message_print.h"
 #include "cli/messages/transaction_run.h"
+#include "cli/shared/own_flags.h"
 #include "cli/shared/pulsar_run.h"
 
 struct consume_config {
@@ -118,8 +119,8 @@ static const struct rt_option read_options[] = {
      .type = RT_OPTION_TEXT,
      AT(start),
      .fallback = "",
-     .help = "-m: start position: earliest, latest or the message LEDGER:ENTRY. Without it a "
-             "search starts at earliest, and any other reading at latest."},
+     .help = "-m: start position: earliest, latest, the message LEDGER:ENTRY, or a time as for "
+             "--since. Without it a search starts at earliest, and any other reading at latest."},
     {.name = "startMessageIdInclusive",
      .type = RT_OPTION_BOOL,
      AT(start_inclusive),
@@ -199,6 +200,7 @@ struct consume {
     bool is_reader, is_closing, is_asking, is_seeking;
     struct message_choice choice;
     struct client_call seek;
+    uint64_t start_ms;
     struct client_id start;
     double rate;
     enum message_form form;
@@ -354,8 +356,7 @@ static void on_opened(struct client_consumer_owner *owner, client_result result,
         return finish(consume, CLI_FAILED);
     }
     if (consume->is_seeking)
-        client_consumer_seek_time(consume->consumer, message_choice_start_ms(&consume->choice),
-                                  &consume->seek);
+        client_consumer_seek_time(consume->consumer, consume->start_ms, &consume->seek);
     else if (consume->config->transaction_ms)
         pulsar_txn_begin(&consume->txn, consume->run.client, consume->config->transaction_ms);
     else if (consume->config->stops_at_end)
@@ -398,11 +399,13 @@ static bool reader_prepare(struct consume *consume) {
     const char *start = config->start[0] ? config->start : searches ? "earliest" : "latest";
     if (config->count < 0) config->count = searches ? 0 : 1;
     config->stops_at_end |= searches && strcmp(start, "latest") != 0;
-    consume->is_seeking =
-        message_choice_start_ms(&consume->choice) && strcmp(start, "earliest") == 0;
-    if (message_id_parse(start, &consume->start)) return true;
+    // --since does not seek: the broker's binary search passes over messages if times do not rise.
+    consume->is_seeking = message_time_parse(start, now_ms, &consume->start_ms);
+    if (message_id_parse(consume->is_seeking ? "earliest" : start, &consume->start)) return true;
     pulsar_complain(consume->name,
-                    "--start-message-id '%s' is neither earliest, latest nor ledger:entry", start);
+                    "--start-message-id '%s' is neither earliest, latest nor ledger:entry, "
+                    "nor a time",
+                    start);
     return false;
 }
 
@@ -487,8 +490,7 @@ static int consume_run(struct consume *consume) {
     return pulsar_run(&consume->run, consume->name, &config->access);
 }
 
-static int run_any(const struct cli_call *call, bool is_reader, const struct pulsar_short *shorts,
-                   size_t short_count) {
+static int run_any(const struct cli_call *call, bool is_reader, struct own_flags own) {
     struct consume_config config = {.count = 0};
     struct consume consume = {.config = &config,
                               .choice.offset = -1,
@@ -496,7 +498,7 @@ static int run_any(const struct cli_call *call, bool is_reader, const struct pul
                               .name = is_reader ? "read" : "consume"};
     const char **rest = rt_alloc_zero((size_t)call->argc + 1, sizeof(*rest));
     size_t count = 0;
-    int status = pulsar_config_load(call, consume.name, shorts, short_count, &config, rest, &count);
+    int status = own_flags_load(call, consume.name, own, &config, rest, &count);
     if (!status && count != 1) {
         pulsar_complain(consume.name, "expected one topic, such as: geminga %s my-topic%s",
                         consume.name, is_reader ? " -m earliest" : " -s my-subscription");
@@ -513,31 +515,18 @@ static int run_any(const struct cli_call *call, bool is_reader, const struct pul
 }
 
 static int run_consume(const struct cli_call *call) {
-    return run_any(call, false, consume_shorts, sizeof(consume_shorts) / sizeof(consume_shorts[0]));
-}
-
-// A variable that is meant for another command, such as GEMINGA_KEY, must not hide messages.
-static bool is_condition(const char *variable) {
-    static const char *const names[] = {
-        "GEMINGA_SINCE=", "GEMINGA_UNTIL=", "GEMINGA_KEY=", "GEMINGA_CONTAINS=", "GEMINGA_OFFSET="};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (strncasecmp(variable, names[i], strlen(names[i])) == 0) return true;
-    }
-    return false;
+    return run_any(
+        call, false,
+        (struct own_flags){.shorts = consume_shorts,
+                           .short_count = sizeof(consume_shorts) / sizeof(consume_shorts[0])});
 }
 
 static int run_read(const struct cli_call *call) {
-    struct cli_call own = *call;
-    size_t count = 0, kept = 0;
-    while (call->environment && call->environment[count]) count++;
-    const char **environment = (const char **)rt_alloc_zero(count + 1, sizeof(*environment));
-    for (size_t i = 0; i < count; i++) {
-        if (!is_condition(call->environment[i])) environment[kept++] = call->environment[i];
-    }
-    own.environment = environment;
-    int status = run_any(&own, true, read_shorts, sizeof(read_shorts) / sizeof(read_shorts[0]));
-    rt_free((void *)environment);
-    return status;
+    const struct rt_option *first = rt_config_option(&read_table, "since"),
+                           *last = rt_config_option(&read_table, "offset");
+    return run_any(call, true,
+                   (struct own_flags){first, (size_t)(last - first) + 1, read_shorts,
+                                      sizeof(read_shorts) / sizeof(read_shorts[0])});
 }
 
 const struct cli_command cli_command_consume = {
@@ -557,9 +546,8 @@ const struct cli_command cli_command_read = {
     .usage = "TOPIC [FLAGS]",
     .about =
         "Takes the flags of 'pulsar-client read', but does not create a missing topic.\n"
-        "--since, --until, --key, --contains and --offset make it a search, which shows all "
-        "stored\n"
-        "messages that meet every condition. With -m latest it waits for new ones.\n"
+        "--since, --until, --key, --contains and --offset make it a search, which shows all\n"
+        "stored messages that meet every condition. With -m latest it waits for new ones.\n"
         "These five are not taken from the environment. Examples:\n"
         "  geminga read my-topic -m earliest -n 0 --stop-at-end\n"
         "  geminga read orders --since 1d --key order-17 --json",

@@ -9,8 +9,7 @@
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
 
-// Publish times come from the clocks of producers, so they do not always rise.
-enum { CLOCK_MARGIN_MS = 10000, OFFSET_DIGITS_MAX = 18 };
+enum { OFFSET_DIGITS_MAX = 18 };
 
 bool message_time_parse(const char *text, uint64_t now_ms, uint64_t *ms) {
     const struct rt_bytes given = rt_bytes_of(text);
@@ -52,10 +51,6 @@ rt_err message_choice_read(const struct message_conditions *conditions, uint64_t
 
 void message_choice_fini(struct message_choice *choice) {
     json_decref(choice->unjudged_by_topic);
-}
-
-uint64_t message_choice_start_ms(const struct message_choice *choice) {
-    return choice->since_ms > CLOCK_MARGIN_MS ? choice->since_ms - CLOCK_MARGIN_MS : 0;
 }
 
 int64_t message_offset(const struct client_message *message) {

@@ -25,8 +25,6 @@ struct message_choice {
 rt_err message_choice_read(const struct message_conditions *conditions, uint64_t now_ms,
                            struct message_choice *choice, struct rt_why *why);
 void message_choice_fini(struct message_choice *choice);
-// Returns the time from which the topic has to be read; 0: from its start.
-uint64_t message_choice_start_ms(const struct message_choice *choice);
 bool message_is_chosen(struct message_choice *choice, const struct client_message *message);
 
 // Returns Kafka's offset; -1: the entry has none, or the consumer has not asked for the broker's

@@ -14,6 +14,7 @@
 #include "broker/parts/transactions/buffer.h"
 #include "broker/storage/backup/fields.h"
 #include "broker/storage/backup/piece.h"
+#include "cli/messages/message_choice.h"
 #include "cli/messages/message_json.h"
 #include "cli/region/export.h"
 #include "client/chunk_assembly.h"
@@ -109,7 +110,7 @@ static void messages_write(struct topic *self, enum export_kind kind) {
     struct client_message message = {.id = self->at, .topic = self->name};
     while (client_unpack_next(&self->unpacking, &message)) {
         rt_buf_clear(&self->line);
-        message_json_encode(&message, -1, &self->line);
+        message_json_encode(&message, message_offset(&message), &self->line);
         export_line(self->export, kind, rt_buf_bytes(&self->line));
     }
     if (self->unpacking.is_broken) entry_gap(self, "the rest of its batch is damaged");

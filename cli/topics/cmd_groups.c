@@ -75,7 +75,7 @@ static void kafka_describe(struct view *view, json_t *group) {
     if (!answer || failed)
         json_object_set(group, "lag", json_null());
     else if (json_is_integer(lag))
-        json_object_set(group, "lag", lag);
+        json_object_update_new(group, json_pack("{s:O, s:s}", "lag", lag, "lagUnit", "messages"));
     json_decref(answer);
 }
 
@@ -84,14 +84,17 @@ static void cursors_describe(json_t *group) {
     const json_t *cursor;
     size_t i = 0;
     json_array_foreach(json_object_get(group, "cursors"), i, cursor) {
-        json_array_append_new(
-            rows,
-            json_pack("{s:s, s:I, s:I}", "topic", broker_json_text_of(cursor, "partition"), "lag",
-                      view_number(cursor, "lag"), "bytes", view_number(cursor, "backlogSize")));
+        json_array_append_new(rows, json_pack("{s:s, s:I, s:s, s:I}", "topic",
+                                              broker_json_text_of(cursor, "partition"), "lag",
+                                              view_number(cursor, "lag"), "lagUnit",
+                                              broker_json_text_of(cursor, "lagUnit"), "bytes",
+                                              view_number(cursor, "backlogSize")));
     }
     // The listener counts a queue's messages, and its subscription may count less.
-    if (group_kind_of(group) == GROUP_QUEUE && i == 1)
+    if (group_kind_of(group) == GROUP_QUEUE && i == 1) {
         json_object_set(json_array_get(rows, 0), "lag", json_object_get(group, "lag"));
+        json_object_set(json_array_get(rows, 0), "lagUnit", json_object_get(group, "lagUnit"));
+    }
     json_object_set_new(group, "partitions", rows);
 }
 
@@ -125,6 +128,12 @@ static void reasons_describe(struct view *view, json_t *group) {
     json_object_set_new(group, "reasons", reasons);
 }
 
+static json_t *cell_of(const json_t *row, const char *key) {
+    if (strcmp(key, "topic") == 0)
+        return json_string(view_topic_short(broker_json_text_of(row, key)));
+    return strcmp(key, "lag") == 0 ? group_lag_cell(row) : view_cell(row, key);
+}
+
 static void table_show(const json_t *rows, const char *const *headings, const char *const *keys) {
     json_t *lines = json_array();
     const json_t *row;
@@ -132,10 +141,7 @@ static void table_show(const json_t *rows, const char *const *headings, const ch
     if (!json_array_size(rows)) return json_decref(lines);
     json_array_foreach(rows, i, row) {
         json_t *cells[VIEW_COLUMNS_MAX] = {NULL};
-        for (size_t c = 0; keys[c]; c++)
-            cells[c] = strcmp(keys[c], "topic") == 0
-                           ? json_string(view_topic_short(broker_json_text_of(row, "topic")))
-                           : view_cell(row, keys[c]);
+        for (size_t c = 0; keys[c]; c++) cells[c] = cell_of(row, keys[c]);
         json_array_append_new(lines, view_row(cells, VIEW_COLUMNS_MAX));
     }
     putchar('\n');
@@ -204,7 +210,8 @@ static const struct rt_option_table list_table = VIEW_TABLE(list_options),
 
 static const struct cli_command own[] = {
     {"list", "List the groups with their lag.", "[FLAGS]",
-     "A group is idle while it has no consumer. A Kafka group has no lag before its first commit.",
+     "A group is idle while it has no consumer. A Kafka group has no lag before its first commit.\n"
+     "A lag counts messages, unless it says entries: an entry is a message or a whole batch.",
      &list_table, .run = run_list},
     {"describe", "Show the lag of a group by partition, and why it is blocked.", "GROUP [FLAGS]",
      "Example:\n  geminga groups describe billing", &describe_table, .run = run_describe},

@@ -140,12 +140,14 @@ static void reset_print(struct view *view, const json_t *partitions, bool has_of
     json_int_t moved[2] = {0, 0};  // back, forward
     json_t *rows = json_array();
     const json_t *row;
-    size_t i = 0;
+    size_t i = 0, uncounted = 0;
     json_array_foreach(partitions, i, row) {
         json_t *topic = json_string(view_topic_short(broker_json_text_of(row, "topic")));
         json_int_t forward = view_number(row, "bytes") - view_number(row, "newBytes");
         if (json_object_get(row, "offset"))
             forward = view_number(row, "newOffset") - view_number(row, "offset");
+        else
+            uncounted += has_offsets;
         moved[forward > 0] += forward > 0 ? forward : -forward;
         json_array_append_new(
             rows, has_offsets
@@ -163,6 +165,8 @@ static void reset_print(struct view *view, const json_t *partitions, bool has_of
         else
             printf("about %s\n", view_size_text(view, moved[i]));
     }
+    if (uncounted)
+        printf("Not counted: partitions for which the group had no offset (%zu)\n", uncounted);
     puts(view->flags.executes ? "The group was reset."
                               : "Nothing was changed; --execute resets the group.");
 }

@@ -81,8 +81,10 @@ static void queues_add(struct view *view, json_t *groups, const struct admin_que
         json_t *messages = json_object_get(row, "messages");
         const json_t *consumers = json_object_get(row, "consumers");
         // A stream keeps what its consumers have read.
-        if (strcmp(broker_json_text_of(row, "type"), "stream") != 0)
+        if (strcmp(broker_json_text_of(row, "type"), "stream") != 0) {
             json_object_set(group, "lag", json_is_integer(messages) ? messages : json_null());
+            json_object_set_new(group, "lagUnit", json_string("messages"));
+        }
         json_object_set_new(group, "state",
                             !json_is_integer(consumers)     ? json_null()
                             : json_integer_value(consumers) ? json_string("active")
@@ -164,6 +166,16 @@ static void topic_groups_add(struct view *view, json_t *groups, const json_t *to
     }
 }
 
+// A sum of different units is an estimate. An empty backlog is exact in each of them.
+static void lag_add(json_t *group, const json_t *cursor) {
+    const char *unit = broker_json_text_of(cursor, "lagUnit");
+    if (!view_number(group, "lag"))
+        json_object_set_new(group, "lagUnit", json_string(unit));
+    else if (view_number(cursor, "lag") && strcmp(unit, broker_json_text_of(group, "lagUnit")) != 0)
+        json_object_set_new(group, "lagUnit", json_string("estimatedMessages"));
+    view_add(group, "lag", view_number(cursor, "lag"));
+}
+
 // `doubts` has the topics that lack figures, and their namespaces.
 static void group_sum_up(json_t *group, const json_t *doubts) {
     const json_t *cursors = json_object_get(group, "cursors");
@@ -176,7 +188,7 @@ static void group_sum_up(json_t *group, const json_t *doubts) {
     if (kind == GROUP_QUEUE && is_listed) return;
     for (size_t i = 0; i < json_array_size(cursors); i++) {
         const json_t *cursor = json_array_get(cursors, i);
-        view_add(group, "lag", view_number(cursor, "lag"));
+        lag_add(group, cursor);
         is_active |= json_is_true(json_object_get(cursor, "isActive"));
         is_doubtful |= json_object_get(doubts, broker_json_text_of(cursor, "topic")) != NULL;
     }
@@ -275,6 +287,15 @@ static json_t *topics_cell(const json_t *group) {
     return json_sprintf("%s and %zu more", first, json_array_size(topics) - 1);
 }
 
+json_t *group_lag_cell(const json_t *row) {
+    const char *unit = broker_json_text_of(row, "lagUnit");
+    const long long lag = view_number(row, "lag");
+    if (lag && strcmp(unit, "entries") == 0)
+        return json_sprintf("%lld %s", lag, lag == 1 ? "entry" : "entries");
+    if (lag && strcmp(unit, "estimatedMessages") == 0) return json_sprintf("about %lld", lag);
+    return view_cell(row, "lag");
+}
+
 void groups_print(const json_t *groups) {
     static const char *const headings[] = {"GROUP", "KIND",    "NAMESPACE", "STATE",
                                            "LAG",   "BLOCKED", "TOPICS",    NULL};
@@ -284,7 +305,7 @@ void groups_print(const json_t *groups) {
     json_array_foreach(groups, i, group) {
         json_array_append_new(rows, VIEW_ROW(view_cell(group, "name"), view_cell(group, "kind"),
                                              view_cell(group, "namespace"),
-                                             view_cell(group, "state"), view_cell(group, "lag"),
+                                             view_cell(group, "state"), group_lag_cell(group),
                                              view_cell(group, "blocked"), topics_cell(group)));
     }
     view_table_print(headings, rows);

@@ -2,7 +2,8 @@
 // queues.
 //
 // A group is an object with `name`, `kind`, `namespace`, `topics`, and where they apply `lag`,
-// `state` and `blocked`. `cursors` has its rows of the survey, each with `topic` and `partition`.
+// `lagUnit`, `state` and `blocked`. `cursors` has its rows of the survey, each with `topic` and
+// `partition`.
 // Subscriptions of the same name on different topics are different groups.
 #ifndef GEMINGA_CLI_TOPICS_GROUPS_H
 #define GEMINGA_CLI_TOPICS_GROUPS_H
@@ -43,6 +44,7 @@ json_t *group_choose(struct view *view, const json_t *groups, const char *name);
 // The route `last` of the group's listener, with its name as the parameter `key`.
 const char *group_listener_path(struct view *view, const json_t *group, const char *last,
                                 const char *key);
-void groups_print(const json_t *groups);  // as a table
+json_t *group_lag_cell(const json_t *row);  // of an object with `lag` and `lagUnit`
+void groups_print(const json_t *groups);    // as a table
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "broker/names.h"
 #include "cli/admin/admin_special.h"
+#include "cli/shared/own_flags.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
 #include "cli/users/users.h"
@@ -49,8 +50,11 @@ int view_run(const struct cli_call *call, const char *noun, size_t words_min, si
     const char *name = rt_arena_print(&view.arena, "%s %s", noun, call->command->name);
     view.words =
         (const char **)rt_arena_zero(&view.arena, (size_t)call->argc + 1, sizeof(*view.words));
-    int status = pulsar_config_load(call, name, shorts, sizeof(shorts) / sizeof(shorts[0]),
-                                    &view.flags, view.words, &view.word_count);
+    const struct rt_option_table *table = call->command->options;
+    const struct own_flags own = {table->options,
+                                  (size_t)(rt_config_option(table, "adminUrl") - table->options),
+                                  shorts, sizeof(shorts) / sizeof(shorts[0])};
+    int status = own_flags_load(call, name, own, &view.flags, view.words, &view.word_count);
     if (!status) {
         status = CLI_USAGE;
         if (view.word_count < words_min || view.word_count > words_max)

@@ -6,7 +6,8 @@
 #include "runtime/arena.h"
 #include "runtime/text/pattern.h"
 
-// A command has only the flags of its option table. Other texts are NULL.
+// A command has only the flags of its option table. Other texts are NULL. Each table ends with
+// ADMIN_ACCESS_OPTIONS, and the flags in front of these are those of cli/shared/own_flags.h.
 struct view_flags {
     struct admin_access access;
     char *space, *topic, *partitions, *retention, *retention_size, *ttl, *configs;

@@ -1,6 +1,7 @@
 #include "runtime/metrics/process_metrics.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "runtime/log_format.h"
@@ -8,7 +9,7 @@
 #include "runtime/real/machine.h"
 #include "runtime/real/real.h"
 
-enum { NS_AS_SECONDS = 9, FRESH_MS = 100, EVENTS_MAX = 64 };
+enum { NS_AS_SECONDS = 9, FRESH_MS = 100, EVENTS_MAX = 64, COMPONENT_SIZE = 48 };
 
 struct series {
     struct rt_metric_read metric;
@@ -45,6 +46,10 @@ struct event {
     struct rt_counter count;
     struct rt_gauge time;
     uint64_t order;  // the number of its last line among all warnings and errors; 0: unused
+    // Of its last line. Formats are literals, so a repeat is found without making its labels.
+    const char *format;
+    enum rt_log_level level;
+    char component[COMPONENT_SIZE];
 };
 
 struct rt_process_metrics {
@@ -97,22 +102,37 @@ static struct event *event_find(struct rt_process_metrics *process, const char *
     return oldest;
 }
 
-static void on_logged(struct rt_log_observer *observer, enum rt_log_level level,
-                      const char *component, const char *format, uint64_t wall_ns) {
-    struct rt_process_metrics *process =
-        rt_container_of(observer, struct rt_process_metrics, observer);
+static struct event *event_of(struct rt_process_metrics *process, enum rt_log_level level,
+                              const char *component, const char *format) {
+    for (struct event *event = process->events; event < process->events + EVENTS_MAX; event++) {
+        if (event->format == format && event->level == level &&
+            strcmp(event->component, component) == 0)
+            return event;
+    }
     struct rt_buf text = {0}, labels = {0};
     event_text(format, &text);
     rt_metric_label(&labels, "level", rt_bytes_of(rt_log_level_name(level)));
     rt_metric_label(&labels, "component", rt_bytes_of(component));
     rt_metric_label(&labels, "event", rt_buf_bytes(&text));
     struct event *event = event_find(process, (const char *)labels.data);
+    event->format = format;
+    event->level = level;
+    snprintf(event->component, sizeof(event->component), "%s", component);
+    rt_buf_fini(&labels);
+    rt_buf_fini(&text);
+    return event;
+}
+
+// Runs under the log's lock, also for each line of a flood that the log leaves out.
+static void on_logged(struct rt_log_observer *observer, enum rt_log_level level,
+                      const char *component, const char *format, uint64_t wall_ns) {
+    struct rt_process_metrics *process =
+        rt_container_of(observer, struct rt_process_metrics, observer);
+    struct event *event = event_of(process, level, component, format);
     event->order = ++process->last_order;
     rt_counter_add(&event->count, 1);
     rt_gauge_set(&event->time, (int64_t)(wall_ns / RT_NS_PER_S));
     rt_counter_add(&process->warnings, 1);
-    rt_buf_fini(&labels);
-    rt_buf_fini(&text);
 }
 
 // All values of one scrape come from the same reading of /proc.

@@ -12,6 +12,13 @@
 #include "broker/topic/topic.h"
 #include "broker/topic/unclaimed.h"
 
+static const char *lag_unit(const struct admin_lag *lag) {
+    if (lag->has_offset) return "messages";
+    const bool is_estimated =
+        broker_audience_leases(lag->audience) || lag->audience == BROKER_AUDIENCE_MQTT_GROUP;
+    return is_estimated ? "estimatedMessages" : "entries";
+}
+
 static json_t *cursor_json(const struct broker_subscription *item, bool is_reserved) {
     const struct admin_lag lag = admin_lag_of(item);
     const enum broker_block block = broker_stall_reason(item);
@@ -24,6 +31,7 @@ static json_t *cursor_json(const struct broker_subscription *item, bool is_reser
     field_text(row, "name", rt_buf_bytes(&name));
     field_text(row, "subscription", rt_bytes_of(item->name));
     field_int(row, "lag", lag.messages);
+    field_text(row, "lagUnit", rt_bytes_of(lag_unit(&lag)));
     field_int(row, "backlogSize",
               managed_ledger_bytes_behind(item->topic->log, broker_subscription_acks(item)->done));
     field_bool(row, "holds", !broker_subscription_only_shows(item));
@@ -49,6 +57,7 @@ static void uncommitted_add(const struct admin_call *call, const struct broker_t
         json_t *row = admin_uncommitted_json(topic, at);
         if (!row) continue;
         field_int(row, "lag", at->records);
+        field_text(row, "lagUnit", RT_BYTES_LITERAL("messages"));
         field_bool(row, "isActive", !at->is_idle);
         json_array_append_new(rows, row);
     }

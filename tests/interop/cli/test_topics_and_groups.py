@@ -15,6 +15,7 @@ from unittest import mock
 import pika
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartition, admin
 
+from tests.interop.rocketmq import test_rocketmq_pop
 from tests.interop.support import rocketmq_wire
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.kafka_servers import KafkaBrokers, KafkaStandalone
@@ -211,6 +212,36 @@ class OnStandalone(Commands):
                              {one["topic"]: one["newBytes"] for one in preview})
         self.assertIn("for Kafka's groups", self.refusal("groups", "reset", group, "--to-offset", 1, "--execute"))
 
+    def test_neither_a_variable_nor_an_empty_value_widens_a_change(self):
+        self.backlog(self.name, self.name, "x")
+        with mock.patch.dict(os.environ, GEMINGA_EXECUTE="true", GEMINGA_force="true"):
+            self.assertIn("Nothing was changed", self.text("groups", "reset", self.name, "--to", "latest"))
+            self.assertIn("it has a backlog", self.refusal("groups", "delete", self.name))
+        for words in (("topics", "delete", "--regex", self.name, "-n", ""),
+                      ("groups", "delete", self.name, "--force", "--topic="),
+                      ("groups", "reset", self.name, "--to", "latest", "--execute", "-p", ""),
+                      ("read", self.name, "--since", "1h", "--key", "")):
+            self.assertIn("has an empty value", self.refusal(*words, status=2))
+        self.assertEqual(self.lags(), {("subscription", self.name): 1})
+
+    def test_a_lag_that_counts_batches_says_so(self):
+        self.backlog(self.name, self.name)
+        self.kafka_send(self.name, [{"value": "v"}] * 5)
+        self.kafka_commit(f"{self.name}k", self.name, 0)
+        wait_until("the lag", lambda: self.lags().get(("kafka", f"{self.name}k")) == 5)
+        subscription, of_kafka = self.groups()
+        self.assertEqual((subscription["lagUnit"], of_kafka["lagUnit"]), ("entries", "messages"))
+        self.assertRegex(self.text("groups", "describe", self.name),
+                         rf"(?s) idle +{subscription['lag']} entr.*\n{self.name} +{subscription['lag']} entr")
+
+    def test_a_preview_tells_of_partitions_without_an_offset(self):
+        self.text("topics", "create", self.name, "-p", 2)
+        self.kafka_send(self.name, [{"value": "v", "partition": number % 2} for number in range(6)])
+        self.kafka_commit(self.name, self.name, 1)
+        wait_until("the lag", lambda: self.lags() == {("kafka", self.name): 2})
+        self.assertRegex(self.text("groups", "reset", self.name, "-t", self.name, "--to", "latest"),
+                         r"Skipped: up to 2 records\nNot counted: .* \(1\)\n")
+
     def test_deleting_a_subscription_needs_a_unique_name_and_no_backlog(self):
         self.backlog(f"{self.name}a", self.name, "x")
         self.backlog(f"{self.name}b", self.name)
@@ -282,6 +313,17 @@ class OnStandalone(Commands):
         for words in (("reset", "--to", "latest", "--execute"), ("delete", "--force")):
             self.assertIn("mqadmin", self.refusal("groups", *words, self.name))
 
+    def test_a_group_that_pops_counts_the_messages_of_a_batch_and_is_reset(self):
+        with rocketmq_wire.Wire(self.server.rocketmq_ports["public/default"]) as wire:
+            wire.create(self.name).ok()
+            wire.send(self.name, rocketmq_wire.encode_batch([(b"x", {})] * 5), code=320).ok()
+            group = test_rocketmq_pop.Group(wire, self.name, self.name)
+            group.acknowledge(*group.take(2))
+            wait_until("the lag", lambda: [(row["kind"], row["lag"], row["lagUnit"]) for row in self.groups()]
+                       == [("rocketmq-pop", 3, "messages")])
+            self.text("groups", "reset", self.name, "--to", "earliest", "--execute")
+            self.assertEqual(len(group.take(5)), 5)
+
     def test_read_searches_by_key_text_and_offset_within_batches(self):
         self.text("topics", "create", self.name, "-p", 2)
         self.kafka_send(self.name, [{"key": f"k{n % 3}", "value": f"v{n}", "partition": n % 2} for n in range(10)])
@@ -298,19 +340,29 @@ class OnStandalone(Commands):
         self.assertEqual([(line.get("offset"), line["key"]) for line in copies], [(None, "k2"), (None, "k1")])
         self.assertIn("offsets are not stored", self.refusal("read", f"{self.name}-copy", "--offset", 1))
 
-    def test_read_searches_by_time(self):
-        now = int(time.time() * 1000)
+    def aged_send(self, now, *partitions):
+        """Each partition has the ages of its messages, in hours."""
         self.text("topics", "create", self.name, "-p", 2)
         with socket.create_connection(("127.0.0.1", self.server.port), START_TIMEOUT_S) as peer:
             peer.sendall(CONNECT)
             read_command(peer, 3)
-            for partition, ages in enumerate(((5, 3, 1), (5, 3))):
+            for partition, ages in enumerate(partitions):
                 topic = f"{FULL}{self.name}-partition-{partition}"
                 peer.sendall(frame(5, f1=topic.encode(), f2=partition, f3=partition))
                 read_command(peer, 17)
                 for sequence, hours in enumerate(ages):
                     peer.sendall(message_frame(partition, sequence, b"%dh" % hours, fields(f3=now - hours * HOUR_MS)))
                     read_command(peer, 7)
+
+    def test_read_finds_a_message_in_front_of_older_ones(self):
+        self.aged_send(int(time.time() * 1000), (1, 5, 5, 5, 5))
+        self.assertEqual(self.contents(self.name, "--since", "2h"), ["1h"])
+
+    def test_read_searches_by_time(self):
+        now = int(time.time() * 1000)
+        self.aged_send(now, (5, 3, 1), (5, 3))
+        self.assertEqual(self.contents(self.name, "-m", "4h", "--contains", "h"), ["1h", "3h", "3h"])
+        self.assertEqual(self.contents(self.name, "-m", iso(now), "--contains", "h"), [])
         self.assertEqual(self.contents(self.name, "--since", "4h"), ["1h", "3h", "3h"])
         self.assertEqual(self.contents(self.name, "--since", "2h"), ["1h"])
         self.assertEqual(self.contents(self.name, "--since", "1m"), [])

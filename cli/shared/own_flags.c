@@ -1,0 +1,59 @@
+#include "cli/shared/own_flags.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "runtime/mem.h"
+
+// dry-run, dryRun and DRY_RUN are one name. `given` may go on with =VALUE.
+static bool is_spelling(const char *given, const char *name) {
+    for (; *given && *given != '='; given++) {
+        if (*given == '-' || *given == '_') continue;
+        if (tolower((unsigned char)*given) != tolower((unsigned char)*name)) return false;
+        name++;
+    }
+    return !*name;
+}
+
+static bool is_own(struct own_flags own, const char *given, const char *prefix) {
+    if (strncmp(given, prefix, strlen(prefix)) != 0) return false;
+    for (size_t i = 0; i < own.count; i++) {
+        if (is_spelling(given + strlen(prefix), own.options[i].name)) return true;
+    }
+    return false;
+}
+
+// Returns the first flag whose value is empty, or NULL.
+static const char *empty_find(const struct cli_call *call, struct own_flags own) {
+    for (int i = 0; i < call->argc && strcmp(call->argv[i], "--") != 0; i++) {
+        const char *flag = call->argv[i], *equals = strchr(flag, '=');
+        for (size_t j = 0; j < own.short_count; j++) {
+            if (strcmp(flag, own.shorts[j].name) == 0) flag = own.shorts[j].flag;
+        }
+        const bool is_empty = equals ? !equals[1] : i + 1 < call->argc && !call->argv[i + 1][0];
+        if (is_empty && is_own(own, flag, "--")) return flag;
+    }
+    return NULL;
+}
+
+int own_flags_load(const struct cli_call *call, const char *command, struct own_flags own,
+                   void *config, const char **rest, size_t *rest_count) {
+    const char *empty = empty_find(call, own);
+    if (empty) {
+        pulsar_complain(command, "%.*s has an empty value", (int)strcspn(empty, "="), empty);
+        return CLI_USAGE;
+    }
+    struct cli_call narrowed = *call;
+    size_t count = 0, kept = 0;
+    while (call->environment && call->environment[count]) count++;
+    const char **environment = (const char **)rt_alloc_zero(count + 1, sizeof(*environment));
+    for (size_t i = 0; i < count; i++) {
+        if (!is_own(own, call->environment[i], "GEMINGA_"))
+            environment[kept++] = call->environment[i];
+    }
+    narrowed.environment = environment;
+    const int status = pulsar_config_load(&narrowed, command, own.shorts, own.short_count, config,
+                                          rest, rest_count);
+    rt_free((void *)environment);
+    return status;
+}
