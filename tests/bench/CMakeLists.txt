@@ -1,7 +1,7 @@
 # Benchmarks that `./bench NAME` builds and runs.
 gem_bench(runtime
     SOURCES
-        bench_append.c bench_loops.c bench_runtime.c bench_sim.c echo_epoll.c echo_nng.c echo_ours.c
+        bench_append.c bench_loops.c bench_runtime.c bench_sim.c echo/epoll.c echo/nng.c echo/ours.c
     DEPENDS gem_sim gem_runtime)
 target_link_libraries(bench_runtime PRIVATE gem::nng)
 gem_bench(meta
