@@ -4,4 +4,4 @@ gem_library(gem_broker_base
         topic_identity.c turns.c typed_names.c
     DEPENDS gem_meta_client gem_proto gem_runtime gem::jansson)
 
-gem_folders(forms storage config auth cluster catalog topic balancer parts coordinators service backup standby listeners http node proxy mqtt_front)
+gem_folders(forms storage config auth cluster catalog topic balancer parts coordinators service backup standby health listeners http node proxy mqtt_front)

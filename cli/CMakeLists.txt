@@ -50,9 +50,8 @@ gem_program(geminga ""
     servers/sizing.c servers/standalone.c servers/standalone_bookie.c servers/standalone_options.c
     shared/client_conf.c shared/http_fetch.c shared/log_options.c shared/own_flags.c shared/print_report.c shared/pulsar_auth.c shared/pulsar_run.c
     shared/client_conf_file.c shared/pause.c shared/standby_key.c shared/unknown_word.c
-    status/cmd_doctor.c status/cmd_status.c status/doctor_host.c status/doctor_server.c status/status_advice.c
-    status/status_brokers.c status/status_damage.c status/status_findings.c status/status_groups.c status/status_json.c
-    status/status_access.c status/status_custody.c status/status_view.c status/status_memory.c status/status_records.c status/status_reach.c
+    status/cmd_doctor.c status/cmd_status.c status/doctor_host.c status/doctor_server.c
+    status/status_ask.c status/status_json.c status/status_view.c
     shared/password.c users/cmd_import.c users/cmd_rules.c users/cmd_users.c users/import.c users/users.c
     users/import_rabbitmq.c
     users/import_mosquitto.c users/mosquitto_conf.c
@@ -71,7 +70,7 @@ foreach(sample zoo.cfg bookkeeper.conf broker.conf standalone.conf)
 endforeach()
 set_source_files_properties(init_files.c PROPERTIES COMPILE_DEFINITIONS "INIT_SAMPLE_SUMS=\"${sample_sums}\"")
 gem_version_header(geminga)
-gem_link(geminga gem_keeper gem_broker_proxy gem_broker_mqtt_front gem_broker_node gem_autorecovery gem_bookie_repairer gem_bookie_node gem_meta_node gem_meta_client gem_client
+gem_link(geminga gem_keeper gem_broker_health gem_broker_proxy gem_broker_mqtt_front gem_broker_node gem_autorecovery gem_bookie_repairer gem_bookie_node gem_meta_node gem_meta_client gem_client
     gem_runtime)
 target_link_libraries(geminga PRIVATE gem::yaml)
 target_link_options(geminga PRIVATE ${GEMINGA_LTO_LINK})

@@ -11,7 +11,7 @@ gem_library(gem_runtime
         digest/crc32.c digest/crc32c.c digest/crc32c_copy.c digest/crc32c_join.c digest/crc32c_wide.c digest/md5.c digest/seal.c digest/sha1.c digest/sha256.c digest/siphash.c
         resolve.c real/resolve_host.c real/splice_tcp.c
         http/http_body.c http/http_client.c http/http_forward.c http/http_forward_fields.c http/http_response.c http/http_url.c http/websocket_frames.c
-        http/http_conn.c http/http_gate.c http/http_origin.c http/http_parse.c http/http_reply.c
+        http/http_conn.c http/http_gate.c http/http_inner.c http/http_origin.c http/http_parse.c http/http_reply.c
         http/http_request.c http/http_route.c http/http_server.c http/metrics_http.c
         http/metrics_port.c
         metrics/histogram.c metrics/machine_metrics.c metrics/metrics.c metrics/metrics_format.c

@@ -54,7 +54,7 @@ ORDER = {
     "broker/http": ("call", "topics", "trace", "search", "functions", "namespaces", "stats", "transactions",
                     "cluster", "region", "metrics", "console", "."),
     "broker": (".", "forms", "storage", "config", "auth", "cluster", "catalog", "topic", "balancer", "parts",
-               "coordinators", "service", "backup", "standby", "listeners", "http", "node", "proxy",
+               "coordinators", "service", "backup", "standby", "health", "listeners", "http", "node", "proxy",
                "mqtt_front"),
 }
 # Folder: its subfolders do not know each other, but all may include the files that are named here.

@@ -46,14 +46,14 @@ BUDGETS = {
     "docs/queues.md": 1845,
     "docs/retention.md": 1002,
     "docs/rocketmq.md": 1055,
-    "docs/run-book.md": 2496,
-    "docs/scaling.md": 1113,
+    "docs/run-book.md": 2640,
+    "docs/scaling.md": 1134,
     "docs/schema-registry.md": 1000,
     "docs/security.md": 3010,
     "docs/tiered-storage.md": 1495,
     "docs/tls.md": 830,
     "docs/transactions.md": 1060,
-    "docs/troubleshooting.md": 1526,
+    "docs/troubleshooting.md": 1535,
     "docs/upgrade.md": 480,
 }
 REFERENCES = ("docs/commands.md", "docs/configuration.md", "docs/metrics.md")

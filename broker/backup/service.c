@@ -101,12 +101,17 @@ static void status_change(const struct backup_service *self, json_t *status) {
     if (!json_is_array(runs)) json_object_set_new(status, "runs", runs = json_array());
     json_array_insert(runs, 0, result);
     while (json_array_size(runs) > RESULTS_KEPT) json_array_remove(runs, RESULTS_KEPT);
-    if (!number_of(status, "sinceMs"))
-        json_object_set(status, "sinceMs", json_object_get(result, "beganMs"));
     json_int_t failures = is_whole ? 0 : (json_int_t)number_of(status, "failures") + 1;
     json_object_set_new(status, "failures", json_integer(failures));
     if (is_whole) json_object_set(status, "lastMs", json_object_get(result, "cutMs"));
-    if (!number_of(result, "id") || !self->is_at_own_place) return;
+    if (!self->is_at_own_place) return;
+    if (!number_of(status, "scheduledSinceMs"))
+        json_object_set(status, "scheduledSinceMs", json_object_get(result, "beganMs"));
+    failures = is_whole ? 0 : (json_int_t)number_of(status, "scheduledFailures") + 1;
+    json_object_set_new(status, "scheduledFailures", json_integer(failures));
+    json_object_set_new(status, "scheduledError",
+                        json_string(broker_json_text_of(result, "error")));
+    if (!number_of(result, "id")) return;
     if (is_whole) json_object_set(status, "scheduledMs", json_object_get(result, "beganMs"));
     json_object_set(status, "scheduledUrl", json_object_get(result, "to"));
 }
@@ -344,8 +349,13 @@ struct backup_state backup_service_state(const struct backup_service *self) {
                                  .interval_s = interval_s(self),
                                  .failures = number_of(self->status, "failures")};
     state.since_ms = state.last_ms;
-    if (!state.since_ms && state.interval_s) state.since_ms = number_of(self->status, "sinceMs");
-    if (!state.since_ms && state.interval_s) state.since_ms = self->opened_ms;
+    if (!state.interval_s) return state;
+    // A backup to another place does not make up for the schedule.
+    state.failures = number_of(self->status, "scheduledFailures");
+    state.error = broker_json_text_of(self->status, "scheduledError");
+    state.since_ms = number_of(self->status, "scheduledMs");
+    if (!state.since_ms) state.since_ms = number_of(self->status, "scheduledSinceMs");
+    if (!state.since_ms) state.since_ms = self->opened_ms;
     return state;
 }
 

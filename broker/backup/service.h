@@ -57,11 +57,13 @@ rt_err backup_request_options(struct backup_request *request,
 // `begun` is not called: those above, RT_EINVAL, and RT_EUNSUPPORTED for this cluster.
 rt_err backup_service_begin(struct backup_service *self, struct backup_request *request);
 
+// With a schedule, all but `last_ms` is about the backups to its place.
 struct backup_state {
     uint64_t last_ms;     // wall clock of the last backup's cut; 0: there is none
-    uint64_t since_ms;    // `last_ms`, or since when a backup has been tried; 0: none is expected
+    uint64_t since_ms;    // the last one, or since when one has been tried; 0: none is expected
     uint64_t interval_s;  // 0: no schedule
     uint64_t failures;    // in a row
+    const char *error;    // the last of the schedule, valid in this turn; may be NULL
 };
 struct backup_state backup_service_state(const struct backup_service *self);
 

@@ -11,8 +11,8 @@
          "Refuse /metrics to clients without a login. If it is not set, they get totals without "
          "names; if it is set to false, everybody gets everything."),
     ROLES("metricsRoles", metrics_roles, "",
-         "Roles beside superusers that see the metrics of tenants, topics and subscriptions, with "
-         "commas. Others get totals without names."),
+         "Roles beside superusers that see geminga status, and the metrics of tenants, topics and "
+         "subscriptions, with commas. Others get totals without names."),
     ROLES("anonymousUserRole", anonymous_role, "",
          "Role of clients that do not authenticate. Without it they are refused."),
     TEXT(

@@ -8,8 +8,10 @@
 
 #include "broker/http/call/forward.h"
 #include "broker/http/cluster/damage_watch.h"
+#include "broker/http/cluster/judgement.h"
 #include "broker/http/cluster/kafka.h"
 #include "broker/http/cluster/reachability.h"
+#include "broker/http/cluster/roster.h"
 #include "broker/http/cluster/users.h"
 #include "broker/http/metrics/telemetry.h"
 #include "broker/http/namespaces/definitions.h"
@@ -87,6 +89,8 @@ static const struct admin_table *const tables[] = {&admin_custody,
                                                    &admin_damage,
                                                    &admin_removed_routes,
                                                    &admin_reachability,
+                                                   &admin_judgement,
+                                                   &admin_absent_brokers,
                                                    &admin_users,
                                                    &admin_backups,
                                                    &admin_definitions};
@@ -99,6 +103,7 @@ const struct admin_table *const *admin_tables(size_t *count) {
 
 static const char *right_of(enum admin_need need) {
     if (need == ADMIN_SUPERUSER) return "superuser";
+    if (need == ADMIN_MONITOR) return "monitor";
     if (need == ADMIN_KNOWN) return "authenticated";
     if (need == ADMIN_ANYBODY) return "anybody";
     return broker_action_name(admin_operation(need)->action);
@@ -379,12 +384,15 @@ void broker_admin_attach(struct broker_admin *admin, const struct broker_admin_s
     admin_websockets_open(admin);
     telemetry_start(admin);
     if (site->topics) admin->damage = admin_damage_watch_open(site);
+    if (site->owners) admin_roster_open(admin);
     early_requests_resume(admin);
 }
 
 static void closing_begin(struct broker_admin *admin) {
     admin->is_closing = true;
     admin_region_close(admin);
+    admin_health_close(admin);
+    broker_admin_sign_off(admin);
     early_requests_resume(admin);
 }
 

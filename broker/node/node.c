@@ -578,6 +578,7 @@ static void listeners_drained(struct rt_task *task) {
 
 static void close_run(struct rt_task *task) {
     struct broker_node *node = rt_container_of(task, struct broker_node, closing);
+    if (node->options.admin) broker_admin_sign_off(node->options.admin);
     broker_reach_stop(node->services[0]);
     broker_definitions_stop(node->management.definitions);
     backup_service_stop(node->backups);

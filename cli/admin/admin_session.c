@@ -268,7 +268,9 @@ void admin_get_all(struct admin_session *session, struct admin_question *questio
             .method = "GET",
             .url = url ? url : (const char *)session->url.data,
             .first_host = url ? 0 : session->first_host,
-            .target = rt_arena_print(&arena, "%s/%s", session->root, questions[i].path),
+            .target = questions[i].path[0] == '/'
+                          ? questions[i].path
+                          : rt_arena_print(&arena, "%s/%s", session->root, questions[i].path),
             .headers = headers,
             .tls = &session->tls,
             .timeout_ms = timeout_ms};

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "broker/node/listener_table.h"
-#include "cli/status/status.h"
 #include "meta/server/node/zoo_config.h"
+#include "broker/health/health.h"
 #include "runtime/address.h"
 #include "runtime/ip.h"
 #include "runtime/log.h"
@@ -22,7 +22,7 @@ void cli_open_port_add(struct cli_open_ports *ports, const char *name, const cha
     const bool is_loopback = rt_host_is_loopback(address);
     if (port < 0) return;
     rt_buf_print(&ports->all, "%s%s %" PRId64 "%s", ports->all.size ? ", " : "", name, port,
-                 is_loopback ? STATUS_LOOPBACK_MARK : "");
+                 is_loopback ? HEALTH_LOOPBACK_MARK : "");
     if (!is_loopback)
         rt_buf_print(&ports->reachable, "%s%s %" PRId64, ports->reachable.size ? ", " : "", name,
                      port);

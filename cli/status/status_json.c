@@ -28,8 +28,8 @@ static json_t *servers_json(const json_t *servers) {
     size_t i = 0;
     json_array_foreach(list, i, row) {
         const json_t *server = json_array_get(servers, i);
-        json_object_set_new(row, "isRunning", json_boolean(status_server_runs(server)));
-        json_object_set_new(row, "isServing", json_boolean(status_server_serves(server)));
+        json_object_set_new(row, "isRunning", json_boolean(health_server_runs(server)));
+        json_object_set_new(row, "isServing", json_boolean(health_server_serves(server)));
     }
     return list;
 }
@@ -47,7 +47,7 @@ static json_t *memory_json(const json_t *view) {
         json_pack("{s:o}", "tenants", rows_copy(json_object_get(memory, "tenants"), tenant)));
 }
 
-static json_t *brokers_json(const struct status_facts *facts) {
+static json_t *brokers_json(const struct health_facts *facts) {
     static const char *const names[] = {"msgRateIn", "msgRateOut", "numTopics", NULL};
     const char *id, *leader = json_string_value(json_object_get(facts->leader, "brokerId"));
     json_t *list = facts->load ? json_array() : json_null(), *report;
@@ -55,19 +55,20 @@ static json_t *brokers_json(const struct status_facts *facts) {
         json_t *row = json_pack("{s:s, s:b, s:O?, s:f, s:f}", "brokerId", id, "isLeader",
                                 leader && strcmp(leader, id) == 0, "version",
                                 json_object_get(report, "brokerVersionString"), "cpuPercent",
-                                status_percent_used(report, "cpu"), "memoryPercent",
-                                status_percent_used(report, "memory"));
+                                health_percent_used(report, "cpu"), "memoryPercent",
+                                health_percent_used(report, "memory"));
         json_object_set_new(row, "memory", memory_json(json_object_get(facts->views, id)));
         json_array_append_new(list, members_copy(report, names, row));
     }
     return list;
 }
 
-json_t *status_json(const struct status_facts *facts, const struct status_findings *findings) {
+json_t *status_json(const struct health_facts *facts, const struct health_findings *findings) {
     static const char *const bookie[] = {"bookieId", "state", "totalBytes", "freeBytes", NULL};
     static const char *const topic[] = {"topic", "msgRateIn", "msgRateOut", "msgBacklog", NULL};
     static const char *const report[] = {"id",    "kind",   "time",       "server",    "text",
                                          "topic", "ledger", "firstEntry", "lastEntry", NULL};
+    static const char *const absent[] = {"id", "stoppedMs", NULL};
     static const char *const mqtt[] = {"sessions", "connected", "inboxMessages", NULL};
     static const char *const group[] = {"kind",          "name",           "topic",  "messages",
                                         "oldestSeconds", "stalledSeconds", "reason", NULL};
@@ -82,6 +83,8 @@ json_t *status_json(const struct status_facts *facts, const struct status_findin
         rows_copy(facts->busiest, topic), "largestBacklogs", rows_copy(facts->lagging, topic));
     json_object_set_new(all, "damageReports",
                         rows_copy(json_object_get(facts->damage, "reports"), report));
+    json_object_set_new(all, "state", json_string(health_state_of(findings)));
+    json_object_set_new(all, "absentBrokers", rows_copy(facts->absent, absent));
     json_object_set_new(all, "laggingGroups", rows_copy(facts->groups, group));
     if (facts->mqtt)
         json_object_set_new(all, "mqtt", members_copy(facts->mqtt, mqtt, json_object()));

@@ -1,7 +1,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/status/status_findings.h"
+#include "broker/health/findings.h"
+#include "cli/status/status.h"
 #include "runtime/escape.h"
 
 static void scaled_print(double value, double step, const char *const *units, struct rt_buf *out) {
@@ -44,21 +45,21 @@ static void latency_print(const char *text, struct rt_buf *out) {
                      strtod(max + 1, NULL));
 }
 
-static void metadata_print(const struct status_facts *facts, struct rt_buf *out) {
+static void metadata_print(const struct health_facts *facts, struct rt_buf *out) {
     const json_t *server;
     size_t i = 0;
     rt_buf_print(out, "\nmetadata servers\n");
     json_array_foreach(facts->servers, i, server) {
-        bool serves = status_server_serves(server);
+        bool serves = health_server_serves(server);
         rt_buf_print(out, serves ? "  %-28s  %-10s" : "  %-28s  %s",
-                     status_text_of(server, "server"),
-                     serves                       ? status_text_of(server, "mode")
-                     : status_server_runs(server) ? "runs, but has no majority"
+                     health_text_of(server, "server"),
+                     serves                       ? health_text_of(server, "mode")
+                     : health_server_runs(server) ? "runs, but has no majority"
                                                   : "DOWN");
         if (serves) {
-            version_print(status_text_of(server, "version"), out);
-            latency_print(status_text_of(server, "latencyMinAvgMax"), out);
-            rt_buf_print(out, "  %s nodes", status_text_of(server, "nodes"));
+            version_print(health_text_of(server, "version"), out);
+            latency_print(health_text_of(server, "latencyMinAvgMax"), out);
+            rt_buf_print(out, "  %s nodes", health_text_of(server, "nodes"));
         }
         rt_buf_print(out, "\n");
     }
@@ -66,38 +67,43 @@ static void metadata_print(const struct status_facts *facts, struct rt_buf *out)
 }
 
 static void share_print(const json_t *report, const char *key, struct rt_buf *out) {
-    rt_buf_print(out, "  %s %.0f%%", key, status_percent_used(report, key));
+    rt_buf_print(out, "  %s %.0f%%", key, health_percent_used(report, key));
 }
 
-static void brokers_print(const struct status_facts *facts, struct rt_buf *out) {
+static void brokers_print(const struct health_facts *facts, struct rt_buf *out) {
     const char *id;
     json_t *report;
     rt_buf_print(out, "\nbrokers\n");
     json_object_foreach(json_object_get(facts->load, "brokers"), id, report) {
-        bool leads = strcmp(id, status_text_of(facts->leader, "brokerId")) == 0;
+        bool leads = strcmp(id, health_text_of(facts->leader, "brokerId")) == 0;
         rt_buf_print(out, "  %-28s  %-10s", id, leads ? "leader" : "");
-        version_print(status_text_of(report, "brokerVersionString"), out);
+        version_print(health_text_of(report, "brokerVersionString"), out);
         share_print(report, "cpu", out);
         share_print(report, "memory", out);
         rt_buf_print(out, "  in ");
-        status_number_print(status_number_of(report, "msgRateIn"), out);
+        status_number_print(health_number_of(report, "msgRateIn"), out);
         rt_buf_print(out, "/s  out ");
-        status_number_print(status_number_of(report, "msgRateOut"), out);
+        status_number_print(health_number_of(report, "msgRateOut"), out);
         rt_buf_print(out, "/s  topics ");
-        status_number_print(status_number_of(report, "numTopics"), out);
+        status_number_print(health_number_of(report, "numTopics"), out);
         rt_buf_print(out, "\n");
+    }
+    for (size_t i = 0; i < json_array_size(facts->absent); i++) {
+        const json_t *broker = json_array_get(facts->absent, i);
+        rt_buf_print(out, "  %-28s  %s\n", health_text_of(broker, "id"),
+                     json_object_get(broker, "stoppedMs") ? "stopped" : "MISSING");
     }
 }
 
-static void bookies_print(const struct status_facts *facts, struct rt_buf *out) {
+static void bookies_print(const struct health_facts *facts, struct rt_buf *out) {
     const json_t *bookie, *lacking = json_object_get(facts->bookies, "underReplicatedCount");
     size_t i = 0;
     rt_buf_print(out, "\nbookies\n");
     json_array_foreach(json_object_get(facts->bookies, "bookies"), i, bookie) {
-        double total = status_number_of(bookie, "totalBytes"),
-               free = status_number_of(bookie, "freeBytes");
-        rt_buf_print(out, "  %-28s  %-10s", status_text_of(bookie, "bookieId"),
-                     status_text_of(bookie, "state"));
+        double total = health_number_of(bookie, "totalBytes"),
+               free = health_number_of(bookie, "freeBytes");
+        rt_buf_print(out, "  %-28s  %-10s", health_text_of(bookie, "bookieId"),
+                     health_text_of(bookie, "state"));
         if (total > 0) {
             rt_buf_print(out, "  disk %.0f%% full, ", 100 - 100 * free / total);
             status_size_print(free, out);
@@ -115,48 +121,69 @@ static void bookies_print(const struct status_facts *facts, struct rt_buf *out) 
 static void mqtt_print(const json_t *mqtt, struct rt_buf *out) {
     rt_buf_print(out, "\nMQTT\n  shards %zu  sessions ",
                  json_array_size(json_object_get(mqtt, "shards")));
-    status_number_print(status_number_of(mqtt, "sessions"), out);
+    status_number_print(health_number_of(mqtt, "sessions"), out);
     rt_buf_print(out, "  connected ");
-    status_number_print(status_number_of(mqtt, "connected"), out);
+    status_number_print(health_number_of(mqtt, "connected"), out);
     rt_buf_print(out, "  messages in inboxes ");
-    status_number_print(status_number_of(mqtt, "inboxMessages"), out);
+    status_number_print(health_number_of(mqtt, "inboxMessages"), out);
     rt_buf_print(out, "\n");
 }
 
-void status_servers_print(const struct status_facts *facts, struct rt_buf *out) {
+static void backups_print(const struct health_facts *facts, struct rt_buf *out) {
+    const json_t *view = json_object_get(facts->views, health_text_of(facts->leader, "brokerId"));
+    const json_t *backups = json_object_get(view, "backups");
+    if (!backups) return;
+    rt_buf_print(out, "\nbackups\n  ");
+    if (health_number_of(backups, "intervalSeconds") > 0) {
+        rt_buf_print(out, "every ");
+        health_time_print(health_number_of(backups, "intervalSeconds"), out);
+    } else {
+        rt_buf_print(out, "not scheduled");
+    }
+    if (json_object_get(backups, "lastSeconds")) {
+        rt_buf_print(out, ", the last one ");
+        health_time_print(health_number_of(backups, "lastSeconds"), out);
+        rt_buf_print(out, " ago\n");
+    } else {
+        rt_buf_print(out, ", none taken\n");
+    }
+}
+
+void status_servers_print(const struct health_facts *facts, struct rt_buf *out) {
     metadata_print(facts, out);
-    if (status_is_metadata_lost(facts)) return;  // the rest is out of date
+    if (health_is_metadata_lost(facts)) return;  // the rest is out of date
     brokers_print(facts, out);
     bookies_print(facts, out);
+    backups_print(facts, out);
     if (facts->mqtt) mqtt_print(facts->mqtt, out);
 }
 
 // MEMORY
 
-enum { SHOWN_BYTES_MIN = 1 << 20 };
+static const double SHOWN_BYTES_MIN = 1 << 20;
 
 static void sizes_print(const json_t *object, const char *before, const char *key,
                         const char *limit_key, struct rt_buf *out) {
     rt_buf_print(out, "  %s ", before);
-    status_size_print(status_number_of(object, key), out);
+    status_size_print(health_number_of(object, key), out);
     if (!json_object_get(object, limit_key)) return;
     rt_buf_print(out, " of ");
-    status_size_print(status_number_of(object, limit_key), out);
+    status_size_print(health_number_of(object, limit_key), out);
 }
 
 static void pools_print(const json_t *object, struct rt_buf *out) {
     double waiting =
-        status_number_of(object, "waitingForMemory") + status_number_of(object, "waitingForTurn");
+        health_number_of(object, "waitingForMemory") + health_number_of(object, "waitingForTurn");
     sizes_print(object, "in flight", "flightBytes", "flightLimitBytes", out);
     sizes_print(object, "state", "stateBytes", "stateLimitBytes", out);
     if (waiting > 0)
         rt_buf_print(out, "  waiting: %.0f for memory, %.0f for their turn",
-                     status_number_of(object, "waitingForMemory"),
-                     status_number_of(object, "waitingForTurn"));
+                     health_number_of(object, "waitingForMemory"),
+                     health_number_of(object, "waitingForTurn"));
     rt_buf_print(out, "\n");
 }
 
-void status_memory_print(const struct status_facts *facts, struct rt_buf *out) {
+void status_memory_print(const struct health_facts *facts, struct rt_buf *out) {
     const char *id;
     json_t *view, *row;
     size_t shown = 0, i = 0;
@@ -167,11 +194,11 @@ void status_memory_print(const struct status_facts *facts, struct rt_buf *out) {
         pools_print(memory, out);
         json_array_foreach(json_object_get(memory, "tenants"), i, row) {
             double bytes =
-                status_number_of(row, "flightBytes") + status_number_of(row, "stateBytes");
-            if (bytes < SHOWN_BYTES_MIN && status_number_of(row, "waitingForMemory") <= 0) continue;
+                health_number_of(row, "flightBytes") + health_number_of(row, "stateBytes");
+            if (bytes < SHOWN_BYTES_MIN && health_number_of(row, "waitingForMemory") <= 0) continue;
             size_t start = out->size;
             rt_buf_print(out, "    ");
-            rt_escape_text(out, rt_bytes_of(status_holder_of(row)), false);
+            rt_escape_text(out, rt_bytes_of(health_holder_of(row)), false);
             while (out->size < start + 30) rt_buf_print(out, " ");
             pools_print(row, out);
         }
@@ -182,15 +209,15 @@ void status_memory_print(const struct status_facts *facts, struct rt_buf *out) {
 
 static void topic_print(const json_t *topic, struct rt_buf *out) {
     struct rt_buf name = {0};
-    rt_escape_text(&name, rt_bytes_of(status_text_of(topic, "topic")), false);
+    rt_escape_text(&name, rt_bytes_of(health_text_of(topic, "topic")), false);
     rt_buf_append(&name, RT_BYTES("", 1));
     rt_buf_print(out, "  %-44s  in ", (const char *)name.data);
     rt_buf_fini(&name);
-    status_number_print(status_number_of(topic, "msgRateIn"), out);
+    status_number_print(health_number_of(topic, "msgRateIn"), out);
     rt_buf_print(out, "/s  out ");
-    status_number_print(status_number_of(topic, "msgRateOut"), out);
+    status_number_print(health_number_of(topic, "msgRateOut"), out);
     rt_buf_print(out, "/s  backlog ");
-    status_number_print(status_number_of(topic, "msgBacklog"), out);
+    status_number_print(health_number_of(topic, "msgBacklog"), out);
     rt_buf_print(out, "\n");
 }
 
@@ -199,15 +226,28 @@ static void list_print(const json_t *topics, const char *member, const char *tit
     const json_t *topic;
     size_t i = 0, shown = 0;
     json_array_foreach(topics, i, topic) {
-        if (status_number_of(topic, member) <= 0) continue;
+        if (health_number_of(topic, member) <= 0) continue;
         if (!shown++) rt_buf_print(out, "\n%s\n", title);
         topic_print(topic, out);
     }
 }
 
-void status_topics_print(const struct status_facts *facts, struct rt_buf *out) {
+void status_topics_print(const struct health_facts *facts, struct rt_buf *out) {
     list_print(facts->busiest, "msgRateIn", "topics with the most traffic", out);
     list_print(facts->lagging, "msgBacklog", "topics with the largest backlog", out);
+}
+
+void status_groups_print(const struct health_facts *facts, struct rt_buf *out) {
+    struct rt_buf line = {0};
+    if (json_array_size(facts->groups)) rt_buf_print(out, "\ngroups and queues that lag\n");
+    for (size_t i = 0; i < json_array_size(facts->groups) && i < HEALTH_GROUPS; i++) {
+        rt_buf_clear(&line);
+        health_group_print(json_array_get(facts->groups, i), &line);
+        rt_buf_print(out, "  ");
+        rt_escape_text(out, rt_buf_bytes(&line), false);
+        rt_buf_print(out, "\n");
+    }
+    rt_buf_fini(&line);
 }
 
 // FINDINGS
@@ -217,15 +257,19 @@ static void findings_list_print(const json_t *list, struct rt_buf *out) {
     size_t i = 0;
     json_array_foreach(list, i, finding) {
         const char *command = json_string_value(json_object_get(finding, "command"));
-        rt_buf_print(out, "  %zu. ", i + 1);
-        rt_escape_text(out, rt_bytes_of(status_text_of(finding, "text")), false);
+        const char *entry = json_string_value(json_object_get(finding, "entry"));
+        rt_buf_print(out, "  %zu. %s", i + 1,
+                     json_is_true(json_object_get(finding, "isUnknown")) ? "Unknown: " : "");
+        rt_escape_text(out, rt_bytes_of(health_text_of(finding, "text")), false);
         rt_buf_print(out, "\n");
         // A command is there to be pasted, so it has a line of its own.
         if (command) rt_buf_print(out, "       %s\n", command);
+        if (entry)
+            rt_buf_print(out, "     See %s in %s\n", entry, health_text_of(finding, "runbook"));
     }
 }
 
-void status_findings_print(const struct status_findings *findings, struct rt_buf *out) {
+void status_findings_print(const struct health_findings *findings, struct rt_buf *out) {
     if (json_array_size(findings->notes)) rt_buf_print(out, "\nnotes\n");
     findings_list_print(findings->notes, out);
     rt_buf_print(out, json_array_size(findings->problems) ? "\nproblems\n" : "\nno problems\n");

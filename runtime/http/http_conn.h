@@ -100,6 +100,8 @@ struct rt_http_request {
     bool overruns;    // the input that follows cannot be parsed as another request
     bool chunked;     // the reply uses chunked coding
     bool bodiless;    // the reply has no body
+    // Takes the reply to a request of http_inner.h; NULL for all others.
+    void (*inner_replied)(struct rt_http_request *request, int status, struct rt_bytes body);
 };
 
 // CONNECTIONS (http_conn.c)

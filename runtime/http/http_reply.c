@@ -155,6 +155,7 @@ static void reply_head(struct rt_http_request *request, int status, const char *
 
 void rt_http_reply(struct rt_http_request *request, int status, const char *content_type,
                    struct rt_bytes body) {
+    if (request->inner_replied) return request->inner_replied(request, status, body);
     reply_head(request, status, content_type, body.size);
     if (!request->conn->gone && !request->bodiless) rt_conn_send(&request->conn->stream, body);
     http_conn_replied(request);

@@ -2,6 +2,7 @@
 // whether it may use the route. operations.h has the permission that each route needs.
 #include <string.h>
 
+#include "broker/auth/own_login.h"
 #include "broker/auth/owners.h"
 #include "broker/kafka_names.h"
 #include "broker/mirror_names.h"
@@ -11,7 +12,9 @@
 #include "broker/http/call/http_server.h"
 #include "broker/http/call/known_rules.h"
 #include "broker/service/identity/logins.h"
+#include "runtime/http/http_inner.h"
 #include "runtime/http/http_origin.h"
+#include "runtime/text/comma_list.h"
 
 static const char *role_shown(const struct admin_call *call) {
     const char *role = call->proxy ? call->proxy : call->role;
@@ -124,6 +127,27 @@ bool admin_is_superuser(const struct admin_call *call) {
     const struct broker_auth *auth = call->site->auth;
     return broker_auth_is_superuser(auth, call->role, call->lists.client) &&
            (!call->proxy || broker_auth_is_superuser(auth, call->proxy, call->lists.proxy));
+}
+
+static bool is_listed(const char *roles, const char *role, const char *list) {
+    if (rt_comma_list_has(roles, rt_bytes_of(role))) return true;
+    for (struct rt_bytes item; broker_role_list_next(&list, &item);) {
+        if (rt_comma_list_has(roles, item)) return true;
+    }
+    return false;
+}
+
+bool admin_is_metrics_role(const struct admin_call *call) {
+    return call->role &&
+           is_listed(call->site->config->metrics_roles, call->role, call->lists.client);
+}
+
+// A proxy passes on no right that it lacks.
+static bool may_monitor(const struct admin_call *call) {
+    return admin_is_metrics_role(call) &&
+           (!call->proxy ||
+            is_listed(call->site->config->metrics_roles, call->proxy, call->lists.proxy) ||
+            broker_auth_is_superuser(call->site->auth, call->proxy, call->lists.proxy));
 }
 
 // The retries and dead letters of a RocketMQ group are in topics that have its name.
@@ -303,6 +327,7 @@ static void on_identified(void *owner, rt_err err, const struct broker_identity 
     if (!admin_call_is_within_limits(call)) return;
     bool is_free = call->route->need == ADMIN_KNOWN || call->route->need == ADMIN_ANYBODY;
     if (is_free || admin_is_superuser(call)) return call->route->run(call);
+    if (call->route->need == ADMIN_MONITOR && may_monitor(call)) return call->route->run(call);
     bool has_tenant = rt_http_param(call->http, "tenant") != NULL;
     if (call->route->need == ADMIN_SUPERUSER || !has_tenant)
         return admin_deny(call, ADMIN_SUPERUSER);
@@ -332,6 +357,10 @@ static bool scraper_has_login(struct admin_call *call) {
 }
 
 void admin_access(struct admin_call *call) {
+    if (rt_http_is_inner(call->http)) {
+        call->role = BROKER_OWN_ROLE;
+        return call->route->run(call);
+    }
     bool identifies = call->route->need != ADMIN_ANYBODY ||
                       (call->site && is_scrape(call->route) && scraper_has_login(call));
     if (identifies) return identify(call);

@@ -76,6 +76,8 @@ void broker_admin_set_pair(struct broker_admin *admin, struct broker_admin_guest
 
 // May follow broker_admin_detach.
 void broker_admin_attach(struct broker_admin *admin, const struct broker_admin_site *site);
+// Records that the broker stops on purpose. Call it before the broker gives up its registration.
+void broker_admin_sign_off(struct broker_admin *admin);
 // Answers new requests with 503 and ends the current ones, then posts `detached`. May be called
 // without an attached site.
 void broker_admin_detach(struct broker_admin *admin, struct rt_task *detached);

@@ -228,6 +228,8 @@ void admin_access(struct admin_call *call);
 void admin_audit(struct admin_call *call, int status);
 // If a proxy has forwarded the call, both must be superusers.
 bool admin_is_superuser(const struct admin_call *call);
+// Whether metricsRoles names the role of the client.
+bool admin_is_metrics_role(const struct admin_call *call);
 // Whether a rule denies the client the action on the topic with this full name. Lists leave out
 // what it may not look up, which includes the topics named after a hidden group. Any loop.
 bool admin_is_denied(const struct admin_call *call, enum broker_action action,

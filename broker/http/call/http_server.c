@@ -8,7 +8,7 @@
 
 void admin_call_ended(struct broker_admin *admin) {
     if (!admin->detached || !rt_list_is_empty(&admin->calls) || admin->websockets ||
-        admin->telemetry || admin->damage || admin->region)
+        admin->telemetry || admin->damage || admin->region || admin->health || admin->roster)
         return;
     admin->site = NULL;
     rt_defer(admin->loop, admin->detached);

@@ -8,6 +8,7 @@
 
 enum admin_need {
     ADMIN_SUPERUSER,
+    ADMIN_MONITOR,    // a superuser, or a role in metricsRoles
     ADMIN_KNOWN,      // any authenticated client
     ADMIN_ANYBODY,    // any client, also while no broker is attached; call->site is NULL then
     ADMIN_OF_TENANT,  // an administrator of :tenant in the path

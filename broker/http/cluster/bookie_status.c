@@ -8,7 +8,7 @@
 #include "proto/bookkeeper/ledger_metadata.h"
 #include "runtime/random.h"
 
-enum { PATIENCE_MS = 5000, LEDGERS_MAX = 100 };  // LEDGERS_MAX: ids in the answer; all are counted
+enum { PATIENCE_MS = 4000, LEDGERS_MAX = 100 };  // LEDGERS_MAX: ids in the answer; all are counted
 
 struct bookie {
     struct status *status;

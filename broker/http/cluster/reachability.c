@@ -4,6 +4,7 @@
 #include "broker/http/call/fields.h"
 #include "broker/http/call/redirect.h"
 #include "broker/http/cluster/accounts.h"
+#include "broker/http/cluster/protection.h"
 #include "broker/service/reach/metadata_survey.h"
 #include "broker/service/reach/reach.h"
 #include "broker/storage/log/absence.h"
@@ -94,6 +95,7 @@ static void topics_look(struct admin_call *call) {
             self->stalled_topic = rt_arena_text(call->arena, topic->name.full);
         record_look(self, topic);
         absence_look(self, topic);
+        admin_protection_add_topic(self->answer, topic);
     }
 }
 
@@ -186,6 +188,7 @@ static void get_reachability(struct admin_call *call) {
                             json_pack("{s:s, s:b}", "reason", offload_custody_reason(storage),
                                       "isCertain",
                                       offload_custody_state(storage) == OFFLOAD_CUSTODY_COPY));
+    admin_protection_describe(call, self->answer);
     json_object_set_new(self->answer, "metadataServers", json_object());
     json_object_set_new(self->answer, "bookies", json_object());
     self->left = 1;
@@ -197,7 +200,7 @@ static void get_reachability(struct admin_call *call) {
 }
 
 static const struct admin_route routes[] = {
-    {"GET", "/admin/v2/brokers/reachability", ADMIN_SUPERUSER, get_reachability,
+    {"GET", "/admin/v2/brokers/reachability", ADMIN_MONITOR, get_reachability,
      .call_size = sizeof(struct view),
      .help = "Get the servers that this broker reaches, and its topics that cannot store messages"},
 };

@@ -6,6 +6,7 @@ set(page index.html api.js avro.js blocked.js chart.js cluster.js decode.js dial
 list(APPEND page message_rows.js message_search.js protobuf.js protobuf_schema.js)
 list(APPEND page brokers.js cluster_map.js create_topic.js dead_letters.js history.js kafka.js overview.js summaries.js widgets.js)
 list(APPEND page amqp_actions.js amqp_letters.js form.js kafka_actions.js kafka_topic.js protocol_figures.js subjects.js)
+list(APPEND page health.js)
 list(APPEND page region.js rules.js users.js)
 set(arrays "")
 set(rows "")

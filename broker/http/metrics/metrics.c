@@ -15,6 +15,7 @@
 #include "broker/http/call/http_server.h"
 #include "broker/http/cluster/accounts.h"
 #include "broker/http/cluster/reachability.h"
+#include "broker/http/cluster/judgement.h"
 #include "broker/http/metrics/group_metrics.h"
 #include "broker/http/metrics/load_metrics.h"
 #include "broker/http/metrics/metric_rows.h"
@@ -188,6 +189,7 @@ static void broker_print(struct scrape *scrape) {
                   "Bytes received from bookies, by their zone", scrape->totals.traffic.received);
     admin_load_metrics_print(&scrape->call, &scrape->piece);
     admin_region_metrics_print(&scrape->call, &scrape->piece);
+    admin_health_metrics_print(&scrape->call, &scrape->piece);
     admin_offload_print(&scrape->totals.offload, (const char *)scrape->labels.data, &scrape->piece);
     admin_txn_print(&scrape->totals.transactions, (const char *)scrape->labels.data,
                     &scrape->piece);
@@ -312,20 +314,11 @@ static bool stalled_scrape_end(struct broker_admin *admin) {
     return true;
 }
 
-static bool is_listed(const char *roles, const char *role, const char *list) {
-    if (rt_comma_list_has(roles, rt_bytes_of(role))) return true;
-    for (struct rt_bytes item; broker_role_list_next(&list, &item);) {
-        if (rt_comma_list_has(roles, item)) return true;
-    }
-    return false;
-}
-
 static bool may_see_names(const struct admin_call *call) {
     if (!call->site) return false;
     const struct broker_config *config = call->site->config;
     if (!config->authenticates || config->opens_metrics) return true;
-    return call->role && (admin_is_superuser(call) ||
-                          is_listed(config->metrics_roles, call->role, call->lists.client));
+    return call->role && (admin_is_superuser(call) || admin_is_metrics_role(call));
 }
 
 // A standby has no users, so it cannot check the login that its other metrics need.

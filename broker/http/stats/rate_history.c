@@ -90,7 +90,7 @@ static void get_of_topic(struct admin_call *call) {
 }
 
 static const struct admin_route routes[] = {
-    {"GET", "/admin/v2/broker-stats/rate-history", ADMIN_SUPERUSER, get_of_broker,
+    {"GET", "/admin/v2/broker-stats/rate-history", ADMIN_MONITOR, get_of_broker,
      sizeof(struct history_call), "Get the last hour of rates and backlog of a broker"},
     {"GET", "/admin/v2/namespaces/:tenant/:namespace/rateHistory", ADMIN_GET_TOPICS,
      get_of_namespace, sizeof(struct history_call),

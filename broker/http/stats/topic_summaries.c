@@ -500,13 +500,13 @@ static void get_of_space(struct admin_call *call) {
 }
 
 static const struct admin_route routes[] = {
-    {"GET", "/admin/v2/broker-stats/topic-summaries", ADMIN_SUPERUSER, summaries_begin,
+    {"GET", "/admin/v2/broker-stats/topic-summaries", ADMIN_MONITOR, summaries_begin,
      .call_size = sizeof(struct summaries),
      .help = "Search and sort the topics of a broker, with traffic, backlog and what blocks them"},
     {"GET", "/admin/v2/namespaces/:tenant/:namespace/topicSummaries", ADMIN_GET_TOPICS,
      get_of_space, sizeof(struct summaries),
      "Search and sort the topics of a namespace on a broker"},
-    {"POST", "/admin/v2/broker-stats/topic-summaries", ADMIN_SUPERUSER, summaries_begin,
+    {"POST", "/admin/v2/broker-stats/topic-summaries", ADMIN_MONITOR, summaries_begin,
      sizeof(struct summaries), "Get the summaries of named topics on a broker"},
     {"POST", "/admin/v2/namespaces/:tenant/:namespace/topicSummaries", ADMIN_GET_TOPICS,
      get_of_space, sizeof(struct summaries),

@@ -55,6 +55,8 @@ static uint64_t pause_grown(uint64_t pause_ms) {
 static void failure_note(struct broker_offload *self, const struct offload_run *run, rt_err err) {
     struct broker_topic *topic = self->part.topic;
     self->failure_ms = now_ms(topic);
+    rt_free(self->failure);
+    self->failure = rt_strdup(run->why.text[0] ? run->why.text : rt_err_text(err));
     if (!self->pause_ms)
         rt_log_warn("offload",
                     "ledgers stay on the bookies until the next attempts succeed, which are not "
@@ -161,6 +163,14 @@ static void topic_check(struct broker_offload *self) {
         offload_is_due(&topic->topics->storage->context, topic->log,
                        is_early ? &all : self->settings))
         run_start(self, is_early ? CAUSE_PRESSURE : CAUSE_THRESHOLD);
+}
+
+const char *broker_offload_failure(const struct broker_topic *topic) {
+    struct broker_offload *self = broker_offload_of(topic);
+    if (!self || !self->pause_ms || !may_offload(self)) return NULL;
+    const bool waits = self->run || is_pressed(self) ||
+                       offload_is_due(&topic->topics->storage->context, topic->log, self->settings);
+    return waits ? self->failure : NULL;
 }
 
 // No further attempt may follow one that a crash has ended, for example if an operator began it.
@@ -510,6 +520,7 @@ static void offload_end(struct broker_part *part) {
     struct broker_offload *self = offload_of(part);
     if (self->source_reading) self->source_reading->self = NULL;
     json_decref(self->source_policies);
+    rt_free(self->failure);
     rt_free(self->error);
     rt_free(self);
 }

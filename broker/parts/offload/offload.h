@@ -37,6 +37,7 @@ struct broker_offload {
     struct topic_release *release;
     struct proto_ml_position wanted;  // by an operator
     uint64_t pause_ms, next_ns;       // after a failure
+    char *failure;                    // its reason
     // The same after a failure to delete what attempts have left.
     uint64_t cleaning_pause_ms, cleaning_ns;
     int64_t spare_attempt;  // of the last run
@@ -51,6 +52,8 @@ struct broker_offload {
 
 // Returns NULL if the topic has never had a closed ledger.
 struct broker_offload *broker_offload_of(const struct broker_topic *topic);
+// Returns why the last attempt has failed, while ledgers wait for the next one. Otherwise NULL.
+const char *broker_offload_failure(const struct broker_topic *topic);
 // Starts to offload all closed ledgers before that of the position, as an operator asks for it.
 // RT_EBUSY: such a run is not over. RT_EAGAIN: the policies of the namespace are not known.
 // RT_EUNSUPPORTED: the topic has no offload driver. RT_EACCESS: its Kafka configs forbid it.

@@ -93,6 +93,13 @@ static bool is_over_quota(const struct broker_topic *topic, bool for_replicators
     return is_aged(topic) && done <= slowest && settings->quota_s_policy != BROKER_QUOTA_EVICT;
 }
 
+const char *broker_backlog_limit_reached(const struct broker_topic *topic) {
+    enum broker_quota_policy policy = BROKER_QUOTA_HOLD;
+    if (broker_tenant_is_full(topic)) return "its tenant has reached the limit of stored bytes";
+    return topic->log && is_over_quota(topic, false, &policy) ? "its backlog quota is exceeded"
+                                                              : NULL;
+}
+
 static bool has_local_producers(const struct broker_topic *topic) {
     rt_list_each (node, &topic->producers) {
         if (!rt_container_of(node, struct broker_producer, link)->is_replicator) return true;

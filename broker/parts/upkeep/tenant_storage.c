@@ -10,7 +10,7 @@
 
 enum { TRIMMINGS_MAX = 1000 };
 
-static bool is_full(const struct broker_topic *topic) {
+bool broker_tenant_is_full(const struct broker_topic *topic) {
     return rt_quota_is_reached(topic->account, RT_QUOTA_STORED_BYTES) &&
            topic->name.is_persistent && topic->log && !broker_topic_is_system(topic) &&
            !managed_ledger_is_shadow(topic->log);
@@ -36,7 +36,7 @@ static bool moves_entries(const struct broker_topic *topic,
 }
 
 static bool is_refused(const struct broker_topic *topic, const struct broker_producer *producer) {
-    if (!is_full(topic)) return false;
+    if (!broker_tenant_is_full(topic)) return false;
     return !moves_entries(topic, producer) ||
            rt_quota_is_reached_twice(topic->account, RT_QUOTA_STORED_BYTES);
 }
@@ -70,7 +70,7 @@ static void consumed_delete(struct broker_topic *topic) {
 }
 
 void broker_tenant_storage_enforce(struct broker_topic *topic) {
-    if (!is_full(topic)) return;
+    if (!broker_tenant_is_full(topic)) return;
     consumed_delete(topic);
     if (has_refused_producer(topic)) broker_admission_close(topic);
 }

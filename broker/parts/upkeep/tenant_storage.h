@@ -7,6 +7,7 @@
 
 #include "broker/topic/topic.h"
 
+bool broker_tenant_is_full(const struct broker_topic *topic);
 bool broker_tenant_refuses_producer(const struct broker_topic *topic,
                                     const struct broker_producer *producer,
                                     struct broker_refusal *refusal);

@@ -38,6 +38,9 @@ void broker_upkeep_pace(struct broker_topics *topics, const struct broker_paces 
 // Runs the backlog task now, in addition.
 void broker_upkeep_backlogs(struct broker_topics *topics);
 
+// Returns which limit of stored messages makes a ready topic refuse producers, or NULL.
+const char *broker_backlog_limit_reached(const struct broker_topic *topic);
+
 // INTERNAL: what the tasks do for one topic.
 void broker_backlog_look_at(struct broker_topic *topic);
 void broker_idle_look_at(struct broker_topic *topic);

@@ -15,8 +15,12 @@
 #define TOPICS_ROOT "/managed-ledgers"
 
 // What describes the former cluster, not its data.
-static const char *const left_out[] = {"/zookeeper", "/admin/backup", "/admin/ledger-instance",
-                                       "/admin/offload-deletions", BACKUP_RESTORED_PATH};
+static const char *const left_out[] = {"/zookeeper",
+                                       "/admin/backup",
+                                       "/admin/ledger-instance",
+                                       "/admin/offload-deletions",
+                                       "/loadbalance/geminga-brokers",
+                                       BACKUP_RESTORED_PATH};
 
 struct kept_page {
     struct rt_bytes path, data;

@@ -61,6 +61,19 @@ class Dashboards(AdminCase):
         self.assertGreater(len(alerts), 10)
         self.assertEqual(set(alerts), set(re.findall(r"^- `(Geminga\w+)`: ", page, re.MULTILINE)))
 
+    def test_alerts_and_findings_link_to_their_sections_of_the_run_book(self):
+        sections = {entry: part.split("\n")[0].lower().replace(" ", "-")
+                    for part in (ROOT / "docs/run-book.md").read_text().split("\n## ")
+                    for entry in re.findall(r"^- `(Geminga\w+)`: ", part, re.MULTILINE)}
+        rules = (ROOT / "k8s/chart/files/geminga.rules.yaml").read_text()
+        self.assertEqual(dict(re.findall(r'- alert: (\w+).*?runbook_url: "docs/run-book.md#([\w-]+)"', rules, re.S)),
+                         sections)
+        kinds = (ROOT / "broker/health/kinds.c").read_text()
+        anchors = dict(re.findall(r'#define (\w+) "([a-z-]+)"', kinds))
+        entries = {(entry, anchors[section]) for entry, section in re.findall(r'"(Geminga\w+)", ([A-Z]+)', kinds)}
+        self.assertGreater(len(entries), 10)
+        self.assertLessEqual(entries, set(sections.items()))
+
     def test_a_missing_metric_or_label_is_found(self):
         metrics = {"a": [{"topic": "t", "success": "true"}]}
         for expression, has_data in (('sum by (topic) (rate(a{success="true"}[5m])) > 0.5', True), ("b", False),

@@ -127,12 +127,12 @@ class Rights(unittest.TestCase):
 
     def test_every_read_that_needs_a_superuser_answers_one(self):
         answers = {route: self.try_route(route, "red", "root")[0]
-                   for route, _ in self.routes("superuser") if route.startswith("GET ")}
+                   for route, _ in self.routes("monitor", "superuser") if route.startswith("GET ")}
         self.assertNotIn(401, answers.values())
         self.assertEqual(answers["GET /admin/v2/restore/objects"], 412)
 
     def test_no_route_serves_a_role_of_another_tenant(self):
-        for route, _ in self.routes("lookup", "produce", "consume", "packages", "manage", "superuser"):
+        for route, _ in self.routes("lookup", "produce", "consume", "packages", "manage", "monitor", "superuser"):
             self.assertEqual(self.try_route(route, "blue", None)[0], 401, route)
             as_root = {"X-Original-Principal": "root"}
             self.assertEqual(self.try_route(route, "blue", "red-admin", as_root)[0], 401, route)
@@ -140,7 +140,7 @@ class Rights(unittest.TestCase):
                 self.assertIn(self.try_route(route, "blue", role)[0], (401, 403), f"{role}: {route}")
 
     def test_in_its_own_tenant_a_role_has_the_declared_rights_and_no_others(self):
-        for route, right in self.routes("lookup", "produce", "consume", "packages", "manage", "superuser"):
+        for route, right in self.routes("lookup", "produce", "consume", "packages", "manage", "monitor", "superuser"):
             if "/:cluster/:namespace" in route:  # the grants are on another namespace
                 continue
             for role, rights in RIGHTS.items():

@@ -65,14 +65,15 @@ class Status(unittest.TestCase):
                       f"{problems}\n{self.broker.log()}\n{other.log()}")
 
     def status_with(self, ending, answers):
-        """The report if the first requests for a path get these statuses and bodies."""
+        """The report if the broker does not judge, and the first requests for a path get these statuses and bodies."""
         broker = self.broker.http
 
         class Relay(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
                 is_replaced = self.path.endswith(ending) and answers
+                path = "/none" if self.path.startswith("/admin/v2/health") else self.path
                 try:
-                    status, body = answers.pop() if is_replaced else (200, fetch(broker + self.path).encode())
+                    status, body = answers.pop() if is_replaced else (200, fetch(broker + path).encode())
                 except urllib.error.HTTPError as error:
                     status, body = error.code, error.read()
                 self.send_response(status)

@@ -13,6 +13,7 @@
 #define C "/admin/v2/clusters/:cluster"
 
 static const char *const superuser_routes[] = {
+    "DELETE /admin/v2/health/absent-brokers/:broker",
     "POST " N "/replicatedDefinitions",
     "GET " N "/definitions/:sender",
     "POST " N "/definitions/:sender",
@@ -27,14 +28,10 @@ static const char *const superuser_routes[] = {
     "POST /admin/v3/transactions/abortTransactionOnTopic/:tenant/:namespace/:topic/:most/:least",
     "POST /admin/v3/transactions/transactionCoordinator/replicas",
     "POST /admin/v2/brokers/shutdown",
-    "GET /admin/v2/broker-stats/topic-summaries",
-    "POST /admin/v2/broker-stats/topic-summaries",
-    "GET /admin/v2/broker-stats/rate-history",
     "GET /admin/v2/bookies/status",
     "GET /admin/v2/brokers/metadata-servers",
     "GET /admin/v2/bookies/damage",
     "POST /admin/v2/bookies/damage/acknowledge",
-    "GET /admin/v2/brokers/reachability",
     "GET /admin/v2/region/pair",
     "GET /admin/v2/region/status",
     "GET /admin/v2/region/share",
@@ -337,6 +334,14 @@ static const char *const package_routes[] = {"GET " P,
                                              "PUT " P "/:name/:version/metadata",
                                              NULL};
 
+static const char *const monitor_routes[] = {"GET /admin/v2/broker-stats/topic-summaries",
+                                             "POST /admin/v2/broker-stats/topic-summaries",
+                                             "GET /admin/v2/broker-stats/rate-history",
+                                             "GET /admin/v2/brokers/reachability",
+                                             "GET /admin/v2/health",
+                                             "GET /admin/v2/health/absent-brokers",
+                                             NULL};
+
 static const char *const known_routes[] = {
     "GET /admin/v2/user-mirror",
     "GET /admin/v2/own-namespaces",
@@ -396,6 +401,7 @@ static const char *const *expected_of(enum admin_need need) {
                                                    [BROKER_PACKAGES] = package_routes,
                                                    [BROKER_MANAGE] = manage_routes};
     if (need == ADMIN_SUPERUSER) return superuser_routes;
+    if (need == ADMIN_MONITOR) return monitor_routes;
     if (need == ADMIN_KNOWN) return known_routes;
     if (need == ADMIN_ANYBODY) return anybody_routes;
     return by_action[admin_operation(need)->action];

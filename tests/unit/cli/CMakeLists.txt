@@ -1,7 +1,7 @@
 # The output of commands. No library contains the files of the executable, so this test compiles
 # them itself.
 gem_unit_test(cli
-    SOURCES test_admin_words.c test_escape.c test_perf_check.c test_print.c test_status.c ${PROJECT_SOURCE_DIR}/cli/status/status_advice.c ${PROJECT_SOURCE_DIR}/cli/status/status_view.c ${PROJECT_SOURCE_DIR}/cli/admin/admin_commands.c ${PROJECT_SOURCE_DIR}/cli/admin/admin_topic_commands.c
+    SOURCES test_admin_words.c test_escape.c test_perf_check.c test_print.c test_health.c test_status.c ${PROJECT_SOURCE_DIR}/cli/status/status_view.c ${PROJECT_SOURCE_DIR}/cli/admin/admin_commands.c ${PROJECT_SOURCE_DIR}/cli/admin/admin_topic_commands.c
         ${PROJECT_SOURCE_DIR}/cli/admin/admin_policy_commands.c ${PROJECT_SOURCE_DIR}/cli/admin/admin_words.c ${PROJECT_SOURCE_DIR}/cli/bookie/entry_print.c ${PROJECT_SOURCE_DIR}/cli/bookie/ledger_print.c
         ${PROJECT_SOURCE_DIR}/cli/perf/perf_check.c
         ${PROJECT_SOURCE_DIR}/cli/admin/admin_half_commands.c
@@ -19,9 +19,4 @@ gem_unit_test(cli
         ${PROJECT_SOURCE_DIR}/cli/admin/admin_help_texts.c ${PROJECT_SOURCE_DIR}/cli/messages/message_json.c
         ${PROJECT_SOURCE_DIR}/cli/shared/client_conf.c ${PROJECT_SOURCE_DIR}/cli/shared/client_conf_file.c
         ${PROJECT_SOURCE_DIR}/cli/shared/print_report.c ${PROJECT_SOURCE_DIR}/cli/status/status_json.c
-        ${PROJECT_SOURCE_DIR}/cli/status/status_damage.c ${PROJECT_SOURCE_DIR}/cli/status/status_findings.c
-        ${PROJECT_SOURCE_DIR}/cli/status/status_access.c
-        ${PROJECT_SOURCE_DIR}/cli/status/status_custody.c ${PROJECT_SOURCE_DIR}/cli/status/status_groups.c
-        ${PROJECT_SOURCE_DIR}/cli/status/status_memory.c ${PROJECT_SOURCE_DIR}/cli/status/status_reach.c
-        ${PROJECT_SOURCE_DIR}/cli/status/status_records.c
-    DEPENDS gem_broker_topic gem_client gem_proto gem_runtime)
+    DEPENDS gem_broker_health gem_broker_topic gem_client gem_proto gem_runtime)

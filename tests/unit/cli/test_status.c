@@ -12,9 +12,8 @@ static json_t *json_of(const char *text) {
     return value;
 }
 
-static struct status_facts healthy(void) {
-    return (struct status_facts){
-        .url = "http://b1:8080",
+static struct health_facts healthy(void) {
+    return (struct health_facts){
         .now_ms = NOW_MS,
         .config = json_of("{\"managedLedgerDefaultEnsembleSize\":\"2\"}"),
         .leader = json_of("{\"brokerId\":\"b1:8080\"}"),
@@ -27,15 +26,15 @@ static struct status_facts healthy(void) {
                     "\"state\":\"writable\",\"totalBytes\":1000,\"freeBytes\":500}]}")};
 }
 
-static void screen_end_print(const struct status_facts *facts, struct rt_buf *out) {
-    struct status_findings findings;
-    status_findings_make(facts, &findings);
+static void screen_end_print(const struct health_facts *facts, struct rt_buf *out) {
+    struct health_findings findings;
+    health_findings_make(facts, &findings);
     status_findings_print(&findings, out);
-    status_findings_fini(&findings);
+    health_findings_fini(&findings);
 }
 
 // Replaces one answer, and returns the text about problems.
-static const char *problems(json_t **fact, struct status_facts *facts, const char *text,
+static const char *problems(json_t **fact, struct health_facts *facts, const char *text,
                             struct rt_buf *out) {
     json_decref(*fact);
     *fact = json_of(text);
@@ -46,7 +45,7 @@ static const char *problems(json_t **fact, struct status_facts *facts, const cha
 }
 
 Test(cli_status, a_healthy_cluster_has_no_problems) {
-    struct status_facts facts = healthy();
+    struct health_facts facts = healthy();
     struct rt_buf out = {0};
     screen_end_print(&facts, &out);
     status_servers_print(&facts, &out);
@@ -54,11 +53,11 @@ Test(cli_status, a_healthy_cluster_has_no_problems) {
     const char *text = (const char *)out.data;
     cr_expect(strstr(text, "no problems") && strstr(text, "0.2.0  cpu 25%"), "%s", text);
     rt_buf_fini(&out);
-    status_facts_fini(&facts);
+    health_facts_fini(&facts);
 }
 
 Test(cli_status, each_fault_has_its_advice) {
-    struct status_facts facts = healthy();
+    struct health_facts facts = healthy();
     struct rt_buf out = {0};
     const char *text =
         problems(&facts.servers, &facts,
@@ -84,11 +83,11 @@ Test(cli_status, each_fault_has_its_advice) {
                     "[{\"topic\":\"$(b)\",\"blocked\":{\"subscription\":\"s\\n';\"}}]", &out);
     cr_expect(strstr(text, " why-blocked '$(b)' -s 's'$'\\x0a'''\\'';'\n"), "%s", text);
     rt_buf_fini(&out);
-    status_facts_fini(&facts);
+    health_facts_fini(&facts);
 }
 
 Test(cli_status, a_server_that_only_some_brokers_reach_is_a_broken_link) {
-    struct status_facts facts = healthy();
+    struct health_facts facts = healthy();
     struct rt_buf out = {0};
     const char *text = problems(
         &facts.views, &facts,
@@ -101,17 +100,17 @@ Test(cli_status, a_server_that_only_some_brokers_reach_is_a_broken_link) {
                   strstr(text, "b2 cannot reach these metadata servers, although they run: m1.") &&
                   strstr(text, "b2 cannot reach these brokers, although they run: b1.") &&
                   strstr(text, "b2 has had no answer from the metadata service for 7 s") &&
-                  strstr(text, "b3 answers neither"),
+                  strstr(text, "b3 is registered, but does not answer"),
               "%s", text);
     cr_expect(!strstr(text, "Broker b1") && !strstr(text, "Broker old"), "%s", text);
-    cr_expect_lt(status_view_faults(json_object_get(facts.views, "b1")),
-                 status_view_faults(json_object_get(facts.views, "b2")));
+    cr_expect_lt(health_view_faults(json_object_get(facts.views, "b1")),
+                 health_view_faults(json_object_get(facts.views, "b2")));
     rt_buf_fini(&out);
-    status_facts_fini(&facts);
+    health_facts_fini(&facts);
 }
 
 Test(cli_status, metadata_servers_report_disks_links_and_latency) {
-    struct status_facts facts = healthy();
+    struct health_facts facts = healthy();
     struct rt_buf out = {0};
     const char *text = problems(
         &facts.servers, &facts,
@@ -129,11 +128,11 @@ Test(cli_status, metadata_servers_report_disks_links_and_latency) {
     rt_buf_append(&out, RT_BYTES("", 1));
     cr_expect(strstr((const char *)out.data, "latency avg 2.9 ms, max 68 ms"), "%s", out.data);
     rt_buf_fini(&out);
-    status_facts_fini(&facts);
+    health_facts_fini(&facts);
 }
 
 Test(cli_status, an_idle_broker_on_a_busy_machine_has_no_problem) {
-    struct status_facts facts = healthy();
+    struct health_facts facts = healthy();
     struct rt_buf out = {0};
     const char *text =
         problems(&facts.load, &facts,
@@ -153,7 +152,7 @@ Test(cli_status, an_idle_broker_on_a_busy_machine_has_no_problem) {
     cr_expect(strstr(text, "problems\n  1. Broker b1:8080 last reported its load 40 min"), "%s",
               text);
     rt_buf_fini(&out);
-    status_facts_fini(&facts);
+    health_facts_fini(&facts);
 }
 
 #define PARTITION(number, rest)                                                            \
@@ -169,11 +168,11 @@ Test(cli_status, a_group_has_the_sum_of_its_lags_and_the_state_of_its_worst_part
                   "\"messages\":7,\"stalledSeconds\":420,\"oldestSeconds\":500,\"reason\":"
                   "\"kafkaGroup\""),
         PARTITION(2, "\"messages\":1,\"stalledSeconds\":40")};
-    struct status_facts facts = healthy();
+    struct health_facts facts = healthy();
     struct rt_buf out = {0};
     json_t *partitions = json_array();
     for (size_t i = 0; i < 3; i++) json_array_append_new(partitions, json_of(rows[i]));
-    facts.groups = status_groups_merge(partitions);
+    facts.groups = health_groups_merge(partitions);
     const char *text = problems(&facts.leader, &facts, "{}", &out);
     cr_expect(
         strstr(text,
@@ -182,11 +181,11 @@ Test(cli_status, a_group_has_the_sum_of_its_lags_and_the_state_of_its_worst_part
         "%s", text);
     cr_expect(!strstr(text, "notes") && !strchr(text, '\033'), "%s", text);
     rt_buf_fini(&out);
-    status_facts_fini(&facts);
+    health_facts_fini(&facts);
 }
 
 Test(cli_status, a_silent_consumer_is_first_a_note_and_then_a_problem) {
-    struct status_facts facts = healthy();
+    struct health_facts facts = healthy();
     struct rt_buf out = {0};
     const char *text =
         problems(&facts.workers, &facts,
@@ -197,11 +196,11 @@ Test(cli_status, a_silent_consumer_is_first_a_note_and_then_a_problem) {
     cr_expect(strstr(text, "problems\n  1. AMQP consumer 'a'"), "%s", text);
     cr_expect(strstr(text, "notes\n  1. AMQP consumer 'b'") && !strstr(text, "'c'"), "%s", text);
     rt_buf_fini(&out);
-    status_facts_fini(&facts);
+    health_facts_fini(&facts);
 }
 
 Test(cli_status, a_missing_consumer_is_a_note_and_hides_no_blocked_subscription) {
-    struct status_facts facts = healthy();
+    struct health_facts facts = healthy();
     struct rt_buf out = {0};
     const char *text = problems(&facts.blocked, &facts,
                                 "[{\"topic\":\"a\",\"msgBacklog\":9,\"blocked\":{\"subscription\":"
@@ -215,35 +214,35 @@ Test(cli_status, a_missing_consumer_is_a_note_and_hides_no_blocked_subscription)
     text = problems(&facts.leader, &facts, "{}", &out);
     cr_expect(strstr(strstr(text, "problems\n  1. "), "why-blocked b -s s"), "%s", text);
     rt_buf_fini(&out);
-    status_facts_fini(&facts);
+    health_facts_fini(&facts);
 }
 
 // Brokers of earlier releases call every server that answers serving.
 Test(cli_status, a_lost_metadata_majority_is_the_first_and_only_problem) {
-    struct status_facts facts = healthy();
-    struct status_findings findings;
+    struct health_facts facts = healthy();
+    struct health_findings findings;
     json_decref(facts.servers);
     json_decref(facts.leader);
     facts.leader = NULL;
     facts.servers = json_of(
         "[{\"server\":\"m1\",\"isServing\":true}, {\"server\":\"m2\",\"isServing\":false}, "
         "{\"server\":\"m3\",\"isServing\":false}]");
-    status_findings_make(&facts, &findings);
+    health_findings_make(&facts, &findings);
     json_t *all = status_json(&facts, &findings), *first = json_array_get(findings.problems, 0);
     cr_expect(json_is_false(json_object_get(all, "healthy")));
     cr_expect_eq(json_array_size(json_object_get(all, "problems")), 1);
     cr_expect_str_eq(json_string_value(json_object_get(first, "kind")), "metadataMajorityLost");
     cr_expect(strstr(json_string_value(json_object_get(first, "text")), "Start m2, m3."));
     json_decref(all);
-    status_findings_fini(&findings);
-    status_facts_fini(&facts);
+    health_findings_fini(&findings);
+    health_facts_fini(&facts);
 }
 
 Test(cli_status, a_leader_that_has_just_lost_its_majority_does_not_hide_the_loss) {
     static const char servers[] =
         "[{\"server\":\"m1\",\"isServing\":true,\"mode\":\"leader\"}, "
         "{\"server\":\"m2\",\"isServing\":false}, {\"server\":\"m3\",\"isServing\":false}]";
-    struct status_facts facts = healthy();
+    struct health_facts facts = healthy();
     struct rt_buf out = {0};
     facts.has_asked_for_bookies = true;
     // The metadata service may have more members than the broker knows.
@@ -258,7 +257,7 @@ Test(cli_status, a_leader_that_has_just_lost_its_majority_does_not_hide_the_loss
                   strstr(text, "Start m2, m3.") && !strstr(text, "2. "),
               "%s", text);
     rt_buf_fini(&out);
-    status_facts_fini(&facts);
+    health_facts_fini(&facts);
 }
 
 Test(cli_status, numbers_are_short) {
@@ -276,7 +275,7 @@ Test(cli_status, numbers_are_short) {
 
 Test(cli_status, a_record_that_fills_up_is_a_note_and_a_full_one_a_problem) {
     for (unsigned percent = 50; percent <= 90; percent += 40) {
-        struct status_facts facts = healthy();
+        struct health_facts facts = healthy();
         struct rt_buf out = {0};
         facts.views = json_pack("{s:{s:{s:i, s:s, s:i, s:i}}}", "b1:8080", "largeRecords", "count",
                                 1, "topic", "orders", "percent", percent, "fullPercent", 90);
@@ -286,12 +285,12 @@ Test(cli_status, a_record_that_fills_up_is_a_note_and_a_full_one_a_problem) {
         cr_expect(strstr(text, "The record of orders has"), "%s", text);
         cr_expect_eq(strstr(text, "no problems") != NULL, percent == 50, "%s", text);
         rt_buf_fini(&out);
-        status_facts_fini(&facts);
+        health_facts_fini(&facts);
     }
 }
 
 Test(cli_status, a_tenant_that_waits_for_memory_is_named_and_is_no_problem) {
-    struct status_facts facts = healthy();
+    struct health_facts facts = healthy();
     struct rt_buf out = {0};
     facts.views = json_of(
         "{\"b1:8080\":{\"memory\":{\"flightBytes\":41943040,\"flightLimitBytes\":52428800,"
@@ -305,5 +304,5 @@ Test(cli_status, a_tenant_that_waits_for_memory_is_named_and_is_no_problem) {
     cr_expect(strstr(text, "7 connections or jobs of tenant shop wait for memory"), "%s", text);
     cr_expect(strstr(text, "no problems"), "%s", text);
     rt_buf_fini(&out);
-    status_facts_fini(&facts);
+    health_facts_fini(&facts);
 }

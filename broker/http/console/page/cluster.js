@@ -2,51 +2,17 @@
 import { getIfAllowed } from "./api.js";
 import { h, render } from "./dom.js";
 import * as format from "./format.js";
+import { findingsDraw, healthWatch } from "./health.js";
 import { live } from "./live.js";
 import { table } from "./table.js";
 
-const INTERVAL_MS = 5000, BUNDLES_MAX = 100, PATIENCE_MS = 8000;
+const INTERVAL_MS = 5000, BUNDLES_MAX = 100;
 export const FULL = 0.85;  // bookies become read-only at 0.95
 
-// The state of the servers matters most when some do not answer, so a part that fails or hangs is named in `unknown`.
-export async function clusterLoad() {
-    const unknown = new Set();
-    async function part(subject, route, fallback = null) {
-        try {
-            return await Promise.race([getIfAllowed(route, fallback), new Promise((_, reject) => setTimeout(reject, PATIENCE_MS))]);
-        } catch {
-            unknown.add(subject);
-            return fallback;
-        }
-    }
-    const [reports, leader, storage, servers, racks, names] = await Promise.all([
-        getIfAllowed("brokers/load-report"), part("the leader", "brokers/leaderBroker"), part("bookies", "bookies/status"),
-        part("metadata servers", "brokers/metadata-servers", []), part("racks", "bookies/racks-info", {}), part("other regions", "clusters", [])]);
-    const clusters = await Promise.all(names.map(async (name) => ({ name, ...(await part("other regions", `clusters/${encodeURIComponent(name)}`)) })));
-    const brokers = Object.entries(reports?.brokers ?? {}).map(([id, report]) => ({ id, ...report, isLeader: id === leader?.brokerId }));
-    return { brokers: brokers.sort((a, b) => a.id.localeCompare(b.id)), storage, servers, racks, clusters, unknown: [...unknown] };
-}
-
-// WHAT IS WRONG
-
-export function faultsOf({ storage, servers, unknown }) {
-    const faults = [], silent = servers.filter((server) => !server.isServing), bookies = storage?.bookies ?? [];
-    const name = (list, key) => list.map((one) => one[key]).join(", ");
-    const absent = bookies.filter((bookie) => bookie.state === "absent"), full = bookies.filter((bookie) => usageOf(bookie) > FULL);
-    if (silent.length) faults.push([`Metadata servers do not answer: ${name(silent, "server")}.`, servers.length > 2 * silent.length ? "The service goes on while most servers run. Start them soon." : "Without a majority, no topic can be opened. Start them."]);
-    if (absent.length) faults.push([`Bookies are not registered: ${name(absent, "bookieId")}.`, "Start them, or take them out of the cluster with geminga bookie decommission."]);
-    const mute = bookies.filter((bookie) => bookie.state !== "absent" && bookie.fault), readOnly = bookies.filter((bookie) => bookie.state === "readOnly");
-    if (mute.length) faults.push([`Bookies do not answer: ${name(mute, "bookieId")}.`, "Look at their logs."]);
-    if (readOnly.length) faults.push([`Bookies are read-only: ${name(readOnly, "bookieId")}.`, "Their disks are full, or an operator has set it."]);
-    if (storage && !bookies.some((bookie) => bookie.state === "writable")) faults.push(["No bookie is writable.", "No message can be stored."]);
-    if (unknown.length) faults.push([`Nothing is known about ${unknown.join(", ")}.`, "The broker gave no answer in time."]);
-    if (full.length) faults.push([`Disks are nearly full: ${name(full, "bookieId")}.`, "At 95 % a bookie takes no more entries. Add disks or bookies, or lower the retention."]);
-    if (storage?.underReplicatedCount) faults.push([`${format.plural(storage.underReplicatedCount, "ledger")} lack copies.`, "Auto-recovery makes new copies if enough bookies are writable."]);
-    return faults;
-}
-
-export function faultsDraw(faults) {
-    return h("div", { class: "faults" }, faults.map(([what, advice]) => h("p", { class: "notice failed", "data-key": what }, h("span", null, h("b", null, what), ` ${advice}`))));
+// What the judgement of health lacks. A role that may only monitor gets no racks, and of other clusters only the names.
+export async function placesLoad() {
+    const [racks, names] = await Promise.all([getIfAllowed("bookies/racks-info", {}), getIfAllowed("clusters", [])]);
+    return { racks, clusters: await Promise.all(names.map(async (name) => ({ name, ...(await getIfAllowed(`clusters/${encodeURIComponent(name)}`)) }))) };
 }
 
 // BROKERS
@@ -56,7 +22,7 @@ const usage = ({ usage: used, limit } = {}) => (limit > 0 ? percent((100 * used)
 const sum = (stats, key) => Object.values(stats ?? {}).reduce((total, one) => total + (one[key] ?? 0), 0);
 
 const brokerColumns = [
-    { title: "Broker", name: "name", cell: (one) => [one.id, one.isLeader ? h("span", { class: "tag", title: "It decides which broker gets which bundle" }, "leader") : null] },
+    { title: "Broker", name: "name", cell: (one) => [one.id, one.isLeader ? h("span", { class: "tag", title: "It decides which broker gets which bundle" }, "leader") : null, one.isSilent ? h("span", { class: "tag bad" }, "no answer") : null] },
     { title: "Topics", isNumber: true, cell: (one) => format.count(one.numTopics) },
     { title: "Bundles", isNumber: true, minor: true, cell: (one) => format.count(one.numBundles ?? one.bundles?.length) },
     { title: "In msg/s", isNumber: true, cell: (one) => format.rate(one.msgRateIn) },
@@ -68,6 +34,11 @@ const brokerColumns = [
     { title: "Clients", isNumber: true, minor: true, hint: "Producers and consumers", cell: (one) => format.count(one.numProducers + one.numConsumers) },
     { title: "Runs for", isNumber: true, minor: true, cell: (one) => format.duration(Date.now() - one.startTimestamp) },
     { title: "Version", minor: true, cell: (one) => one.brokerVersionString },
+];
+
+const absentColumns = [
+    { title: "Absent broker", name: "name", cell: (one) => one.id },
+    { title: "State", cell: (one) => h("span", { class: `tag ${one.stoppedMs ? "warn" : "bad"}` }, one.stoppedMs ? "stopped" : "missing") },
 ];
 
 const bundleColumns = [
@@ -145,16 +116,26 @@ const clusterColumns = [
 
 // THE PAGE
 
+function clusterDraw(health, { racks = {}, clusters = [] }) {
+    const brokers = health.brokers.map((one) => ({ ...one, numTopics: one.numTopics ?? sum(one.lastStats, "topics") }));
+    return [
+        findingsDraw(health),
+        h("h2", null, "Brokers"), table(brokerColumns, brokers, (one) => one.id, {}, "Not known."),
+        health.absent.length ? table(absentColumns, health.absent, (one) => one.id) : null,
+        brokers.length ? bundlesDraw(brokers) : null,
+        h("h2", null, "Bookies"), table(bookieColumns(racks), health.storage?.bookies ?? [], (one) => one.bookieId, {}, health.storage ? "No bookie has been started." : "Not known."),
+        health.storage ? ledgersDraw(health.storage) : null,
+        h("h2", null, "Metadata servers"), table(serverColumns, health.servers, (one) => one.server, {}, "Not known."),
+        clusters.length > 1 ? [h("h2", null, "Clusters that replicate"), table(clusterColumns, clusters, (one) => one.name)] : null,
+    ];
+}
+
 export function clusterPage(root) {
-    const draw = (state) => render(root, h("h1", null, "Cluster"), !state ? h("div", { class: "empty" }, "Asking the servers…") : [
-        faultsDraw(faultsOf(state)),
-        h("h2", null, "Brokers"), table(brokerColumns, state.brokers.map((one) => ({ ...one, numTopics: one.numTopics ?? sum(one.lastStats, "topics") })), (one) => one.id, {}, "Your role may not see the brokers."),
-        state.brokers.length ? bundlesDraw(state.brokers) : null,
-        h("h2", null, "Bookies"), table(bookieColumns(state.racks), state.storage?.bookies ?? [], (one) => one.bookieId, {}, state.storage ? "No bookie has been started." : state.unknown.includes("bookies") ? "Not known." : "Your role may not see the bookies."),
-        state.storage ? ledgersDraw(state.storage) : null,
-        h("h2", null, "Metadata servers"), table(serverColumns, state.servers, (one) => one.server, {}, "Your role may not see the metadata servers."),
-        state.clusters.length > 1 ? [h("h2", null, "Clusters that replicate"), table(clusterColumns, state.clusters, (one) => one.name)] : null,
-    ]);
-    draw(null);
-    return live(clusterLoad, (state) => state && draw(state), INTERVAL_MS).stop;
+    let health = null, places = {};
+    const draw = () => render(root, h("h1", null, "Cluster"),
+        !health ? h("div", { class: "empty" }, "Asking the servers…")
+        : [401, 403].includes(health.error?.status) ? h("div", { class: "empty" }, "Your role may not see the servers.") : clusterDraw(health, places));
+    draw();
+    const stops = [healthWatch((result) => draw(health = result)), live(placesLoad, (result) => draw(places = result ?? {}), INTERVAL_MS).stop];
+    return () => stops.forEach((stop) => stop());
 }

@@ -23,13 +23,14 @@ function listenerNodes({ brokers, settings }) {
     });
 }
 
-function brokerNodes({ brokers, history, busiest }) {
-    return brokers.map(({ id, isLeader }) => {
-        if (busiest.missing.includes(id)) return { name: id, color: "bad", detail: "no answer" };
-        const own = history.answers.find((answer) => answer.broker === id);
+function brokerNodes({ brokers, absent, history }) {
+    const gone = absent.map(({ id, stoppedMs }) => ({ name: id, color: stoppedMs ? "warn" : "bad", detail: stoppedMs ? "stopped" : "missing" }));
+    return gone.concat(brokers.map(({ id, isLeader, isSilent }) => {
+        if (isSilent) return { name: id, color: "bad", detail: "no answer" };
+        const own = history?.answers.find((answer) => answer.broker === id);
         const detail = own ? `${format.rate(own.msgRateIn.at(-1))} in · ${format.rate(own.msgRateOut.at(-1))} out` : "rates are not known";
         return { name: id, color: "good", detail: isLeader && brokers.length > 1 ? `${detail} · leader` : detail, hint: `${id}: messages a second` };
-    });
+    }));
 }
 
 function bookieNodes({ storage }) {
@@ -44,7 +45,7 @@ function serverNodes({ servers }) {
 }
 
 // The brokers know how far another region is behind, but not whether it is healthy.
-function regionNodes({ clusters, settings, busiest }) {
+function regionNodes({ clusters = [], settings, busiest }) {
     return clusters.filter((one) => one.name !== settings.clusterName).map((one) => {
         const backlogs = busiest.answers.map((answer) => answer.replicationBacklogs?.[one.name]).filter(Number.isFinite);
         const behind = backlogs.reduce((sum, value) => sum + value, 0);

@@ -185,12 +185,12 @@ class ConsoleCluster(unittest.TestCase):
         with KafkaBrokers(1) as own:
             self.open("", own)
             self.check_page("writable · disk")
-            faults = self.texts(".faults b")
-            self.assertEqual([one for one in faults if "nearly full" not in one], [])  # the test machine's disk
+            faults = self.texts(".faults > p")
+            self.assertEqual([one for one in faults if "% full" not in one], [])  # the test machine's disk
             self.assertNotIn("Sign in", self.browser.text())
             self.assertEqual(self.texts(".listeners b"), ["Pulsar", "Kafka", "HTTP"])
             own.cluster.bookies[0].end(signal.SIGTERM)
-            self.check_page("No bookie is writable.")
+            self.check_page("Topics cannot be written: 0 bookies accept writes")
             self.browser.wait("the red bookie", "() => Boolean(document.querySelector('.bookies .node.bad'))")
 
     def test_the_history_of_all_brokers_is_there_when_the_page_opens(self):

@@ -2,34 +2,34 @@
 // refuse each other.
 #include <string.h>
 
-#include "cli/status/status_findings.h"
+#include "broker/health/findings.h"
 #include "runtime/text/comma_list.h"
 #include "runtime/text/time_text.h"
 #include "runtime/tls/tls_expiry.h"
 
 static bool is_all_loopback(const char *ports) {
     for (struct rt_bytes port; (port = rt_comma_list_next(&ports)).size;) {
-        if (!memmem(port.data, port.size, STATUS_LOOPBACK_MARK, strlen(STATUS_LOOPBACK_MARK)))
+        if (!memmem(port.data, port.size, HEALTH_LOOPBACK_MARK, strlen(HEALTH_LOOPBACK_MARK)))
             return false;
     }
     return true;
 }
 
 // A server for one developer, without authentication and on loopback, gets no note.
-static void ports_check(const struct status_facts *facts, const char *kind, const char *name,
+static void ports_check(const struct health_facts *facts, const char *kind, const char *name,
                         const json_t *server, json_t *notes) {
     const char *ports = json_string_value(json_object_get(server, "openPorts"));
     bool authenticates =
-        strcmp(status_text_of(facts->config, "authenticationEnabled"), "true") == 0;
+        strcmp(health_text_of(facts->config, "authenticationEnabled"), "true") == 0;
     if (ports && (authenticates || !is_all_loopback(ports)))
-        status_finding_add(notes, "openPorts", "%s %s has ports that need no login: %s.", kind,
+        health_finding_add(notes, "openPorts", "%s %s has ports that need no login: %s.", kind,
                            name, ports);
 }
 
 // Servers that name the same file and end, such as the parts of a standalone, share a finding.
-static void certificate_check(const struct status_facts *facts, const char *kind, const char *name,
+static void certificate_check(const struct health_facts *facts, const char *kind, const char *name,
                               const json_t *server, json_t *told,
-                              struct status_findings *findings) {
+                              struct health_findings *findings) {
     const uint64_t notice_ms = (uint64_t)RT_TLS_EXPIRY_NOTICE_DAYS * 24 * 3600 * 1000;
     const char *text = json_string_value(json_object_get(server, "certificateEnd"));
     const char *file = text ? strchr(text, ' ') : NULL;
@@ -39,7 +39,7 @@ static void certificate_check(const struct status_facts *facts, const char *kind
         return;
     json_object_set_new(told, text, json_true());
     bool is_over = end_ms < facts->now_ms;
-    status_finding_add(is_over ? findings->problems : findings->notes,
+    health_finding_add(is_over ? findings->problems : findings->notes,
                        is_over ? "certificateExpired" : "certificateExpires",
                        "%s %s uses a certificate that %s at %.*s:%s. Replace the file on every "
                        "server that has it; no restart is needed.",
@@ -47,8 +47,8 @@ static void certificate_check(const struct status_facts *facts, const char *kind
                        file);
 }
 
-static void server_check(const struct status_facts *facts, const char *kind, const char *name,
-                         const json_t *server, json_t *told, struct status_findings *findings) {
+static void server_check(const struct health_facts *facts, const char *kind, const char *name,
+                         const json_t *server, json_t *told, struct health_findings *findings) {
     ports_check(facts, kind, name, server, findings->notes);
     certificate_check(facts, kind, name, server, told, findings);
 }
@@ -59,10 +59,10 @@ static void refusals_check(const char *id, const json_t *view, json_t *problems)
     size_t i = 0;
     json_array_foreach(json_object_get(view, "brokers"), i, peer) {
         if (json_is_true(json_object_get(peer, "refusesLogin")))
-            rt_buf_print(&names, "%s%s", names.size ? ", " : "", status_text_of(peer, "id"));
+            rt_buf_print(&names, "%s%s", names.size ? ", " : "", health_text_of(peer, "id"));
     }
     if (names.size)
-        status_finding_add(problems, "brokersRefuse",
+        health_finding_add(problems, "brokersRefuse",
                            "Broker %s is refused by these brokers: %.*s. Dead letters, half "
                            "messages and transactions between them stall. Give all brokers one "
                            "geminga.brokerSecretFile, or a brokerClientAuthenticationPlugin whose "
@@ -71,7 +71,7 @@ static void refusals_check(const char *id, const json_t *view, json_t *problems)
     rt_buf_fini(&names);
 }
 
-void status_access_check(const struct status_facts *facts, struct status_findings *findings) {
+void health_access_check(const struct health_facts *facts, struct health_findings *findings) {
     const char *id;
     json_t *server, *told = json_object();
     size_t i = 0;
@@ -80,11 +80,11 @@ void status_access_check(const struct status_facts *facts, struct status_finding
         server_check(facts, "Broker", id, server, told, findings);
     }
     json_array_foreach(facts->servers, i, server) {
-        server_check(facts, "Metadata server", status_text_of(server, "server"), server, told,
+        server_check(facts, "Metadata server", health_text_of(server, "server"), server, told,
                      findings);
     }
     json_array_foreach(json_object_get(facts->bookies, "bookies"), i, server) {
-        server_check(facts, "Bookie", status_text_of(server, "bookieId"), server, told, findings);
+        server_check(facts, "Bookie", health_text_of(server, "bookieId"), server, told, findings);
     }
     json_decref(told);
 }

@@ -2,7 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/status/status_findings.h"
+#include "broker/health/findings.h"
+#include "runtime/escape.h"
 
 enum {
     DISK_FULL = 85,  // percent
@@ -15,21 +16,21 @@ enum {
 };
 
 // Brokers give the values of their configuration as texts.
-static long long setting_of(const struct status_facts *facts, const char *key, long long fallback) {
+static long long setting_of(const struct health_facts *facts, const char *key, long long fallback) {
     const json_t *value = json_object_get(facts->config, key);
     if (json_is_string(value)) return strtoll(json_string_value(value), NULL, 10);
     return json_is_integer(value) ? json_integer_value(value) : fallback;
 }
 
-double status_percent_used(const json_t *report, const char *resource) {
+double health_percent_used(const json_t *report, const char *resource) {
     const json_t *part = json_object_get(report, resource);
-    double limit = status_number_of(part, "limit");
-    return limit > 0 ? 100 * status_number_of(part, "usage") / limit : 0;
+    double limit = health_number_of(part, "limit");
+    return limit > 0 ? 100 * health_number_of(part, "usage") / limit : 0;
 }
 
 // METADATA SERVERS
 
-bool status_server_serves(const json_t *server) {
+bool health_server_serves(const json_t *server) {
     const char *mode = json_string_value(json_object_get(server, "mode"));
     return mode && strcmp(mode, "read-only") != 0;
 }
@@ -37,37 +38,37 @@ bool status_server_serves(const json_t *server) {
 static size_t serving_count(const json_t *servers) {
     const json_t *server;
     size_t count = 0, i = 0;
-    json_array_foreach(servers, i, server) count += status_server_serves(server);
+    json_array_foreach(servers, i, server) count += health_server_serves(server);
     return count;
 }
 
-bool status_is_metadata_lost(const struct status_facts *facts) {
+bool health_is_metadata_lost(const struct health_facts *facts) {
     size_t count = json_array_size(facts->servers), serving = serving_count(facts->servers);
     bool cannot_read = facts->has_asked_for_bookies && !facts->bookies;
     return count > 0 && (serving == 0 || (serving <= count / 2 && cannot_read));
 }
 
-bool status_server_runs(const json_t *server) {
+bool health_server_runs(const json_t *server) {
     return json_is_true(json_object_get(server, "isServing")) ||
            json_is_true(json_object_get(server, "isRunning"));
 }
 
-static void metadata_loss_report(struct status_findings *findings, const json_t *servers) {
+static void metadata_loss_report(struct health_findings *findings, const json_t *servers) {
     size_t count = json_array_size(servers), i = 0;
     struct rt_buf down = {0};
     const json_t *server;
     json_array_foreach(servers, i, server) {
-        if (status_server_runs(server)) continue;
-        rt_buf_print(&down, "%s%s", down.size ? ", " : "Start ", status_text_of(server, "server"));
+        if (health_server_runs(server)) continue;
+        rt_buf_print(&down, "%s%s", down.size ? ", " : "Start ", health_text_of(server, "server"));
     }
     if (!down.size) rt_buf_print(&down, "All of them run: check the network between them");
     if (count == 1)
-        status_finding_add(findings->problems, "metadataMajorityLost",
+        health_finding_add(findings->problems, "metadataMajorityLost",
                            "The metadata service at %s does not serve. Clients find no topics, and "
                            "nothing can be created. Start it, or look at its log.",
-                           status_text_of(json_array_get(servers, 0), "server"));
+                           health_text_of(json_array_get(servers, 0), "server"));
     else
-        status_finding_add(
+        health_finding_add(
             findings->problems, "metadataMajorityLost",
             "The metadata service has lost its majority: it needs %zu of %zu servers. "
             "Clients find no topics, and nothing can be created. %.*s.",
@@ -77,10 +78,10 @@ static void metadata_loss_report(struct status_findings *findings, const json_t 
 
 // The broker still reads metadata. Either a leader has not yet noticed that it is alone, or the
 // broker's metadataStoreUrl names only some of the members.
-static void majority_check(struct status_findings *findings, const json_t *servers) {
+static void majority_check(struct health_findings *findings, const json_t *servers) {
     size_t count = json_array_size(servers), serving = serving_count(servers);
     if (count && serving <= count / 2)
-        status_finding_add(
+        health_finding_add(
             findings->problems, "metadataMajorityLost",
             "Only %zu of %zu metadata servers serve. Unless the service has members that "
             "the broker does not know, it has lost its majority. Start the others.",
@@ -89,84 +90,91 @@ static void majority_check(struct status_findings *findings, const json_t *serve
 
 // A stopped server is unreachable for all, and has its own finding.
 static void server_health_check(json_t *problems, const json_t *server, bool do_all_run) {
-    const char *name = status_text_of(server, "server");
-    double total = status_number_of(server, "totalBytes"),
-           free = status_number_of(server, "freeBytes");
+    const char *name = health_text_of(server, "server");
+    double total = health_number_of(server, "totalBytes"),
+           free = health_number_of(server, "freeBytes");
     if (json_object_get(server, "problem"))
-        status_finding_add(problems, "metadataServerProblem", "Metadata server %s reports: %s",
-                           name, status_text_of(server, "problem"));
+        health_finding_add(problems, "metadataServerProblem", "Metadata server %s reports: %s",
+                           name, health_text_of(server, "problem"));
     if (total > 0 && 100 - 100 * free / total > DISK_FULL)
-        status_finding_add(problems, "diskFull",
+        health_finding_add(problems, "diskFull",
                            "The disk of metadata server %s is %.0f%% full. Make room on it.", name,
                            100 - 100 * free / total);
     if (do_all_run && json_object_get(server, "unreachablePeers"))
-        status_finding_add(
+        health_finding_add(
             problems, "cannotReach",
             "Metadata server %s cannot reach these members: %s. Check the network between them.",
-            name, status_text_of(server, "unreachablePeers"));
+            name, health_text_of(server, "unreachablePeers"));
 }
 
 static void servers_health_check(json_t *problems, const json_t *servers) {
     const json_t *server;
     size_t i = 0;
     bool do_all_run = true;
-    json_array_foreach(servers, i, server) do_all_run &= status_server_runs(server);
+    json_array_foreach(servers, i, server) do_all_run &= health_server_runs(server);
     json_array_foreach(servers, i, server) server_health_check(problems, server, do_all_run);
 }
 
-static void servers_check(struct status_findings *findings, const json_t *servers) {
+static void servers_check(struct health_findings *findings, const json_t *servers) {
     size_t count = json_array_size(servers), down = 0, i = 0;
     const json_t *server;
     json_array_foreach(servers, i, server) {
-        if (status_server_serves(server)) continue;
+        if (health_server_serves(server)) continue;
         down++;
-        status_finding_add(
+        health_finding_add(
             findings->problems, "metadataServerDown",
             "Metadata server %s %s: the cluster stops when fewer than %zu of %zu serve.",
-            status_text_of(server, "server"),
-            status_server_runs(server) ? "runs, but has not joined the others. Look at its log"
+            health_text_of(server, "server"),
+            health_server_runs(server) ? "runs, but has not joined the others. Look at its log"
                                        : "does not answer. Start it, or look at its log",
             count / 2 + 1, count);
     }
     if (count == 2 && !down)
-        status_finding_add(findings->notes, "twoMetadataServers",
+        health_finding_add(findings->notes, "twoMetadataServers",
                            "Two metadata servers are no safer than one. Add a third.");
 }
 
 // BROKERS
 
-static void addresses_check(struct status_findings *findings, const struct status_facts *facts) {
-    const json_t *item;
+// A broker that has stepped aside is not registered either, and has its own finding.
+static void absences_check(json_t *problems, const struct health_facts *facts) {
+    const json_t *broker;
     size_t i = 0;
-    json_array_foreach(facts->silent, i, item) {
-        if (json_object_get(item, "certificate"))
-            status_finding_add(findings->problems, "certificateRefused",
-                               "The broker at %s runs, but its certificate is refused: %s.",
-                               status_text_of(item, "host"), status_text_of(item, "certificate"));
-        else
-            status_finding_add(findings->problems, "brokerDown",
-                               "The broker at %s does not answer. Start it, or remove its address "
-                               "from --admin-url or the context.",
-                               status_text_of(item, "host"));
-    }
-    json_array_foreach(facts->unasked, i, item) {
-        status_finding_add(
-            findings->notes, "brokerNotAsked",
-            "The topics of broker %s are not shown: it has stopped just now, or cannot be "
-            "reached from here.",
-            json_string_value(item));
+    json_array_foreach(facts->absent, i, broker) {
+        const char *id = health_text_of(broker, "id");
+        struct rt_buf command = {0};
+        if (json_object_get(broker, "stoppedMs")) continue;
+        rt_buf_print(&command, "geminga status --forget-broker ");
+        rt_escape_shell_word(&command, rt_bytes_of(id));
+        json_t *finding = health_finding_add(
+            problems, "brokerMissing",
+            "Broker %s has ended without a shutdown, or is cut off. Start it, or look at its log. "
+            "If it is gone for good:",
+            id);
+        json_object_set_new(finding, "command", broker_json_text(rt_buf_bytes(&command)));
+        rt_buf_fini(&command);
     }
 }
 
-static void processors_check(struct status_findings *findings, const char *id,
+static void unasked_check(json_t *problems, const struct health_facts *facts) {
+    const char *name;
+    json_t *reason;
+    json_object_foreach(facts->unasked, name, reason)
+        health_finding_add(problems, "notAsked",
+                           "Nothing is known about %s: %s. Ask again; if it lasts, look at the "
+                           "brokers' logs.",
+                           name, json_string_value(reason));
+}
+
+static void processors_check(struct health_findings *findings, const char *id,
                              const json_t *report) {
     double messages =
-        status_number_of(report, "msgRateIn") + status_number_of(report, "msgRateOut");
+        health_number_of(report, "msgRateIn") + health_number_of(report, "msgRateOut");
     double bytes =
-        status_number_of(report, "msgThroughputIn") + status_number_of(report, "msgThroughputOut");
-    double used = status_percent_used(report, "cpu");
+        health_number_of(report, "msgThroughputIn") + health_number_of(report, "msgThroughputOut");
+    double used = health_percent_used(report, "cpu");
     if (used <= LOAD_FULL || (messages < BUSY_MESSAGES && bytes < BUSY_BYTES)) return;
-    status_finding_add(findings->notes, "brokerBusy",
+    health_finding_add(findings->notes, "brokerBusy",
                        "The processors of the machine of broker %s are busy (%.0f%%). Unless other "
                        "programs use them, add a broker.",
                        id, used);
@@ -174,28 +182,28 @@ static void processors_check(struct status_findings *findings, const char *id,
 
 // A broker whose load does not change reports once in an interval, so only a report that is two
 // intervals old is late. Reports matter only where load can move to another broker.
-static void report_age_check(struct status_findings *findings, const struct status_facts *facts,
+static void report_age_check(struct health_findings *findings, const struct health_facts *facts,
                              const char *id, const json_t *report) {
-    double age_min = ((double)facts->now_ms - status_number_of(report, "lastUpdate")) / 60000;
+    double age_min = ((double)facts->now_ms - health_number_of(report, "lastUpdate")) / 60000;
     long long interval_min =
         setting_of(facts, "loadBalancerReportUpdateMaxIntervalMinutes", REPORT_INTERVAL_MIN);
     if (json_object_size(json_object_get(facts->load, "brokers")) < 2 ||
-        strcmp(status_text_of(facts->config, "loadBalancerEnabled"), "false") == 0 ||
+        strcmp(health_text_of(facts->config, "loadBalancerEnabled"), "false") == 0 ||
         !json_object_get(report, "lastUpdate") || age_min <= 2 * (double)interval_min + 1)
         return;
-    status_finding_add(
+    health_finding_add(
         findings->problems, "loadReportOld",
         "Broker %s last reported its load %.0f minutes ago. Look at its log and its clock.", id,
         age_min);
 }
 
-static void brokers_check(struct status_findings *findings, const struct status_facts *facts) {
+static void brokers_check(struct health_findings *findings, const struct health_facts *facts) {
     const char *id, *first = NULL;
     json_t *report;
     json_object_foreach(json_object_get(facts->load, "brokers"), id, report) {
-        const char *version = status_text_of(report, "brokerVersionString");
+        const char *version = health_text_of(report, "brokerVersionString");
         if (first && strcmp(first, version) != 0)
-            status_finding_add(
+            health_finding_add(
                 findings->problems, "versionsDiffer",
                 "Broker %s has another version than the others (%s). Finish the upgrade.", id,
                 version);
@@ -204,11 +212,11 @@ static void brokers_check(struct status_findings *findings, const struct status_
         report_age_check(findings, facts, id, report);
     }
     if (!first)
-        status_finding_add(findings->problems, "brokersUnknown",
+        health_finding_add(findings->problems, "brokersUnknown",
                            "The broker lists no brokers, so no topic was checked. If it has just "
                            "started, ask again. Otherwise look at its log.");
     if (!facts->leader)
-        status_finding_add(
+        health_finding_add(
             findings->problems, "noLeaderBroker",
             "The brokers have no leader, so nothing moves their load. Look at their logs.");
 }
@@ -216,56 +224,56 @@ static void brokers_check(struct status_findings *findings, const struct status_
 // BOOKIES
 
 static void bookie_check(json_t *problems, const json_t *bookie) {
-    const char *id = status_text_of(bookie, "bookieId"), *state = status_text_of(bookie, "state");
-    double total = status_number_of(bookie, "totalBytes"),
-           free = status_number_of(bookie, "freeBytes");
+    const char *id = health_text_of(bookie, "bookieId"), *state = health_text_of(bookie, "state");
+    double total = health_number_of(bookie, "totalBytes"),
+           free = health_number_of(bookie, "freeBytes");
     if (strcmp(state, "absent") == 0)
-        status_finding_add(
+        health_finding_add(
             problems, "bookieDown",
             "Bookie %s is down. Start it, or remove it for good with 'geminga bookie "
             "decommission'.",
             id);
     else if (json_object_get(bookie, "fault"))
-        status_finding_add(
+        health_finding_add(
             problems, "bookieDown",
             "Bookie %s is registered, but does not answer the broker (%s). Look at its log.", id,
-            status_text_of(bookie, "fault"));
+            health_text_of(bookie, "fault"));
     if (json_is_true(json_object_get(bookie, "inDoubt")))
-        status_finding_add(problems, "bookieInDoubt",
+        health_finding_add(problems, "bookieInDoubt",
                            "Bookie %s may have lost entries, and copies them from other replicas. "
                            "Take no other bookie away until it has them. If this lasts, start the "
                            "other bookies and look at its log.",
                            id);
     if (strcmp(state, "readOnly") == 0)
-        status_finding_add(
+        health_finding_add(
             problems, "bookieReadOnly",
             "Bookie %s accepts no writes. Its disk is full, or an operator has set this.", id);
     if (total > 0 && 100 - 100 * free / total > DISK_FULL)
-        status_finding_add(
+        health_finding_add(
             problems, "diskFull",
             "The disk of bookie %s is %.0f%% full. Add a bookie, or keep messages for a "
             "shorter time.",
             id, 100 - 100 * free / total);
 }
 
-static void bookies_check(json_t *problems, const struct status_facts *facts) {
+static void bookies_check(json_t *problems, const struct health_facts *facts) {
     const json_t *bookie, *all = json_object_get(facts->bookies, "bookies");
     long long writable = 0, wanted = setting_of(facts, "managedLedgerDefaultEnsembleSize", 0);
-    double lacking = status_number_of(facts->bookies, "underReplicatedCount");
+    double lacking = health_number_of(facts->bookies, "underReplicatedCount");
     size_t i = 0;
     json_array_foreach(all, i, bookie) writable +=
-        strcmp(status_text_of(bookie, "state"), "writable") == 0;
+        strcmp(health_text_of(bookie, "state"), "writable") == 0;
     if (!facts->bookies)
-        status_finding_add(problems, "bookiesUnknown",
+        health_finding_add(problems, "bookiesUnknown",
                            "The broker cannot list the bookies. Look at its log.");
     else if (writable < wanted)
-        status_finding_add(problems, "tooFewBookies",
+        health_finding_add(problems, "tooFewBookies",
                            "Topics cannot be written: %lld bookies accept writes, and "
                            "managedLedgerDefaultEnsembleSize needs %lld.",
                            writable, wanted);
     json_array_foreach(all, i, bookie) bookie_check(problems, bookie);
     if (lacking > 0)
-        status_finding_add(
+        health_finding_add(
             problems, "ledgersLackCopies",
             "%.0f ledgers lack copies. Auto-recovery makes them; if the number does not "
             "fall, check that 'geminga autorecovery' runs.",
@@ -275,8 +283,8 @@ static void bookies_check(json_t *problems, const struct status_facts *facts) {
 // TOPICS
 
 static void command_add(json_t *finding, const json_t *topic) {
-    status_why_command_add(finding, status_text_of(topic, "topic"),
-                           status_text_of(json_object_get(topic, "blocked"), "subscription"));
+    health_why_command_add(finding, health_text_of(topic, "topic"),
+                           health_text_of(json_object_get(topic, "blocked"), "subscription"));
 }
 
 // Counts the blocked topics of one sort, and returns the one with the largest backlog, or NULL.
@@ -285,22 +293,22 @@ static const json_t *blocked_count(const json_t *topics, bool lack_consumers, si
     size_t i = 0;
     *count = 0;
     json_array_foreach(topics, i, topic) {
-        const char *reason = status_text_of(json_object_get(topic, "blocked"), "reason");
+        const char *reason = health_text_of(json_object_get(topic, "blocked"), "reason");
         if ((strcmp(reason, "noConsumers") == 0) != lack_consumers) continue;
         ++*count;
-        if (!worst || status_number_of(topic, "msgBacklog") > status_number_of(worst, "msgBacklog"))
+        if (!worst || health_number_of(topic, "msgBacklog") > health_number_of(worst, "msgBacklog"))
             worst = topic;
     }
     return worst;
 }
 
 // Keeping messages while no consumer is connected is what a subscription is for.
-static void topics_check(struct status_findings *findings, const struct status_facts *facts) {
+static void topics_check(struct health_findings *findings, const struct health_facts *facts) {
     size_t count = 0;
     const json_t *topic = blocked_count(facts->blocked, false, &count);
     if (topic)
         command_add(
-            status_finding_add(findings->problems, "subscriptionBlocked",
+            health_finding_add(findings->problems, "subscriptionBlocked",
                                "Topics with a subscription that does not advance: %zu. This "
                                "command says why:",
                                count),
@@ -308,7 +316,7 @@ static void topics_check(struct status_findings *findings, const struct status_f
     topic = blocked_count(facts->blocked, true, &count);
     if (topic)
         command_add(
-            status_finding_add(findings->notes, "noConsumers",
+            health_finding_add(findings->notes, "noConsumers",
                                "Topics with a backlog for a subscription without a consumer: "
                                "%zu. This command shows one:",
                                count),
@@ -319,10 +327,10 @@ static void topics_check(struct status_findings *findings, const struct status_f
 
 // Shards serve all tenants. A tenant can cause the findings about its data topics by itself,
 // and a device may stay away for long.
-static void mqtt_check(struct status_findings *findings, const json_t *list) {
+static void mqtt_check(struct health_findings *findings, const json_t *list) {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *finding = json_array_get(list, i);
-        const struct rt_bytes kind = rt_bytes_of(status_text_of(finding, "kind"));
+        const struct rt_bytes kind = rt_bytes_of(health_text_of(finding, "kind"));
         bool is_note = rt_bytes_starts_with(kind, RT_BYTES_LITERAL("topic")) ||
                        rt_bytes_equal(kind, RT_BYTES_LITERAL("offlineSessionFull"));
         json_array_append(is_note ? findings->notes : findings->problems, finding);
@@ -331,54 +339,42 @@ static void mqtt_check(struct status_findings *findings, const json_t *list) {
 
 // ALL FINDINGS
 
-void status_findings_make(const struct status_facts *facts, struct status_findings *findings) {
-    *findings = (struct status_findings){.problems = json_array(), .notes = json_array()};
-    // Without the metadata service, what brokers know of bookies and of each other is out of date.
-    if (status_is_metadata_lost(facts)) {
-        metadata_loss_report(findings, facts->servers);
-        servers_health_check(findings->problems, facts->servers);
-        status_views_check(facts, findings->problems);
-        addresses_check(findings, facts);
-        return;
-    }
-    if (facts->health) {
-        status_finding_add(findings->problems, "standby",
-                           "The cluster at %s serves no clients; its state is: %s. `geminga region "
-                           "status --standby-key-file FILE` says more.",
-                           facts->url, broker_json_text_of(facts->health, "status"));
-        return;
-    }
-    if (!facts->load) {
-        status_finding_add(findings->problems, "noAnswer",
-                           "No broker at %s has given the state of the cluster.", facts->url);
-        return;
-    }
+static void cluster_check(const struct health_facts *facts, struct health_findings *findings) {
     majority_check(findings, facts->servers);
-    status_damage_check(facts, findings->problems);
-    status_custody_check(facts, findings->problems);
+    health_damage_check(facts, findings->problems);
+    health_custody_check(facts, findings->problems);
     bookies_check(findings->problems, facts);
-    status_views_check(facts, findings->problems);
+    health_views_check(facts, findings->problems);
+    absences_check(findings->problems, facts);
     servers_check(findings, facts->servers);
     servers_health_check(findings->problems, facts->servers);
-    addresses_check(findings, facts);
+    health_protection_check(facts, findings->problems);
     brokers_check(findings, facts);
-    status_access_check(facts, findings);
-    status_records_check(facts, findings);
-    status_memory_check(facts, findings->notes);
+    health_access_check(facts, findings);
+    health_records_check(facts, findings);
+    health_memory_check(facts, findings->notes);
     topics_check(findings, facts);
-    status_groups_check(facts, findings);
+    health_groups_check(facts, findings);
     mqtt_check(findings, json_object_get(facts->mqtt, "findings"));
+    unasked_check(findings->problems, facts);
 }
 
-void status_findings_fini(struct status_findings *findings) {
+void health_findings_make(const struct health_facts *facts, struct health_findings *findings) {
+    *findings = (struct health_findings){.problems = json_array(), .notes = json_array()};
+    // Without the metadata service, what brokers know of bookies and of each other is out of date.
+    if (health_is_metadata_lost(facts)) {
+        metadata_loss_report(findings, facts->servers);
+        servers_health_check(findings->problems, facts->servers);
+        health_views_check(facts, findings->problems);
+    } else if (facts->load) {
+        cluster_check(facts, findings);
+    } else {
+        unasked_check(findings->problems, facts);
+    }
+    health_findings_describe(findings);
+}
+
+void health_findings_fini(struct health_findings *findings) {
     json_decref(findings->problems);
     json_decref(findings->notes);
-}
-
-void status_facts_fini(struct status_facts *facts) {
-    json_t *const all[] = {facts->health,  facts->config,  facts->leader,  facts->load,
-                           facts->servers, facts->bookies, facts->busiest, facts->lagging,
-                           facts->blocked, facts->unasked, facts->silent,  facts->mqtt,
-                           facts->views,   facts->damage,  facts->groups,  facts->workers};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) json_decref(all[i]);
 }

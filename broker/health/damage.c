@@ -1,7 +1,7 @@
 // Reports of damaged and lost data. Each is a problem until an operator has acknowledged it.
 #include <string.h>
 
-#include "cli/status/status_findings.h"
+#include "broker/health/findings.h"
 
 static const struct kind {
     const char *name, *finding, *title;
@@ -15,7 +15,7 @@ static void place_print(const json_t *report, struct rt_buf *out) {
     const json_t *last = json_object_get(report, "lastEntry");
     if (!ledger) return;
     if (json_object_get(report, "topic"))
-        rt_buf_print(out, " in %s,", status_text_of(report, "topic"));
+        rt_buf_print(out, " in %s,", health_text_of(report, "topic"));
     else
         rt_buf_print(out, " in");
     rt_buf_print(out, " ledger %" JSON_INTEGER_FORMAT, json_integer_value(ledger));
@@ -29,29 +29,29 @@ static json_t *report_add(json_t *problems, const struct kind *kind, const json_
     rt_buf_print(&title, "%s", kind->title);
     place_print(report, &title);
     json_t *finding =
-        status_finding_add(problems, kind->finding, "%.*s: %s (%s, %s).", (int)title.size,
-                           (const char *)title.data, status_text_of(report, "text"),
-                           status_text_of(report, "server"), status_text_of(report, "time"));
+        health_finding_add(problems, kind->finding, "%.*s: %s (%s, %s).", (int)title.size,
+                           (const char *)title.data, health_text_of(report, "text"),
+                           health_text_of(report, "server"), health_text_of(report, "time"));
     rt_buf_fini(&title);
     return finding;
 }
 
-void status_damage_check(const struct status_facts *facts, json_t *problems) {
+void health_damage_check(const struct health_facts *facts, json_t *problems) {
     const json_t *reports = json_object_get(facts->damage, "reports");
     json_t *last = NULL;
     for (const struct kind *kind = kinds; kind < kinds + sizeof(kinds) / sizeof(*kinds); kind++) {
         for (size_t i = 0; i < json_array_size(reports); i++) {
             const json_t *report = json_array_get(reports, i);
-            if (strcmp(status_text_of(report, "kind"), kind->name) == 0)
+            if (strcmp(health_text_of(report, "kind"), kind->name) == 0)
                 last = report_add(problems, kind, report);
         }
     }
-    if (status_number_of(facts->damage, "omitted") > 0)
-        last = status_finding_add(problems, "damageOmitted",
+    if (health_number_of(facts->damage, "omitted") > 0)
+        last = health_finding_add(problems, "damageOmitted",
                                   "%.0f further reports of damage are only in the servers' logs.",
-                                  status_number_of(facts->damage, "omitted"));
+                                  health_number_of(facts->damage, "omitted"));
     if (last) json_object_set_new(last, "command", json_string("geminga status --acknowledge"));
     if (facts->is_damage_unknown)
-        status_finding_add(problems, "damageUnknown",
+        health_finding_add(problems, "damageUnknown",
                            "The broker cannot read the reports of damaged data. Look at its log.");
 }

@@ -1,6 +1,6 @@
 // Compares the views of the brokers: a server that only some of them reach runs, and a link is
-// broken. A server that none reaches is reported as down by status_advice.c.
-#include "cli/status/status_findings.h"
+// broken. A server that none reaches is reported as down by judge.c.
+#include "broker/health/findings.h"
 
 static size_t unreached_count(const json_t *view, const char *group) {
     const char *name;
@@ -11,7 +11,7 @@ static size_t unreached_count(const json_t *view, const char *group) {
     return count;
 }
 
-size_t status_view_faults(const json_t *view) {
+size_t health_view_faults(const json_t *view) {
     enum { GRAVE = 1000 };  // more than any number of servers
     bool is_grave = json_object_get(view, "metadataSilentSeconds") ||
                     json_is_string(json_object_get(view, "steppedAside"));
@@ -30,7 +30,7 @@ static bool is_reached_by_any(json_t *views, const char *group, const char *name
 
 static void cut_report(json_t *problems, const char *id, const char *noun, struct rt_buf *names) {
     if (names->size)
-        status_finding_add(problems, "cannotReach",
+        health_finding_add(problems, "cannotReach",
                            "Broker %s cannot reach these %s, although they run: %.*s. Check the "
                            "network between them.",
                            id, noun, (int)names->size, (const char *)names->data);
@@ -60,46 +60,47 @@ static void peers_check(json_t *views, const char *id, json_t *problems) {
     cut_report(problems, id, "brokers", &names);
 }
 
-static void view_check(const struct status_facts *facts, const char *id, const json_t *view,
+static void view_check(const struct health_facts *facts, const char *id, const json_t *view,
                        json_t *problems) {
     if (json_is_string(json_object_get(view, "steppedAside")))
-        status_finding_add(problems, "brokerSteppedAside",
+        health_finding_add(problems, "brokerSteppedAside",
                            "Broker %s has stepped aside, and others serve its topics: %s", id,
-                           status_text_of(view, "steppedAside"));
-    if (json_object_get(view, "metadataSilentSeconds") && !status_is_metadata_lost(facts))
-        status_finding_add(problems, "brokerWithoutMetadata",
+                           health_text_of(view, "steppedAside"));
+    if (json_object_get(view, "metadataSilentSeconds") && !health_is_metadata_lost(facts))
+        health_finding_add(problems, "brokerWithoutMetadata",
                            "Broker %s has had no answer from the metadata service for %.0f s.", id,
-                           status_number_of(view, "metadataSilentSeconds"));
+                           health_number_of(view, "metadataSilentSeconds"));
     servers_check(facts->views, id, "metadataServers", "metadata servers", problems);
     servers_check(facts->views, id, "bookies", "bookies", problems);
     peers_check(facts->views, id, problems);
-    if (status_number_of(view, "stalledTopicCount") > 0)
-        status_finding_add(problems, "topicsStalled",
+    if (health_number_of(view, "stalledTopicCount") > 0)
+        health_finding_add(problems, "topicsStalled",
                            "Broker %s cannot store the messages of %.0f of its topics, such as %s. "
                            "Their producers wait.",
-                           id, status_number_of(view, "stalledTopicCount"),
-                           status_text_of(view, "stalledTopic"));
+                           id, health_number_of(view, "stalledTopicCount"),
+                           health_text_of(view, "stalledTopic"));
     const json_t *waiting = json_object_get(view, "waitingReaders");
     if (waiting)
-        status_finding_add(problems, "readersWait",
+        health_finding_add(problems, "readersWait",
                            "Readers of %.0f of the topics of broker %s wait for an entry, as in "
                            "%s: %s. If it is the last entry of a replicated topic, publishers may "
                            "wait too. Check bookies, buckets and mounted folders.",
-                           status_number_of(waiting, "count"), id, status_text_of(waiting, "topic"),
-                           status_text_of(waiting, "reason"));
+                           health_number_of(waiting, "count"), id, health_text_of(waiting, "topic"),
+                           health_text_of(waiting, "reason"));
 }
 
-void status_views_check(const struct status_facts *facts, json_t *problems) {
+void health_views_check(const struct health_facts *facts, json_t *problems) {
     const char *id;
     json_t *view;
     json_object_foreach(facts->views, id, view) {
         if (json_is_object(view))
             view_check(facts, id, view, problems);
         else
-            status_finding_add(problems, "brokerSilent",
-                               "Broker %s answers neither this command nor another broker. Its "
-                               "topics are unavailable until its session ends. Check its machine "
-                               "and certificate.",
-                               id);
+            health_finding_add(
+                problems, "brokerSilent",
+                "Broker %s is registered, but does not answer broker %s. If it hangs, "
+                "its topics are unavailable until its session ends. Check its "
+                "machine, its certificate and the network.",
+                id, health_text_of(facts->config, "brokerId"));
     }
 }

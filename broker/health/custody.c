@@ -1,17 +1,17 @@
 // Whether the cluster is taken for a copy of another one.
-#include "cli/status/status_findings.h"
+#include "broker/health/findings.h"
 
-void status_custody_check(const struct status_facts *facts, json_t *problems) {
+void health_custody_check(const struct health_facts *facts, json_t *problems) {
     const char *id;
     json_t *view;
     json_object_foreach(facts->views, id, view) {
         const json_t *copy = json_object_get(view, "copy");
         if (!copy) continue;
-        json_t *finding = status_finding_add(
+        json_t *finding = health_finding_add(
             problems, "copy",
             "Broker %s says that %s. It changes nothing in object storage, takes no backups and "
             "replicates %s. Adopt it only if the original is gone for good.",
-            id, status_text_of(copy, "reason"),
+            id, health_text_of(copy, "reason"),
             json_is_true(json_object_get(copy, "isCertain")) ? "nothing" : "only messages");
         json_object_set_new(finding, "command", json_string("geminga restore adopt"));
         return;

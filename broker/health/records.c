@@ -1,25 +1,25 @@
 // Topics whose record in the metadata service is filling up.
-#include "cli/status/status_findings.h"
+#include "broker/health/findings.h"
 
 // A record that has refused a ledger is a little below the limit again after its next change.
-enum { MARGIN_PERCENT = 5 };
+static const double MARGIN_PERCENT = 5;
 
-void status_records_check(const struct status_facts *facts, struct status_findings *findings) {
+void health_records_check(const struct health_facts *facts, struct health_findings *findings) {
     const char *id;
     json_t *view;
     json_object_foreach(facts->views, id, view) {
         const json_t *records = json_object_get(view, "largeRecords");
         if (!records) continue;
-        double percent = status_number_of(records, "percent");
-        double full = status_number_of(records, "fullPercent");
+        double percent = health_number_of(records, "percent");
+        double full = health_number_of(records, "fullPercent");
         bool is_full = percent + MARGIN_PERCENT >= full;
-        status_finding_add(
+        health_finding_add(
             is_full ? findings->problems : findings->notes,
             is_full ? "recordFull" : "recordFilling",
             "The record of %s has %.0f %% of the largest size; from %.0f %% on the "
             "topic gets no new ledger. Topics above half on broker %s: %.0f. Shorten "
             "the retention, or see managedLedgerPageLedgers and jute.maxbuffer.",
-            status_text_of(records, "topic"), percent, full, id,
-            status_number_of(records, "count"));
+            health_text_of(records, "topic"), percent, full, id,
+            health_number_of(records, "count"));
     }
 }

@@ -3,15 +3,14 @@
 #include <string.h>
 
 #include "broker/kafka_names.h"
-#include "cli/status/status_findings.h"
-#include "runtime/escape.h"
+#include "broker/health/findings.h"
 #include "runtime/mem.h"
 
 // A consumer may work on one message, or commit, for minutes. So it is first named in a note.
-enum { NOTE_S = 30, PROBLEM_S = 300 };
+static const double NOTE_S = 30, PROBLEM_S = 300;
 
 static bool has_text(const json_t *object, const char *key, const char *text) {
-    return strcmp(status_text_of(object, key), text) == 0;
+    return strcmp(health_text_of(object, key), text) == 0;
 }
 
 // The answer of why-blocked is exact where a broker's list cannot tell.
@@ -23,10 +22,10 @@ static bool lacks_consumers(const json_t *group) {
 // 0 for one that merely lags.
 static int gravity_of(const json_t *group) {
     if (json_object_get(group, "reason")) return lacks_consumers(group) ? 1 : 3;
-    return status_number_of(group, "stalledSeconds") >= NOTE_S ? 2 : 0;
+    return health_number_of(group, "stalledSeconds") >= NOTE_S ? 2 : 0;
 }
 
-bool status_group_has_finding(const json_t *group) {
+bool health_group_has_finding(const json_t *group) {
     return gravity_of(group) > 0;
 }
 
@@ -36,12 +35,12 @@ static void partition_add(json_t *group, json_t *row) {
     json_int_t messages = json_integer_value(json_object_get(group, "messages")) +
                           json_integer_value(json_object_get(row, "messages"));
     const json_t *older =
-        status_number_of(row, "oldestSeconds") > status_number_of(group, "oldestSeconds") ? row
+        health_number_of(row, "oldestSeconds") > health_number_of(group, "oldestSeconds") ? row
                                                                                           : group;
     json_t *oldest = json_incref(json_object_get(older, "oldestSeconds"));
     int graver = gravity_of(row) - gravity_of(group);
-    if (graver > 0 || (!graver && status_number_of(row, "stalledSeconds") >
-                                      status_number_of(group, "stalledSeconds"))) {
+    if (graver > 0 || (!graver && health_number_of(row, "stalledSeconds") >
+                                      health_number_of(group, "stalledSeconds"))) {
         json_object_del(group, "reason");
         json_object_update(group, row);
     }
@@ -51,21 +50,21 @@ static void partition_add(json_t *group, json_t *row) {
 
 static int group_compare(const void *left, const void *right) {
     const json_t *a = *(json_t *const *)left, *b = *(json_t *const *)right;
-    double more = status_number_of(b, "messages") - status_number_of(a, "messages");
+    double more = health_number_of(b, "messages") - health_number_of(a, "messages");
     if (gravity_of(a) != gravity_of(b)) return gravity_of(b) - gravity_of(a);
     if (more != 0) return more > 0 ? 1 : -1;
-    return strcmp(status_text_of(a, "name"), status_text_of(b, "name"));
+    return strcmp(health_text_of(a, "name"), health_text_of(b, "name"));
 }
 
-json_t *status_groups_merge(json_t *partitions) {
+json_t *health_groups_merge(json_t *partitions) {
     json_t *by_key = json_object(), *groups = json_array(), *row;
-    json_t **sorted = rt_alloc_zero(json_array_size(partitions) + 1, sizeof(json_t *));
+    json_t **sorted = (json_t **)rt_alloc_zero(json_array_size(partitions) + 1, sizeof(json_t *));
     struct rt_buf key = {0};
     size_t i = 0, count = 0;
     json_array_foreach(partitions, i, row) {
-        const char *topic = status_text_of(row, "topic");
+        const char *topic = health_text_of(row, "topic");
         rt_buf_clear(&key);
-        rt_buf_print(&key, "%zu %s%s", strlen(topic), topic, status_text_of(row, "subscription"));
+        rt_buf_print(&key, "%zu %s%s", strlen(topic), topic, health_text_of(row, "subscription"));
         json_t *group = json_object_getn(by_key, (const char *)key.data, key.size);
         if (group)
             partition_add(group, row);
@@ -83,7 +82,7 @@ json_t *status_groups_merge(json_t *partitions) {
 
 // TEXT
 
-static void time_print(double seconds, struct rt_buf *out) {
+void health_time_print(double seconds, struct rt_buf *out) {
     if (seconds < 120)
         rt_buf_print(out, "%.0f s", seconds);
     else if (seconds < 7200)
@@ -93,7 +92,7 @@ static void time_print(double seconds, struct rt_buf *out) {
 }
 
 static bool is_of_kafka(const json_t *group) {
-    return strncmp(status_text_of(group, "kind"), "kafka", strlen("kafka")) == 0;
+    return strncmp(health_text_of(group, "kind"), "kafka", strlen("kafka")) == 0;
 }
 
 static bool commits(const json_t *group) {
@@ -101,13 +100,13 @@ static bool commits(const json_t *group) {
 }
 
 static void name_print(const json_t *group, struct rt_buf *out) {
-    const char *topic = status_text_of(group, "topic"), *scheme = strstr(topic, "://");
+    const char *topic = health_text_of(group, "topic"), *scheme = strstr(topic, "://");
     if (scheme) topic = scheme + strlen("://");
     const char *local = strrchr(topic, '/');
     struct rt_arena arena = {0};
     if (is_of_kafka(group) || commits(group))
         topic = rt_arena_text(&arena, broker_kafka_name_of(rt_bytes_of(topic), &arena));
-    rt_buf_print(out, "%s '%s'", status_text_of(group, "title"), status_text_of(group, "name"));
+    rt_buf_print(out, "%s '%s'", health_text_of(group, "title"), health_text_of(group, "name"));
     if (has_text(group, "kind", "amqpQueue") && local)
         rt_buf_print(out, " in %.*s", (int)(local - topic), topic);
     else
@@ -116,33 +115,24 @@ static void name_print(const json_t *group, struct rt_buf *out) {
 }
 
 static void lag_print(const json_t *group, struct rt_buf *out) {
-    double count = status_number_of(group, "messages");
+    double count = health_number_of(group, "messages");
     rt_buf_print(out, "%s%.0f %s%s",
                  has_text(group, "kind", "mqttSharedSubscription") ? "about " : "", count,
                  is_of_kafka(group) ? "record" : "message", count == 1 ? " waits" : "s wait");
-    if (status_number_of(group, "oldestSeconds") <= 0) return;
+    if (health_number_of(group, "oldestSeconds") <= 0) return;
     rt_buf_print(out, ", the oldest for ");
-    time_print(status_number_of(group, "oldestSeconds"), out);
+    health_time_print(health_number_of(group, "oldestSeconds"), out);
 }
 
-void status_groups_print(const struct status_facts *facts, struct rt_buf *out) {
-    struct rt_buf line = {0};
-    if (json_array_size(facts->groups)) rt_buf_print(out, "\ngroups and queues that lag\n");
-    for (size_t i = 0; i < json_array_size(facts->groups) && i < STATUS_GROUPS; i++) {
-        rt_buf_clear(&line);
-        name_print(json_array_get(facts->groups, i), &line);
-        rt_buf_print(&line, ": ");
-        lag_print(json_array_get(facts->groups, i), &line);
-        rt_buf_print(out, "  ");
-        rt_escape_text(out, rt_buf_bytes(&line), false);
-        rt_buf_print(out, "\n");
-    }
-    rt_buf_fini(&line);
+void health_group_print(const json_t *group, struct rt_buf *out) {
+    name_print(group, out);
+    rt_buf_print(out, ": ");
+    lag_print(group, out);
 }
 
 // FINDINGS
 
-// Names may be longer than what status_finding_add() takes.
+// Takes the text, and releases it.
 static json_t *finding_add(json_t *list, const char *kind, struct rt_buf *text) {
     json_t *finding =
         json_pack("{s:s, s:o}", "kind", kind, "text", broker_json_text(rt_buf_bytes(text)));
@@ -151,19 +141,19 @@ static json_t *finding_add(json_t *list, const char *kind, struct rt_buf *text) 
     return finding;
 }
 
-static void group_check(const json_t *group, struct status_findings *findings) {
+static void group_check(const json_t *group, struct health_findings *findings) {
     const json_t *why = json_array_get(json_object_get(group, "why"), 0);
     struct rt_buf text = {0};
-    const char *suffix = strrchr(status_text_of(group, "partition"), '-');
+    const char *suffix = strrchr(health_text_of(group, "partition"), '-');
     json_t *finding;
     name_print(group, &text);
     if (lacks_consumers(group)) {
         rt_buf_print(&text, " has no %s",
                      has_text(group, "kind", "amqpQueue") ? "consumer" : "member");
-    } else if (status_number_of(group, "stalledSeconds") >= NOTE_S) {
+    } else if (health_number_of(group, "stalledSeconds") >= NOTE_S) {
         rt_buf_print(&text, " has %s nothing for ", commits(group) ? "committed" : "acknowledged");
-        time_print(status_number_of(group, "stalledSeconds"), &text);
-        if (suffix && !has_text(group, "partition", status_text_of(group, "topic")))
+        health_time_print(health_number_of(group, "stalledSeconds"), &text);
+        if (suffix && !has_text(group, "partition", health_text_of(group, "topic")))
             rt_buf_print(&text, " on partition %s", suffix + 1);
     } else {
         rt_buf_print(&text, " does not advance");
@@ -172,49 +162,49 @@ static void group_check(const json_t *group, struct status_findings *findings) {
     lag_print(group, &text);
     rt_buf_print(&text, ".");
     if (json_object_get(why, "consumerName"))
-        rt_buf_print(&text, " %s.", status_text_of(why, "text"));
+        rt_buf_print(&text, " %s.", health_text_of(why, "text"));
     if (lacks_consumers(group))
         finding = finding_add(findings->notes, "noConsumers", &text);
     else if (json_object_get(group, "reason"))
         finding = finding_add(findings->problems, "subscriptionBlocked", &text);
     else
         finding = finding_add(findings->notes, "groupSilent", &text);
-    status_why_command_add(finding, status_text_of(group, "topic"), status_text_of(group, "name"));
+    health_why_command_add(finding, health_text_of(group, "topic"), health_text_of(group, "name"));
 }
 
-static void worker_check(const json_t *worker, struct status_findings *findings) {
+static void worker_check(const json_t *worker, struct health_findings *findings) {
     const json_t *queue = json_object_get(worker, "queue");
     const json_t *channel = json_object_get(worker, "channel_details");
-    double silent_s = status_number_of(worker, "unacknowledged_seconds");
+    double silent_s = health_number_of(worker, "unacknowledged_seconds");
     struct rt_buf text = {0};
     if (silent_s < NOTE_S) return;
     rt_buf_print(
         &text,
         "AMQP consumer '%s' at %s:%.0f has settled no message of queue '%s' in vhost %s for ",
-        status_text_of(worker, "consumer_tag"), status_text_of(channel, "peer_host"),
-        status_number_of(channel, "peer_port"), status_text_of(queue, "name"),
-        status_text_of(queue, "vhost"));
-    time_print(silent_s, &text);
+        health_text_of(worker, "consumer_tag"), health_text_of(channel, "peer_host"),
+        health_number_of(channel, "peer_port"), health_text_of(queue, "name"),
+        health_text_of(queue, "vhost"));
+    health_time_print(silent_s, &text);
     rt_buf_print(&text, ", and holds %.0f. If it hangs, restart it or close its connection.",
-                 status_number_of(worker, "messages_unacknowledged"));
+                 health_number_of(worker, "messages_unacknowledged"));
     if (silent_s < PROBLEM_S)
         (void)finding_add(findings->notes, "consumerSilent", &text);
     else
         (void)finding_add(findings->problems, "consumerStuck", &text);
 }
 
-void status_groups_check(const struct status_facts *facts, struct status_findings *findings) {
+void health_groups_check(const struct health_facts *facts, struct health_findings *findings) {
     const json_t *item;
     size_t i = 0, unnamed = 0;
     json_array_foreach(facts->groups, i, item) {
-        if (!status_group_has_finding(item)) break;
-        if (i < STATUS_GROUPS)
+        if (!health_group_has_finding(item)) break;
+        if (i < HEALTH_GROUPS)
             group_check(item, findings);
         else
             unnamed++;
     }
     if (unnamed)
-        status_finding_add(findings->notes, "groupsOmitted",
+        health_finding_add(findings->notes, "groupsOmitted",
                            "Further groups and queues that do not advance: %zu. --json lists them.",
                            unnamed);
     json_array_foreach(json_object_get(facts->workers, "items"), i, item)

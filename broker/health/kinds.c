@@ -1,0 +1,123 @@
+// The kinds of findings: their entries in the run book, and their metric.
+#include <string.h>
+
+#include "broker/health/findings.h"
+#include "runtime/metrics/metrics.h"
+
+#define SERVERS "server-alerts"
+#define STORAGE "storage-alerts"
+#define DAMAGE "damage-and-loss-alerts"
+#define COPIES "backup-and-replication-alerts"
+#define CONSUMERS "consumer-alerts"
+#define PUBLISHERS "publisher-alerts"
+#define ANY "GemingaProblem", SERVERS  // the alert of all problems that no other alert covers
+#define UNKNOWN "GemingaHealthUnknown", SERVERS, "unknown"
+
+// An entry has the name of the alert that fires. The first row stands for unlisted kinds.
+static const struct kind {
+    const char *name, *entry, *section, *severity;
+} kinds[] = {
+    {"other", ANY, "problem"},
+    {"notAsked", UNKNOWN},
+    {"noAnswer", UNKNOWN},
+    {"brokersUnknown", UNKNOWN},
+    {"bookiesUnknown", UNKNOWN},
+    {"damageUnknown", UNKNOWN},
+    {"metadataMajorityLost", "GemingaNoMetadataLeader", SERVERS, "problem"},
+    {"metadataServerDown", "GemingaMetadataServerMissing", SERVERS, "problem"},
+    {"metadataServerProblem", ANY, "problem"},
+    {"brokerDown", "GemingaServerDown", SERVERS, "problem"},
+    {"brokerMissing", "GemingaBrokerMissing", SERVERS, "problem"},
+    {"brokerSilent", "GemingaBrokerMissing", SERVERS, "problem"},
+    {"brokerSteppedAside", "GemingaBrokerSteppedAside", SERVERS, "problem"},
+    {"brokerWithoutMetadata", "GemingaNoMetadataService", SERVERS, "problem"},
+    {"brokersRefuse", ANY, "problem"},
+    {"cannotReach", ANY, "problem"},
+    {"noLeaderBroker", ANY, "problem"},
+    {"loadReportOld", ANY, "problem"},
+    {"versionsDiffer", "GemingaBrokersDiffer", SERVERS, "problem"},
+    {"settingsDiffer", "GemingaBrokersDiffer", SERVERS, "problem"},
+    {"certificateExpires", "GemingaCertificateExpires", SERVERS, "note"},
+    {"certificateExpired", "GemingaCertificateExpires", SERVERS, "problem"},
+    {"certificateRefused", "GemingaCertificateExpires", SERVERS, "problem"},
+    {"topicsStalled", "GemingaTopicsStalled", SERVERS, "problem"},
+    {"readersWait", ANY, "problem"},
+    {"recordFull", ANY, "problem"},
+    {"shardUnavailable", ANY, "problem"},
+    {"bookieDown", "GemingaBookieDown", STORAGE, "problem"},
+    {"tooFewBookies", "GemingaBookieDown", STORAGE, "problem"},
+    {"bookieReadOnly", "GemingaBookieNotWritable", STORAGE, "problem"},
+    {"bookieInDoubt", "GemingaBookieInDoubt", STORAGE, "problem"},
+    {"diskFull", "GemingaBookieDiskFull", STORAGE, "problem"},
+    {"ledgersLackCopies", "GemingaLedgersLackCopies", STORAGE, "problem"},
+    {"offloadFails", "GemingaOffloadFails", STORAGE, "problem"},
+    {"dataLost", "GemingaDataLost", DAMAGE, "problem"},
+    {"dataDamaged", "GemingaDamageReported", DAMAGE, "problem"},
+    {"dataRepaired", "GemingaDamageReported", DAMAGE, "problem"},
+    {"damageOmitted", "GemingaDamageReported", DAMAGE, "problem"},
+    {"backupsFail", "GemingaBackupsFail", COPIES, "problem"},
+    {"backupOld", "GemingaBackupIsOld", COPIES, "problem"},
+    {"copy", "GemingaClusterIsCopy", COPIES, "problem"},
+    {"standby", "GemingaStandbyBehind", COPIES, "problem"},
+    {"standbyProblem", "GemingaStandbyBehind", COPIES, "problem"},
+    {"replicationHeldUp", "GemingaReplicationDisconnected", COPIES, "problem"},
+    {"replicationBehind", "GemingaRegionAtRisk", COPIES, "problem"},
+    {"subscriptionBlocked", "GemingaNoAcknowledgements", CONSUMERS, "problem"},
+    {"noConsumers", "GemingaNoConsumer", CONSUMERS, "note"},
+    {"groupSilent", "GemingaKafkaGroupStuck", CONSUMERS, "note"},
+    {"consumerSilent", "GemingaAmqpConsumerStuck", CONSUMERS, "note"},
+    {"consumerStuck", "GemingaAmqpConsumerStuck", CONSUMERS, "problem"},
+    {"sessionFull", "GemingaMqttMessagesDropped", CONSUMERS, "problem"},
+    {"offlineSessionFull", "GemingaMqttMessagesDropped", CONSUMERS, "note"},
+    {"producersRefused", "GemingaProducersRefused", PUBLISHERS, "problem"},
+};
+enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
+
+static size_t index_of(const char *name) {
+    for (size_t i = 1; i < KINDS; i++) {
+        if (strcmp(kinds[i].name, name) == 0) return i;
+    }
+    return 0;
+}
+
+// A note of an unlisted kind has no alert, and so no entry.
+static void list_describe(json_t *list, bool are_notes) {
+    json_t *finding;
+    size_t i = 0;
+    json_array_foreach(list, i, finding) {
+        const struct kind *kind = &kinds[index_of(health_text_of(finding, "kind"))];
+        if (json_object_get(finding, "entry") || (are_notes && kind == kinds)) continue;
+        json_object_set_new(finding, "entry", json_string(kind->entry));
+        json_object_set_new(finding, "runbook", json_sprintf("docs/run-book.md#%s", kind->section));
+        if (strcmp(kind->severity, "unknown") == 0)
+            json_object_set_new(finding, "isUnknown", json_true());
+    }
+}
+
+void health_findings_describe(struct health_findings *findings) {
+    list_describe(findings->problems, false);
+    list_describe(findings->notes, true);
+}
+
+static void list_count(const json_t *list, unsigned counts[KINDS]) {
+    for (size_t i = 0; i < json_array_size(list); i++)
+        counts[index_of(health_text_of(json_array_get(list, i), "kind"))]++;
+}
+
+void health_metrics_print(const json_t *report, const char *cluster, struct rt_buf *out) {
+    unsigned counts[KINDS] = {0};
+    struct rt_buf labels = {0};
+    list_count(json_object_get(report, "notes"), counts);
+    counts[0] = 0;
+    list_count(json_object_get(report, "problems"), counts);
+    if (!report) counts[index_of("notAsked")] = 1;
+    rt_metric_label(&labels, "cluster", rt_bytes_of(cluster));
+    rt_buf_print(out,
+                 "# HELP geminga_health_findings Findings that geminga status shows\n"
+                 "# TYPE geminga_health_findings gauge\n");
+    for (size_t i = 0; i < KINDS; i++)
+        rt_buf_print(
+            out, "geminga_health_findings{%s,kind=\"%s\",severity=\"%s\",entry=\"%s\"} %u\n",
+            (const char *)labels.data, kinds[i].name, kinds[i].severity, kinds[i].entry, counts[i]);
+    rt_buf_fini(&labels);
+}

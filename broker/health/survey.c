@@ -1,0 +1,379 @@
+#include "broker/health/survey.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#include "broker/health/findings.h"
+#include "broker/names.h"
+
+enum { ELECTION_MS = 3000, ELECTION_POLL_MS = 100, RETRY_MS = 1000 };
+enum phase { PHASE_NEW, PHASE_BROKERS, PHASE_ALL, PHASE_RETRY, PHASE_REASONS };
+
+#define V2 "/admin/v2/"
+#define SUMMARIES V2 "broker-stats/topic-summaries?groups=true&"
+#define FACT(name) offsetof(struct health_facts, name)
+
+struct health_subject {
+    const char *path;
+    void (*take)(struct health_survey *self, const struct health_question *question);
+    size_t fact;
+    const char *name;  // for the finding `notAsked`; NULL: the lack has a finding of its own
+};
+
+// TAKING ANSWERS
+
+static json_t **fact_of(struct health_survey *self, const struct health_question *question) {
+    return (json_t **)(void *)((char *)&self->facts + question->subject->fact);
+}
+
+// 404 and 405 say that the broker is older, or that the listener is off.
+static bool has_failed(const struct health_question *question) {
+    return !question->answer && question->status != 404 && question->status != 405;
+}
+
+static json_t *failure_of(const struct health_question *question) {
+    return question->status ? json_sprintf("the answer has status %d", question->status)
+                            : json_string("no answer came");
+}
+
+static void fact_take(struct health_survey *self, const struct health_question *question) {
+    json_t **fact = fact_of(self, question);
+    if (question->answer) {
+        json_decref(*fact);
+        *fact = json_incref(question->answer);
+    }
+    if (has_failed(question) && question->subject->name)
+        json_object_set_new(self->facts.unasked, question->subject->name, failure_of(question));
+}
+
+static void damage_take(struct health_survey *self, const struct health_question *question) {
+    fact_take(self, question);
+    self->facts.is_damage_unknown = has_failed(question);
+}
+
+// A role that may read the report may not read the whole configuration.
+static void config_take(struct health_survey *self, const struct health_question *question) {
+    static const char *const keys[] = {"clusterName",
+                                       "authenticationEnabled",
+                                       "loadBalancerEnabled",
+                                       "loadBalancerReportUpdateMaxIntervalMinutes",
+                                       "managedLedgerDefaultEnsembleSize",
+                                       "webSocketServiceEnabled"};
+    if (!question->answer) return fact_take(self, question);
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        json_t *value = json_object_get(question->answer, keys[i]);
+        if (value) json_object_set(self->facts.config, keys[i], value);
+    }
+}
+
+// A view is null if the broker has not answered, and {} if it has none or refuses the question.
+static void view_take(struct health_survey *self, const struct health_question *question) {
+    const char *told = json_string_value(json_object_get(question->answer, "brokerId"));
+    const char *id = question->broker ? question->broker : told ? told : self->own_id;
+    if (!question->broker && told)
+        json_object_set_new(self->facts.config, "brokerId", json_string(told));
+    if (!id) return fact_take(self, question);
+    json_t *view = told && strcmp(told, id) == 0 ? json_incref(question->answer)
+                   : !told && question->status   ? json_object()
+                                                 : json_null();
+    json_object_set_new(self->facts.views, id, view);
+    if (has_failed(question)) json_object_set_new(self->failures, id, failure_of(question));
+}
+
+static const char *asked_id(const struct health_survey *self,
+                            const struct health_question *question) {
+    return question->broker ? question->broker : self->own_id;
+}
+
+static void topics_take(struct health_survey *self, const struct health_question *question) {
+    const char *id = asked_id(self, question);
+    json_t *count = json_object_get(question->answer, "topicCount");
+    json_array_extend(*fact_of(self, question), json_object_get(question->answer, "topics"));
+    if (count)
+        json_object_set(self->counts, id, count);
+    else
+        json_object_set_new(self->failures, id, failure_of(question));
+}
+
+static void blocked_take(struct health_survey *self, const struct health_question *question) {
+    json_t *rows = json_object_get(question->answer, "groups"), *row;
+    size_t i = 0;
+    topics_take(self, question);
+    json_array_foreach(rows, i, row)
+        json_object_set_new(row, "broker", json_string(asked_id(self, question)));
+    json_array_extend(self->facts.groups, rows);
+}
+
+static void reason_take(struct health_survey *self, const struct health_question *question) {
+    if (question->answer)
+        json_object_set(json_array_get(self->facts.groups, question->group), "why",
+                        question->answer);
+}
+
+// SUBJECTS
+
+static const struct health_subject load = {V2 "brokers/load-report", fact_take, FACT(load),
+                                           "the brokers"},
+                                   leader = {V2 "brokers/leaderBroker", fact_take, FACT(leader),
+                                             NULL},
+                                   absent = {HEALTH_ABSENT_PATH, fact_take, FACT(absent),
+                                             "missing brokers"},
+                                   view = {V2 "brokers/reachability", view_take, FACT(views),
+                                           "what the broker reaches"},
+                                   reason = {NULL, reason_take, 0, NULL};
+
+static const struct health_subject of_cluster[] = {
+    {V2 "brokers/metadata-servers", fact_take, FACT(servers), "the metadata servers"},
+    {V2 "brokers/configuration/runtime", config_take, FACT(config), "the configuration"},
+    {V2 "bookies/status", fact_take, FACT(bookies), NULL},
+    {V2 "bookies/damage", damage_take, FACT(damage), NULL},
+    {V2 "region/pair", fact_take, FACT(pair), "the standby"},
+    {"/admin/v3/mqtt/shards", fact_take, FACT(mqtt), "MQTT's sessions"},
+    {"/admin/v3/amqp/consumers?sort=unacknowledged_seconds&sort_reverse=true&page=1&page_size=10",
+     fact_take, FACT(workers), "AMQP's consumers"}};
+
+// Each broker knows only its own topics, and lists at most 5,000.
+static const struct health_subject of_broker[] = {
+    {SUMMARIES "limit=5&sort=msgRateIn", topics_take, FACT(busiest), NULL},
+    {SUMMARIES "limit=5&sort=msgBacklog", topics_take, FACT(lagging), NULL},
+    {SUMMARIES "limit=5000&sort=msgBacklog&state=blocked", blocked_take, FACT(blocked), NULL}};
+static_assert(HEALTH_TOPICS == 5 && HEALTH_GROUPS == 10);
+
+// ROUNDS
+
+static struct health_question *question_add(struct health_survey *self,
+                                            const struct health_subject *subject, const char *id) {
+    if (self->count == self->capacity) {
+        struct health_question *former = self->questions;
+        self->capacity = 2 * self->capacity + 16;
+        self->questions = rt_arena_zero(&self->arena, self->capacity, sizeof(*former));
+        if (former) memcpy(self->questions, former, self->count * sizeof(*former));
+    }
+    if (id && self->own_id && strcmp(id, self->own_id) == 0) id = NULL;
+    struct health_question *question = &self->questions[self->count++];
+    *question =
+        (struct health_question){.broker = id ? rt_arena_text(&self->arena, rt_bytes_of(id)) : NULL,
+                                 .record = id ? json_object_get(self->records, id) : NULL,
+                                 .path = subject->path,
+                                 .subject = subject};
+    return question;
+}
+
+// A server that starts or stops fails at once, and a moment later it serves or is gone. So such
+// questions stay for the next round, if `retries`.
+static void answers_take(struct health_survey *self, bool retries) {
+    const size_t count = self->count;
+    self->count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct health_question question = self->questions[i];
+        const bool may_pass = question.status ? question.status >= 500 : !question.is_late;
+        if (retries && may_pass) {
+            question.status = 0;
+            self->questions[self->count++] = question;
+        } else {
+            question.subject->take(self, &question);
+            json_decref(question.answer);
+        }
+    }
+}
+
+static json_t *registered(const struct health_survey *self) {
+    return json_object_get(self->facts.load, "brokers");
+}
+
+static void brokers_ask(struct health_survey *self) {
+    question_add(self, &load, NULL);
+    question_add(self, &leader, NULL);
+}
+
+static void all_ask(struct health_survey *self) {
+    const char *id;
+    json_t *record;
+    self->facts.has_asked_for_bookies = true;
+    question_add(self, &view, NULL);
+    question_add(self, &absent, NULL);
+    for (size_t i = 0; i < sizeof(of_cluster) / sizeof(of_cluster[0]); i++)
+        question_add(self, &of_cluster[i], NULL);
+    json_object_update(self->records, registered(self));
+    json_object_foreach(registered(self), id, record) {
+        if (!self->own_id || strcmp(id, self->own_id) != 0) question_add(self, &view, id);
+        for (size_t i = 0; i < sizeof(of_broker) / sizeof(of_broker[0]); i++)
+            question_add(self, &of_broker[i], id);
+    }
+}
+
+// Returns the other brokers as the judge's view lists them.
+static json_t *peers_of(const struct health_survey *self) {
+    const char *id = health_text_of(self->facts.config, "brokerId");
+    return json_object_get(json_object_get(self->facts.views, id), "brokers");
+}
+
+static void retry_ask(struct health_survey *self) {
+    const json_t *peer;
+    size_t i = 0;
+    if (self->count) self->pause_ms = RETRY_MS;
+    if (self->count) {
+        brokers_ask(self);
+        question_add(self, &absent, NULL);
+    }
+    json_array_foreach(peers_of(self), i, peer) {
+        const char *id = health_text_of(peer, "id"), *url = health_text_of(peer, "webUrl");
+        if (!json_is_true(json_object_get(peer, "steppedAside")) ||
+            json_object_get(self->records, id))
+            continue;
+        const char *key = strncmp(url, "https:", 6) == 0 ? "webServiceUrlTls" : "webServiceUrl";
+        json_object_set_new(self->records, id, json_pack("{s:s}", key, url));
+        question_add(self, &view, id);
+    }
+}
+
+// Asks about its worst partition. The name of a subscription is encoded twice, as by Pulsar's
+// tools.
+static void reason_ask(struct health_survey *self, size_t index) {
+    const json_t *group = json_array_get(self->facts.groups, index);
+    const char *topic = json_string_value(json_object_get(group, "partition"));
+    const char *subscription = json_string_value(json_object_get(group, "subscription"));
+    struct rt_buf path = {0}, once = {0};
+    struct broker_name name;
+    if (!topic || !subscription || broker_name_parse(rt_bytes_of(topic), &name)) return;
+    const struct rt_bytes space = broker_name_namespace(&name);
+    rt_buf_print(&path, V2 "persistent/%.*s/", (int)space.size, (const char *)space.data);
+    broker_name_encode(name.local, &path);
+    rt_buf_print(&path, "/subscription/");
+    broker_name_encode(rt_bytes_of(subscription), &once);
+    broker_name_encode(rt_buf_bytes(&once), &path);
+    rt_buf_print(&path, "/why-blocked");
+    struct health_question *question = question_add(self, &reason, health_text_of(group, "broker"));
+    question->path = rt_arena_text(&self->arena, rt_buf_bytes(&path));
+    question->group = index;
+    rt_buf_fini(&once);
+    rt_buf_fini(&path);
+}
+
+static void reasons_ask(struct health_survey *self) {
+    self->facts.groups = health_groups_merge(self->facts.groups);
+    if (health_is_metadata_lost(&self->facts)) return;
+    for (size_t i = 0; i < json_array_size(self->facts.groups) && i < HEALTH_GROUPS; i++) {
+        if (health_group_has_finding(json_array_get(self->facts.groups, i))) reason_ask(self, i);
+    }
+}
+
+// Just after a start or a failover, the broker may not know the others or their leader yet.
+static bool awaits_election(struct health_survey *self) {
+    if ((json_object_size(registered(self)) && self->facts.leader) ||
+        self->waited_ms >= ELECTION_MS)
+        return false;
+    self->waited_ms += self->pause_ms = ELECTION_POLL_MS;
+    return true;
+}
+
+static void phase_begin(struct health_survey *self) {
+    switch ((enum phase)self->phase) {
+    case PHASE_NEW: return;
+    case PHASE_BROKERS: return brokers_ask(self);
+    case PHASE_ALL: return all_ask(self);
+    case PHASE_RETRY: return retry_ask(self);
+    case PHASE_REASONS: return reasons_ask(self);
+    }
+}
+
+bool health_survey_next(struct health_survey *self) {
+    self->pause_ms = 0;
+    answers_take(self, self->phase == PHASE_ALL);
+    if (self->phase == PHASE_BROKERS && !self->facts.load) return false;
+    if (self->phase == PHASE_BROKERS && awaits_election(self)) self->phase = PHASE_NEW;
+    while (self->phase < PHASE_REASONS) {
+        self->phase++;
+        phase_begin(self);
+        if (self->count) return true;
+    }
+    return false;
+}
+
+void health_survey_init(struct health_survey *self, const char *own_id) {
+    *self = (struct health_survey){.own_id = own_id,
+                                   .records = json_object(),
+                                   .counts = json_object(),
+                                   .failures = json_object(),
+                                   .facts = {.config = json_object(),
+                                             .views = json_object(),
+                                             .unasked = json_object(),
+                                             .busiest = json_array(),
+                                             .lagging = json_array(),
+                                             .blocked = json_array(),
+                                             .groups = json_array()}};
+}
+
+// THE END
+
+// Moves the topic with the largest value from one list to the other.
+static void largest_take(json_t *from, const char *member, json_t *to) {
+    size_t best = 0;
+    for (size_t i = 1; i < json_array_size(from); i++) {
+        if (health_number_of(json_array_get(from, i), member) >
+            health_number_of(json_array_get(from, best), member))
+            best = i;
+    }
+    json_array_append(to, json_array_get(from, best));
+    json_array_remove(from, best);
+}
+
+static json_t *top_of(json_t *all, const char *member) {
+    json_t *top = json_array();
+    while (json_array_size(all) && json_array_size(top) < HEALTH_TOPICS)
+        largest_take(all, member, top);
+    json_decref(all);
+    return top;
+}
+
+// A broker that has left during the survey is not silent, and one that is silent has its finding.
+static void failures_settle(struct health_survey *self) {
+    const char *id;
+    json_t *failure;
+    json_object_foreach(self->failures, id, failure) {
+        const json_t *own = json_object_get(self->facts.views, id);
+        if (!json_object_get(registered(self), id)) {
+            if (!json_object_size(own)) json_object_del(self->facts.views, id);
+        } else if (!json_is_null(own)) {
+            const char *name = rt_arena_print(&self->arena, "the topics of broker %s", id);
+            json_object_set(self->facts.unasked, name, failure);
+        }
+    }
+}
+
+// A broker that has stepped aside runs, although it is not registered and may be out of reach.
+static void aside_settle(struct health_survey *self) {
+    const json_t *peer;
+    size_t i = 0;
+    json_array_foreach(peers_of(self), i, peer) {
+        const char *id = health_text_of(peer, "id");
+        if (json_is_true(json_object_get(peer, "steppedAside")) &&
+            !json_object_size(json_object_get(self->facts.views, id)))
+            json_object_set_new(self->facts.views, id,
+                                json_pack("{s:s}", "steppedAside", "Its log has the reason."));
+    }
+    for (i = json_array_size(self->facts.absent); i-- > 0;) {
+        const char *id = health_text_of(json_array_get(self->facts.absent, i), "id");
+        if (json_object_get(self->facts.views, id)) json_array_remove(self->facts.absent, i);
+    }
+}
+
+json_t *health_survey_end(struct health_survey *self, uint64_t now_ms) {
+    struct health_facts *facts = &self->facts;
+    const char *id;
+    json_t *count;
+    answers_take(self, false);
+    failures_settle(self);
+    aside_settle(self);
+    json_object_foreach(self->counts, id, count) facts->topics += json_integer_value(count);
+    facts->busiest = top_of(facts->busiest, "msgRateIn");
+    facts->lagging = top_of(facts->lagging, "msgBacklog");
+    facts->now_ms = now_ms;
+    json_t *report = health_report_make(facts);
+    health_facts_fini(facts);
+    json_decref(self->records);
+    json_decref(self->counts);
+    json_decref(self->failures);
+    rt_arena_fini(&self->arena);
+    return report;
+}

@@ -1,0 +1,16 @@
+// GET /admin/v2/health: the judgement of broker/health, and its metric.
+//
+// Each request runs a survey. A scrape cannot wait for one, so it gets the last result and begins
+// the next survey. Only the leader of the brokers has the metric. Loop: the broker's first.
+#ifndef GEMINGA_BROKER_HTTP_CLUSTER_JUDGEMENT_H
+#define GEMINGA_BROKER_HTTP_CLUSTER_JUDGEMENT_H
+
+#include "broker/http/call/call.h"
+
+extern const struct admin_table admin_judgement;
+
+void admin_health_metrics_print(struct admin_call *call, struct rt_buf *out);
+// If a survey for the metric runs, admin_call_ended follows.
+void admin_health_close(struct broker_admin *admin);
+
+#endif

@@ -1,0 +1,123 @@
+#include "broker/http/cluster/survey_run.h"
+
+#include "broker/auth/own_login.h"
+#include "broker/http/call/http_server.h"
+#include "broker/service/manage/peer_request.h"
+#include "runtime/http/http_inner.h"
+#include "runtime/machine.h"
+
+struct admin_survey_request {
+    struct admin_survey *survey;
+    struct health_question *question;
+    struct rt_http_inner inner;
+    struct broker_peer_request peer;
+    bool is_open;
+};
+
+static void round_plan(struct admin_survey *self) {
+    struct rt_loop *loop = self->admin->loop;
+    rt_timer_cancel(&self->timer);
+    rt_arena_fini(&self->arena);
+    self->arena = (struct rt_arena){0};
+    self->requests = NULL;
+    if (!self->is_canceled && health_survey_next(&self->plan))
+        return rt_timer_after(&self->timer, self->plan.pause_ms * RT_NS_PER_MS);
+    json_t *report =
+        health_survey_end(&self->plan, rt_machine_wall_ns(rt_loop_machine(loop)) / RT_NS_PER_MS);
+    if (self->is_canceled) json_decref(report);
+    self->done(self, self->is_canceled ? NULL : report);
+}
+
+static void part_end(struct admin_survey *self) {
+    if (--self->left == 0) round_plan(self);
+}
+
+static void answer_take(struct admin_survey_request *request, int status, struct rt_bytes body) {
+    request->is_open = false;
+    request->question->status = status;
+    if (status == 200 && broker_json_parse(body, &request->question->answer, NULL))
+        request->question->answer = NULL;
+    part_end(request->survey);
+}
+
+static void on_own_answer(struct rt_http_inner *inner, int status, struct rt_bytes body) {
+    answer_take(rt_container_of(inner, struct admin_survey_request, inner), status, body);
+}
+
+static void on_peer_answer(struct broker_peer_request *peer) {
+    answer_take(rt_container_of(peer, struct admin_survey_request, peer), peer->status, peer->body);
+}
+
+// Returns false if the broker has no address.
+static bool peer_ask(struct admin_survey *self, struct admin_survey_request *request) {
+    const struct broker_peer_client *client = admin_peers(self->admin);
+    const json_t *record = request->question->record;
+    const struct broker_urls urls = {.web = broker_json_text_of(record, "webServiceUrl"),
+                                     .web_tls = broker_json_text_of(record, "webServiceUrlTls")};
+    request->peer = (struct broker_peer_request){
+        .done = on_peer_answer,
+        .method = "GET",
+        .url = broker_peer_url(client, &urls),
+        .path = request->question->path,
+        .client_authorization = self->authorization,
+        .client_principal = self->principal,
+        .prefers_client = !broker_has_shared_login(self->admin->site->config)};
+    if (!request->peer.url[0]) return false;
+    broker_peer_request_send(&request->peer, client, self->admin->loop, &self->arena);
+    return true;
+}
+
+static void round_begin(struct admin_survey *self) {
+    self->requests = rt_arena_zero(&self->arena, self->plan.count, sizeof(*self->requests));
+    self->left = 1;
+    rt_timer_after(&self->timer, HEALTH_PATIENCE_MS * RT_NS_PER_MS);
+    for (size_t i = 0; i < self->plan.count; i++) {
+        struct admin_survey_request *request = &self->requests[i];
+        request->survey = self;
+        request->question = &self->plan.questions[i];
+        request->inner.done = on_own_answer;
+        if (!request->question->broker)
+            rt_http_inner_get(&request->inner, self->admin->ports[0].http, request->question->path);
+        request->is_open = !request->question->broker || peer_ask(self, request);
+        self->left += request->is_open;
+    }
+    part_end(self);
+}
+
+static void round_give_up(struct admin_survey *self) {
+    self->left++;
+    for (size_t i = 0; i < self->plan.count; i++) {
+        struct admin_survey_request *request = &self->requests[i];
+        if (!request->is_open) continue;
+        request->is_open = false;
+        request->question->is_late = true;
+        if (request->question->broker) {
+            broker_peer_request_cancel(&request->peer);
+        } else {
+            rt_http_inner_abandon(&request->inner);
+            self->left--;
+        }
+    }
+    part_end(self);
+}
+
+static void on_timer(struct rt_timer *timer) {
+    struct admin_survey *self = rt_container_of(timer, struct admin_survey, timer);
+    if (self->requests)
+        round_give_up(self);
+    else if (self->is_canceled)
+        round_plan(self);
+    else
+        round_begin(self);
+}
+
+void admin_survey_start(struct admin_survey *self) {
+    health_survey_init(&self->plan, admin_broker_id(self->admin));
+    rt_timer_init(&self->timer, self->admin->loop, on_timer, "admin.survey");
+    round_plan(self);
+}
+
+void admin_survey_cancel(struct admin_survey *self) {
+    self->is_canceled = true;
+    rt_timer_after(&self->timer, 0);
+}

@@ -1,0 +1,162 @@
+#include "cli/status/status_ask.h"
+
+#include <string.h>
+
+#include "broker/health/findings.h"
+#include "broker/health/survey.h"
+#include "broker/names.h"
+#include "cli/shared/pause.h"
+#include "runtime/arena.h"
+#include "runtime/loop.h"
+
+enum { SURVEY_S = 25 };  // a broker ends its survey sooner, also if other servers hang
+
+// A BROKER OF RELEASE 0.4, as during an upgrade, does not judge. The command runs the same survey
+// through it.
+
+static const char *relayed_path(const struct health_question *question, struct rt_arena *arena) {
+    struct rt_buf path = {0};
+    rt_buf_print(&path, "%s", question->path);
+    if (question->broker) {
+        rt_buf_print(&path, "%cbroker=", strchr(question->path, '?') ? '&' : '?');
+        broker_name_encode(rt_bytes_of(question->broker), &path);
+    }
+    const char *text = rt_arena_text(arena, rt_buf_bytes(&path));
+    rt_buf_fini(&path);
+    return text;
+}
+
+static void round_relay(struct admin_session *session, struct health_survey *survey) {
+    struct rt_arena arena = {0};
+    struct admin_question *asked = rt_arena_zero(&arena, survey->count, sizeof(*asked));
+    if (survey->pause_ms) cli_pause_now(session->machine, survey->pause_ms);
+    for (size_t i = 0; i < survey->count; i++)
+        asked[i].path = relayed_path(&survey->questions[i], &arena);
+    admin_get_all(session, asked, survey->count, HEALTH_PATIENCE_MS + 1000);
+    for (size_t i = 0; i < survey->count; i++) {
+        // A relay that has failed answers with 503.
+        const bool is_silent = survey->questions[i].broker && asked[i].status == 503;
+        survey->questions[i].status = is_silent ? 0 : asked[i].status;
+        survey->questions[i].is_late = !asked[i].status;
+        survey->questions[i].answer = asked[i].answer;
+    }
+    rt_arena_fini(&arena);
+}
+
+// A short --request-timeout finds a broker that hangs, and must not cut off one that waits for
+// others.
+static json_t *judgement_get(struct admin_session *session) {
+    const struct admin_access *given = session->access;
+    struct admin_access patient = *given;
+    if (!admin_ask(session, "GET", "brokers/version", RT_BYTES("", 0))) return NULL;
+    if (patient.timeout_s < SURVEY_S) patient.timeout_s = SURVEY_S;
+    session->access = &patient;
+    session->status = 0;
+    json_t *report = admin_get(session, HEALTH_PATH, false);
+    session->access = given;
+    return report;
+}
+
+static json_t *report_ask(struct admin_session *session) {
+    struct health_survey survey;
+    json_t *report = judgement_get(session);
+    if (report || !session->status) return report;
+    if (session->status != 404) {
+        (void)admin_answer_show(session, "GET");
+        return NULL;
+    }
+    json_t *probe = admin_get(session, "brokers/load-report", true);
+    if (!probe) return NULL;
+    json_decref(probe);
+    health_survey_init(&survey, NULL);
+    while (health_survey_next(&survey)) round_relay(session, &survey);
+    return health_survey_end(&survey, rt_machine_wall_ns(session->machine) / RT_NS_PER_MS);
+}
+
+// A BROKER THAT IS CUT OFF knows less than the others.
+
+// Never a plain address for a session with TLS. NULL: there is none.
+static const char *url_of(const struct admin_session *session, const json_t *load) {
+    const char *plain = broker_json_text_of(load, "webServiceUrl");
+    const char *secure = broker_json_text_of(load, "webServiceUrlTls");
+    if (strncmp(session->access->url, "https:", 6) != 0 && plain[0]) return plain;
+    return strncmp(secure, "https:", 6) == 0 ? secure : NULL;
+}
+
+// Returns the address of the broker with the best view, if that is better than the judge's.
+static const char *better_url(const struct admin_session *session, const json_t *report) {
+    const json_t *facts = json_object_get(report, "facts");
+    const json_t *loads = json_object_get(json_object_get(facts, "load"), "brokers");
+    const char *id = health_text_of(json_object_get(facts, "config"), "brokerId"), *best = NULL;
+    json_t *views = json_object_get(facts, "views"), *view;
+    size_t fewest = health_view_faults(json_object_get(views, id));
+    json_object_foreach(views, id, view) {
+        const char *url = url_of(session, json_object_get(loads, id));
+        if (!url || json_object_size(view) == 0 || health_view_faults(view) >= fewest) continue;
+        fewest = health_view_faults(view);
+        best = url;
+    }
+    return best;
+}
+
+// The addresses of other brokers may be valid only within the cluster.
+static json_t *report_improve(struct admin_session *session, json_t *report) {
+    struct admin_question second = {.url = better_url(session, report), .path = HEALTH_PATH};
+    if (second.url) admin_get_all(session, &second, 1, SURVEY_S * 1000);
+    if (!second.answer) return report;
+    admin_session_move(session, second.url);
+    json_decref(report);
+    return second.answer;
+}
+
+// WHAT NO BROKER CAN TELL
+
+// A broker of a standby is healthy, and refuses the admin API.
+static void refusal_explain(struct admin_session *session, json_t *problems) {
+    const int status = session->status;
+    json_t *health = status == 503 ? admin_get(session, "/health", false) : NULL;
+    const char *state = broker_json_text_of(health, "status"), *url = session->access->url;
+    if (*state && strcmp(state, "ok") != 0)
+        health_finding_add(problems, "standby",
+                           "The cluster at %s serves no clients; its state is: %s. `geminga region "
+                           "status --standby-key-file FILE` says more.",
+                           url, state);
+    else
+        health_finding_add(
+            problems, "noAnswer", "No broker at %s has given the state of the cluster. %s", url,
+            status == 401 || status == 403
+                ? "Log in as a superuser, or with a role in metricsRoles."
+                : "Check the address, and that the brokers run. `geminga doctor` checks a machine, "
+                  "and `geminga meta status` the metadata servers, without which no broker "
+                  "starts.");
+    json_decref(health);
+}
+
+static void addresses_check(const json_t *silent, json_t *problems) {
+    const json_t *item;
+    size_t i = 0;
+    json_array_foreach(silent, i, item) {
+        if (json_object_get(item, "certificate"))
+            health_finding_add(problems, "certificateRefused",
+                               "The broker at %s runs, but its certificate is refused: %s.",
+                               health_text_of(item, "host"), health_text_of(item, "certificate"));
+        else
+            health_finding_add(problems, "brokerDown",
+                               "The broker at %s does not answer. Start it, or remove its address "
+                               "from --admin-url or the context.",
+                               health_text_of(item, "host"));
+    }
+}
+
+void status_ask(struct admin_session *session, struct health_facts *facts,
+                struct health_findings *findings) {
+    json_t *silent = admin_silent_hosts(session);
+    session->status = 0;
+    json_t *report = report_ask(session);
+    if (report) report = report_improve(session, report);
+    if (!health_report_read(report, facts, findings)) refusal_explain(session, findings->problems);
+    addresses_check(silent, findings->problems);
+    health_findings_describe(findings);
+    json_decref(report);
+    json_decref(silent);
+}

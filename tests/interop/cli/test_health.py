@@ -1,0 +1,131 @@
+"""One judgement of health: each condition comes and goes in `geminga status` and in the metric."""
+
+import json
+import re
+import signal
+import tempfile
+import threading
+import unittest
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+from tests.interop.listeners.test_pulsar_access import Guarded, token
+from tests.interop.support.ailments import (AILMENTS, IGNORED, cluster, findings, go_through, run, status,
+                                            wait_enlisted)
+from tests.interop.support.servers import START_TIMEOUT_S, free_ports, wait_until
+
+PATIENCE_S = 3 * START_TIMEOUT_S
+
+
+def counted(http):
+    """The entries of the kinds that the metric counts. None: the broker does not have the metric."""
+    with urllib.request.urlopen(f"{http}/metrics", timeout=START_TIMEOUT_S) as answer:
+        rows = re.findall(r'^geminga_health_findings\{.*kind="(\w+)".*entry="(\w+)"\} (\d+)$', answer.read().decode(),
+                          re.MULTILINE)
+    return {kind: entry for kind, entry, count in rows if count != "0" and kind not in IGNORED} if rows else None
+
+
+class Conditions(unittest.TestCase):
+    def check(self, kind, entry, text, ailment):
+        def on_healthy(http):
+            wait_until(f"no finding around {kind}", lambda: not findings(http) and counted(http) == {}, PATIENCE_S)
+
+        def on_ill(http):
+            found = wait_until(kind, lambda: findings(http).get(kind), PATIENCE_S)
+            self.assertIn(text, found["text"])
+            self.assertEqual((found["entry"], found["runbook"].split("#")[0]), (entry, "docs/run-book.md"))
+            wait_until(f"{kind} in the metric", lambda: (counted(http) or {}).get(kind) == entry, PATIENCE_S)
+        go_through(ailment, on_healthy, on_ill)
+
+    def test_each_condition_comes_and_goes(self):
+        with ThreadPoolExecutor(4) as pool:  # they mostly wait
+            for row, result in [(row, pool.submit(self.check, *row)) for row in reversed(AILMENTS)]:
+                with self.subTest(row[0]):
+                    result.result()
+
+
+class Brokers(unittest.TestCase):
+    def start(self, **options):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.tiers = cluster(self.enterContext(ExitStack()), folder, **options)
+        self.first, self.second = self.tiers.brokers
+        self.second_id = self.second.http.removeprefix("http://")
+
+    def restart_watched(self, broker, judge):
+        """Returns all findings that the judge has had meanwhile."""
+        ended = threading.Event()
+
+        def watch():
+            seen = {}
+            while not ended.is_set():
+                seen |= findings(judge.http)
+            return seen
+        with ThreadPoolExecutor(1) as pool:
+            result = pool.submit(watch)
+            try:
+                broker.restart()
+                wait_enlisted(self.tiers)
+            finally:
+                ended.set()
+            return result.result()
+
+    def test_a_rolling_restart_and_scaling_in_cause_no_finding(self):
+        self.start()
+        for number in range(8):
+            run("produce", f"t{number}", "-m", "x", "--url", self.first.url)
+        self.assertEqual(self.restart_watched(self.second, self.first), {})
+        self.assertEqual(self.restart_watched(self.first, self.second), {})
+        self.second.stop()
+        self.assertEqual(findings(self.first.http), {})
+        self.assertRegex(run("status", "--url", self.first.http, check=False).stdout, rf"{self.second_id} +stopped\n")
+
+    def test_a_missing_broker_is_replaced_by_a_new_one_or_forgotten(self):
+        self.start(session_ms=6000)
+        self.assertIn("is registered", run("status", "--url", self.first.http, "--forget-broker", self.second_id,
+                                           check=False).stderr)
+        self.second.stop(signal.SIGKILL)
+        wait_until("it is missing", lambda: "brokerMissing" in findings(self.first.http), PATIENCE_S)
+        self.second.restart({"webServicePort": free_ports(1)[0]})
+        wait_enlisted(self.tiers)
+        self.assertEqual(status(self.first.http)["absentBrokers"], [])
+        self.second.stop(signal.SIGKILL)
+        found = wait_until("it is missing", lambda: findings(self.first.http).get("brokerMissing"), PATIENCE_S)
+        run(*found["command"].replace("'", "").split()[1:], "--url", self.first.http, check=False)
+        self.assertEqual(findings(self.first.http), {})
+
+    def test_without_a_broker_the_state_is_unknown(self):
+        url = f"http://127.0.0.1:{free_ports(1)[0]}"
+        done = run("status", "--url", url, check=False)
+        self.assertEqual((done.returncode, status(url)["state"]), (1, "unknown"))
+        self.assertIn("Check the address", done.stdout)
+
+
+class ReadOnlyRole(Guarded):
+    options = ("metricsRoles=watcher",)
+
+    def code(self, method, path):
+        request = urllib.request.Request(f"{self.web}/admin/v2/{path}", method=method,
+                                         headers={"Authorization": "Bearer " + token({"sub": "watcher"})})
+        try:
+            with urllib.request.urlopen(request, timeout=START_TIMEOUT_S) as answer:
+                return answer.status
+        except urllib.error.HTTPError as error:
+            with error:
+                return error.code
+
+    def test_it_sees_what_a_superuser_sees_and_changes_nothing(self):
+        seen, whole = (status(self.web, "--token", token({"sub": role})) for role in ("watcher", "admin"))
+        self.assertEqual((seen["problems"], seen["notes"], seen["cluster"]),
+                         (whole["problems"], whole["notes"], "standalone"))
+        self.assertEqual(len(seen["bookies"]), 1)
+        self.assertIn("metricsRoles", json.dumps(status(self.web, "--token", token({"sub": "writer"}))["problems"]))
+        for method, path in (("DELETE", "health/absent-brokers/b"), ("POST", "bookies/damage/acknowledge"),
+                             ("GET", "brokers/configuration/runtime")):
+            self.assertEqual(self.code(method, path), 401, path)
+
+
+if __name__ == "__main__":
+    unittest.main()
