@@ -442,6 +442,7 @@ static void on_cut_closed(struct rt_task *task) {
     struct backup_run *self = rt_container_of(task, struct backup_run, closing);
     struct backup_cut *done = &self->cut;
     if (self->manifest.id < done->wall_ms) self->manifest.id = done->wall_ms;
+    if (!self->work_err && self->host->has_cut) self->host->has_cut(self->host, done);
     backup_plan_fini(&self->plan);
     self->plan =
         (struct backup_plan){.cut = done,
@@ -560,8 +561,8 @@ static rt_err place_open(struct backup_run *self, struct rt_why *why) {
     rt_err err = backup_place_parse(options->url, &self->arena, &self->place, why);
     if (err) return err;
     self->place.settings.part_bytes = (size_t)2 * BACKUP_PACK_BYTES;  // one request for a pack
-    self->place.settings.key_id = options->key_id;
-    self->place.settings.key_secret = options->key_secret;
+    self->place.settings.key_id = rt_arena_optional_text(&self->arena, options->key_id);
+    self->place.settings.key_secret = rt_arena_optional_text(&self->arena, options->key_secret);
     err = object_store_open(self->loop, &self->place.settings, &self->place.store, why);
     if (!err && !options->needs_mark)
         object_store_mark(self->place.store, (struct object_mark){.marking = OBJECT_MARK_CREATED});

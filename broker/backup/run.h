@@ -28,6 +28,8 @@ struct backup_host {
     int64_t alone_since_ms;
     // As in struct backup_cut. With it, the run recovers no ledger.
     rt_err (*derive)(struct backup_cut *cut);
+    // A cut is taken, and none of its ledgers has been read. May be NULL.
+    void (*has_cut)(struct backup_host *host, const struct backup_cut *cut);
     // The run has the pin, and its progress can be seen. May be NULL.
     void (*pinned)(struct backup_host *host);
     // The run is over but for its pin. `result` is as backup_run_describe gives it, and borrowed.

@@ -20,7 +20,9 @@ struct backup_service {
     struct meta_records *records;
     struct backup_host host;
     struct backup_key key;
-    uint64_t opened_ms;
+    json_t *key_source;  // the URL and the file that `key` was read for
+    uint64_t opened_ms;  // or when a dynamic option has begun the schedule
+    bool was_scheduled;
     struct rt_timer tick;
     struct rt_gauge age, interval, failed, warned;
 
@@ -75,6 +77,7 @@ static void end_if_idle(struct backup_service *self) {
     rt_metric_unregister(&self->warned.metric);
     rt_defer(self->loop, self->closed);
     json_decref(self->status);
+    json_decref(self->key_source);
     rt_arena_fini(&self->arena);
     rt_free(self);
 }
@@ -243,6 +246,30 @@ rt_err backup_request_options(struct backup_request *request,
     return RT_OK;
 }
 
+static json_t *key_source_of(const struct broker_config *config) {
+    return json_pack("[o, o]", json_string_nocheck(config->backup.url),
+                     json_string_nocheck(config->backup.key_file));
+}
+
+// The key is read again only for another place or file, which trial.h has checked it for.
+static rt_err key_renew(struct backup_service *self, struct rt_why *why) {
+    const struct broker_config *config = self->options.config;
+    json_t *source = key_source_of(config);
+    rt_err err = RT_OK;
+    if (!json_equal(source, self->key_source)) {
+        rt_loop_may_block(self->loop);
+        err = backup_config_read_now(rt_loop_machine(self->loop), config, &self->key, why);
+    }
+    json_decref(self->key_source);
+    self->key_source = err ? NULL : json_incref(source);
+    json_decref(source);
+    return err;
+}
+
+bool backup_service_has_used(const struct backup_service *self, const char *url) {
+    return strcmp(broker_json_text_of(self->status, "scheduledUrl"), url) == 0;
+}
+
 static rt_err run_begin(struct backup_service *self, struct backup_request *request,
                         bool is_scheduled) {
     const struct broker_config_backup *config = &self->options.config->backup;
@@ -254,14 +281,14 @@ static rt_err run_begin(struct backup_service *self, struct backup_request *requ
         return rt_why_set(why, RT_EUNSUPPORTED,
                           "a backup needs Geminga 0.4 on all brokers, and an older one or Apache "
                           "Pulsar is registered");
+    if (!request->key && key_renew(self, why)) return RT_EINVAL;
     if (backup_request_options(request, config, &self->key, &options)) return RT_EINVAL;
     if (self->run)
         return rt_why_set(why, RT_EBUSY, "another backup is running, on the broker %s",
                           self->options.broker);
     self->is_at_own_place = is_own_place(config, options.url);
     self->is_pinned = false;
-    options.needs_mark =
-        is_scheduled && strcmp(broker_json_text_of(self->status, "scheduledUrl"), options.url) == 0;
+    options.needs_mark = is_scheduled && backup_service_has_used(self, options.url);
     return backup_run_start(&self->host, &options, &self->run, why);
 }
 
@@ -388,7 +415,6 @@ static void gauges_register(struct backup_service *self) {
                       "Backups of the cluster that have failed since the last complete one.", "");
     rt_gauge_register(&self->warned, metrics, "geminga_backup_warning",
                       "1 if the last backup found damage or another key, or could not prune.", "");
-    rt_gauge_set(&self->interval, (int64_t)interval_s(self));
 }
 
 // Keeps the cluster's claim at the place of the schedule fresh between backups.
@@ -405,12 +431,25 @@ static void custody_follow(const struct backup_service *self) {
     rt_arena_fini(&arena);
 }
 
+void backup_service_reconfigure(struct backup_service *self) {
+    struct rt_why why = {{0}};
+    if (!self || self->is_stopped) return;
+    if (key_renew(self, &why)) rt_log_warn("backup", "no backup can be taken: %s", why.text);
+    if (!self->was_scheduled) self->opened_ms = wall_ms(self);
+    self->was_scheduled = interval_s(self) != 0;
+    self->retry_ns = 0;
+    rt_gauge_set(&self->interval, (int64_t)interval_s(self));
+    custody_follow(self);
+    rt_timer_after(&self->tick, 0);
+}
+
 struct backup_service *backup_service_open(const struct backup_service_options *options) {
     struct backup_service *self = RT_NEW(struct backup_service);
     self->options = *options;
     self->loop = options->storage->context.loop;
     self->records = options->storage->context.records;
     self->key = *options->key;
+    self->key_source = key_source_of(options->files);
     self->host = (struct backup_host){.storage = options->storage,
                                       .policies = options->policies,
                                       .store_id = options->store_id,
@@ -424,7 +463,7 @@ struct backup_service *backup_service_open(const struct backup_service_options *
     self->watch.fired = watch_fired;
     rt_timer_init(&self->tick, self->loop, tick_fire, "backup.schedule");
     gauges_register(self);
-    custody_follow(self);
+    backup_service_reconfigure(self);
     status_follow(self);
     return self;
 }

@@ -20,6 +20,7 @@ struct backup_service_options {
     struct topic_policies *policies;  // may be NULL
     const struct broker_peers *peers;
     const struct broker_config *config;
+    const struct broker_config *files;  // what the broker has started with
     const struct rt_bytes *store_id;  // of broker/storage/log/origin.h
     const char *broker, *release;
     const struct backup_key *key;  // of backup_config_read_now
@@ -31,6 +32,10 @@ rt_err backup_config_read_now(struct rt_machine *machine, const struct broker_co
                               struct backup_key *key, struct rt_why *why);
 
 struct backup_service *backup_service_open(const struct backup_service_options *options);
+// Dynamic options have changed. A running backup keeps its place and key. `self` may be NULL.
+void backup_service_reconfigure(struct backup_service *self);
+// Whether the last backup of the schedule went to this place.
+bool backup_service_has_used(const struct backup_service *self, const char *url);
 // Cancels the running backup, and refuses new ones. `self` may be NULL.
 void backup_service_stop(struct backup_service *self);
 // After the stop. Frees the service and defers `closed`.

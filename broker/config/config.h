@@ -50,6 +50,7 @@ struct broker_config_offload {
     char *operator_places, *tenant_places;
     int64_t gcs_block_max, gcs_read_bytes;
     bool bucket_in_host;
+    bool is_endpoint_dynamic;  // `endpoint` is not that of broker.conf
 };
 
 // Backups (geminga.backup...). An empty text: not set.

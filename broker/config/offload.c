@@ -42,6 +42,8 @@ json_t *broker_config_offload(const struct broker_config *config) {
     number_set(policy, "gcsManagedLedgerOffloadMaxBlockSizeInBytes", offload->gcs_block_max);
     number_set(policy, "gcsManagedLedgerOffloadReadBufferSizeInBytes", offload->gcs_read_bytes);
     json_object_set_new(policy, "bucketInHost", json_boolean(offload->bucket_in_host));
+    if (offload->is_endpoint_dynamic)
+        json_object_set_new(policy, OFFLOAD_DYNAMIC_ENDPOINT, json_true());
     text_set(policy, "fileSystemURI", offload->folder);
     return policy;
 }

@@ -10,7 +10,7 @@ gem_library(gem_broker_admin
         cluster/damage.c cluster/damage_watch.c cluster/reachability.c
         cluster/judgement.c cluster/protection.c cluster/roster.c cluster/survey_run.c
         cluster/amqp.c cluster/decisions.c cluster/kafka.c cluster/listener_call.c
-        cluster/mqtt.c cluster/offload_scan.c cluster/resource_groups.c cluster/users.c
+        cluster/mqtt.c cluster/offload_scan.c cluster/resource_groups.c cluster/stores.c cluster/users.c
         functions/multipart.c functions/package_call.c functions/package_download.c
         functions/package_metadata.c functions/package_removal.c functions/package_store.c
         functions/package_upload.c functions/packages.c functions/workers.c

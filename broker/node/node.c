@@ -144,6 +144,7 @@ static void is_serving(struct broker_node *node) {
                                                     .topics = &shard->topics,
                                                     .owners = node->owners,
                                                     .config = &shard->config,
+                                                    .files = node->config,
                                                     .cluster = node->config->cluster,
                                                     .metadata = node->config->metadata,
                                                     .auth = node->auth,

@@ -109,6 +109,7 @@ static void mixed(struct broker_owners *owners, bool is_mixed, bool has_older) {
 static void on_reconfigured(struct broker_shard *shard) {
     struct broker_node *node = rt_container_of(shard, struct node_part, shard)->node;
     broker_load_configure(&shard->config, &node->load_settings);
+    if (!node->closed) backup_service_reconfigure(node->backups);
 }
 
 void node_balance_open(struct broker_node *node) {
@@ -197,6 +198,7 @@ void node_backups_open(struct broker_node *node) {
                                                    .store_id = &shard->orphans.store.value,
                                                    .broker = node_broker_id(node),
                                                    .release = node->version,
+                                                   .files = node->config,
                                                    .key = &node->backup_key,
                                                    .is_alone = node->options.is_alone};
     node->sites[0].backups = node->backups = backup_service_open(&options);

@@ -2,6 +2,7 @@
 
 #include "broker/cluster/owners/owners.h"
 #include "broker/config/offload.h"
+#include "broker/config/stores.h"
 #include "broker/coordinators/transactions/coordinators.h"
 #include "broker/node/listener_table.h"
 #include "broker/node/rate_shares.h"
@@ -87,6 +88,11 @@ static void offload_configure(struct broker_shard *shard, unsigned index) {
 
 static void on_dynamic(struct broker_dynamic *dynamic) {
     struct broker_shard *shard = rt_container_of(dynamic, struct broker_shard, dynamic);
+    const struct broker_config_backup *backup = &shard->config.backup;
+    shard->login = (struct backup_login){backup->url, backup->key_id, backup->key_secret, NULL};
+    if (broker_store_secret_is_unread(backup->key_secret)) shard->login.url = NULL;
+    offload_storage_move(shard->storage.offload, broker_config_offload(&shard->config),
+                         json_incref(dynamic->former_stores));
     topics_configure(shard);
     broker_namespaces_rebase(&shard->topics.spaces);
     if (shard->reconfigured) shard->reconfigured(shard);
@@ -110,8 +116,8 @@ static void securities_free(struct broker_shard *shard) {
 }
 
 static struct backup_login backup_login_of(const struct broker_shard *shard) {
-    const struct broker_config_backup *backup = &shard->config.backup;
-    return (struct backup_login){backup->url, backup->key_id, backup->key_secret};
+    const struct broker_config_backup *backup = &shard->dynamic.files->backup;
+    return (struct backup_login){backup->url, backup->key_id, backup->key_secret, &shard->login};
 }
 
 static rt_err storage_open(struct broker_shard *shard, const struct broker_config *config,
@@ -172,6 +178,10 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     rt_err err = storage_open(shard, config, why);
     if (err) return rt_why_prefix(why, err, "broker");
     config_copy(shard, config);
+    // This is the first read of the session, so the custody greets the cluster's offload store.
+    shard->dynamic =
+        (struct broker_dynamic){.config = &shard->config, .files = config, .changed = on_dynamic};
+    broker_dynamic_open(&shard->dynamic, loop, &shard->storage.access);
     backup_source_set_login(shard->storage.access.ledgers, backup_login_of(shard));
     const struct ledger_spread spread = broker_config_spread(&shard->config);
     ledger_client_spread(shard->storage.access.ledgers, &spread);
@@ -180,8 +190,6 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     offload_configure(shard, index);
     broker_topics_init(&shard->topics, &shard->storage, broker_parts);
     topics_configure(shard);
-    shard->dynamic = (struct broker_dynamic){.config = &shard->config, .changed = on_dynamic};
-    broker_dynamic_open(&shard->dynamic, loop, &shard->storage.access);
     if (shard->config.transacts) broker_shard_transact(shard, index);
     if (config->standby.key_file[0]) {
         broker_role_guard_open(&shard->role_guard, &shard->storage.access);

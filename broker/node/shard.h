@@ -27,6 +27,7 @@ struct broker_shard {
     bool is_open;
 
     struct rt_task *closed, step;  // private from here
+    struct backup_login login;     // of `config`, once dynamic options have changed it
     struct broker_role_guard role_guard;
     struct meta_security *securities[BROKER_STORES];
     struct broker_shard_count {
@@ -38,7 +39,7 @@ struct broker_shard {
 };
 
 // `index`: number of this shard. shard_count: number of shards of the broker, which share its
-// memory. `config` is copied.
+// memory. `config` is copied, and borrowed until the shard is closed.
 rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
                          const struct broker_config *config, unsigned index, unsigned shard_count,
                          struct rt_why *why);

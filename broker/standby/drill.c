@@ -4,6 +4,7 @@
 
 #include "broker/backup/run.h"
 #include "broker/backup/service.h"
+#include "broker/config/stores.h"
 #include "runtime/log.h"
 
 enum { RESULTS_KEPT = 8 };
@@ -71,9 +72,14 @@ static rt_err storage_open(struct standby_drill *self, struct rt_why *why) {
     struct standby_pair *pair = self->pair;
     struct rt_tls tls;
     const struct ledger_access_options options = standby_access_options(pair, &tls);
-    const rt_err err = broker_storage_open(&self->storage, pair->loop, &options, why);
-    if (!err) standby_offload_configure(pair, self->storage.offload);
-    return err;
+    return broker_storage_open(&self->storage, pair->loop, &options, why);
+}
+
+static void on_cut(struct backup_host *host, const struct backup_cut *cut) {
+    struct standby_drill *self = rt_container_of(host, struct standby_drill, host);
+    const struct backup_node *node = backup_tree_find(&cut->tree, BROKER_DYNAMIC_PATH);
+    standby_offload_configure(self->pair, node ? rt_buf_bytes(&node->data) : (struct rt_bytes){0},
+                              self->storage.offload);
 }
 
 static rt_err drill_begin(struct standby_pair *pair, const struct backup_run_options *options,
@@ -87,6 +93,7 @@ static rt_err drill_begin(struct standby_pair *pair, const struct backup_run_opt
                                       .release = pair->options.release,
                                       .alone_since_ms = pair->alone_since_ms,
                                       .derive = standby_drill_derive,
+                                      .has_cut = on_cut,
                                       .ended = on_ended};
     rt_err err = storage_open(self, why);
     if (err) {

@@ -3,7 +3,8 @@
 // primary.
 //
 // The backup is stored under the standby's own instance id, so it neither builds on nor prunes the
-// backups of the primary. It writes no claim, which would have the primary's lineage.
+// backups of the primary. It writes no claim, which would have the primary's lineage. Its place and
+// key are those of the request or of broker.conf; the offload store is that of the cut.
 //
 // Loop: the pair's.
 #ifndef GEMINGA_BROKER_STANDBY_DRILL_H

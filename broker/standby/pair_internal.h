@@ -122,8 +122,10 @@ static inline bool standby_has_bug(const struct standby_pair *pair, unsigned bug
 struct ledger_access_options standby_access_options(const struct standby_pair *pair,
                                                     struct rt_tls *tls);
 // Gives the broker's settings to an object storage that has no custody, and so only reads.
+// `dynamic` is the record of the cluster's dynamic options, or empty. Reads the files of secrets.
 struct offload_storage;
-void standby_offload_configure(const struct standby_pair *pair, struct offload_storage *offload);
+void standby_offload_configure(const struct standby_pair *pair, struct rt_bytes dynamic,
+                               struct offload_storage *offload);
 
 // state.c
 int64_t standby_wall_ms(const struct standby_pair *pair);

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "broker/backup/reader.h"
+#include "broker/config/stores.h"
 #include "broker/standby/entries.h"
 #include "broker/standby/export.h"
 #include "broker/storage/backup/fields.h"
@@ -26,6 +27,7 @@ struct reading {
     struct backup_piece_writer piece;
 
     // For a ledger that has left the bookies.
+    struct rt_bytes dynamic;  // the record of the dynamic options
     struct broker_ledger_walk walk;
     struct proto_ml_ledger row;
     struct backup_job job;
@@ -186,7 +188,7 @@ static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
                                              .records = pair->access.records,
                                              .sources = offload_sources,
                                              .offload = offload_storage_open(pair->loop)};
-    standby_offload_configure(pair, self->context.offload);
+    standby_offload_configure(pair, self->dynamic, self->context.offload);
     self->reader = (struct backup_reader){.context = &self->context, .opened = on_object};
     backup_reader_open(&self->reader, &self->job);
 }
@@ -203,8 +205,11 @@ static void poll_fire(struct rt_timer *timer) {
         broker_ledger_walk_cancel(&self->walk);
 }
 
-static void row_find(struct reading *self) {
+static void on_dynamic(struct meta_record_op *op, rt_err err) {
+    struct reading *self = rt_container_of(op, struct reading, op);
     struct standby_pair *pair = self->pair;
+    if (err && err != RT_ENOTFOUND) return reading_end(self, rt_err_text(err));
+    if (!err) self->dynamic = op->data;
     self->deadline_ns = rt_loop_now(pair->loop) + STORE_PATIENCE_MS * RT_NS_PER_MS;
     rt_timer_init(&self->poll, pair->loop, poll_fire, "standby.tail_poll");
     rt_timer_after(&self->poll, POLL_MS * RT_NS_PER_MS);
@@ -231,7 +236,7 @@ static void on_metadata(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     struct proto_ledger_metadata metadata;
     struct rt_why why = {{0}};
-    if (err == RT_ENOTFOUND) return row_find(self);
+    if (err == RT_ENOTFOUND) return record_read(self, BROKER_DYNAMIC_PATH, on_dynamic);
     if (err) return reading_end(self, rt_err_text(err));
     if (proto_ledger_metadata_decode(op->data, rt_http_arena(self->request), &metadata, &why))
         return reading_end(self, why.text);

@@ -366,10 +366,12 @@ static const struct admin_verb verbs[] = {
      "Show the keys that were changed at runtime."},
     {"brokers", "get-runtime-config", "GET", "brokers/configuration/runtime", 0, "",
      "Show the current values of all keys."},
+    {"brokers", "update-dynamic-config", "POST", "brokers/configuration", "{set|map}", "--set!*",
+     "Change keys of the offload store and of backups in one step, if all brokers can use them."},
     {"brokers", "update-dynamic-config", "POST", "brokers/configuration/{config}/{value}", 0,
      "--config/-c! --value/-v!", "Change a key on all brokers."},
     {"brokers", "delete-dynamic-config", "DELETE", "brokers/configuration/{config}", 0,
-     "--config/-c!", "Undo the change of a key."},
+     "--config/-c!", "Undo the change of a key, or of several keys of the stores, with commas."},
 
     {"broker-stats", "topics", "GET", "broker-stats/topics", 0, "--indent/-i?",
      "Show the statistics of all topics of the broker."},

@@ -265,6 +265,8 @@ static const struct admin_parameter_text texts[] = {
     {"--cluster", 0, "CLUSTER", "my-cluster", "Name of a cluster."},
     {"--config", 0, "KEY", "maxConsumersPerTopic",
      "Key of broker.conf; 'brokers list-dynamic-config' lists those that can be changed."},
+    {"--set", "update-dynamic-config", "KEY=VALUE", "geminga.backupsKept=48",
+     "A key and its new value; may be repeated."},
     {"--destinationBroker", 0, "HOST:PORT", "b2:8080", "Broker that gets the bundle."},
     {"--dynamic", 0, 0, 0, "Let the brokers adjust the quota to the measured load."},
     {"--forced-terminate-topic", 0, 0, 0, "Close topics without waiting for their clients."},

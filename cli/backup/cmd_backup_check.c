@@ -1,10 +1,12 @@
-// `geminga backup list` and `geminga backup verify`. Both read the place, and need no cluster.
+// `geminga backup list` and `geminga backup verify`. Both read the place, and with --from need no
+// cluster.
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/backup/fetch.h"
 #include "broker/backup/verify.h"
+#include "cli/admin/admin_session.h"
 #include "cli/backup/backup_parts.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
@@ -16,6 +18,7 @@
 enum { PROGRESS_S = 2, LISTING_PATIENCE_MS = 2000 };
 
 struct check_flags {
+    struct admin_access access;
     char *from, *instance, *key_file, *at;
     bool takes_all;
 };
@@ -26,18 +29,22 @@ struct check_flags {
         .offset = offsetof(struct check_flags, member)                         \
     }
 static const struct rt_option options[] = {
+    ADMIN_ACCESS_OPTIONS,
     FLAG("from", RT_OPTION_TEXT, from, "",
          "Where the backups are: s3://BUCKET/PREFIX, gs://, azure://, oss://, or the absolute "
-         "path of a folder. Credentials come from the environment."),
+         "path of a folder. Without it: the cluster's geminga.backupUrl. Credentials come from the "
+         "environment."),
     FLAG("instance", RT_OPTION_TEXT, instance, "", "Only the cluster with this instance id."),
     FLAG("keyFile", RT_OPTION_TEXT, key_file, "", "File with the key of the backups."),
     FLAG("at", RT_OPTION_TEXT, at, "",
          "Take the newest backup that is no later than this time, such as 2026-12-18T17:00:00Z."),
     FLAG("all", RT_OPTION_BOOL, takes_all, "false", "Check all backups, not only the newest."),
 };
-static const struct rt_option_table list_table = {.name = "backup", .options = options, .count = 2};
+enum { OPTIONS = sizeof(options) / sizeof(options[0]), ONLY_OF_VERIFY = 3 };
+static const struct rt_option_table list_table = {
+    .name = "backup", .options = options, .count = OPTIONS - ONLY_OF_VERIFY};
 static const struct rt_option_table verify_table = {
-    .name = "backup", .options = options, .count = sizeof(options) / sizeof(options[0])};
+    .name = "backup", .options = options, .count = OPTIONS};
 
 struct check {
     const char *command;
@@ -217,14 +224,33 @@ static void check_begin(struct rt_task *task) {
 
 static rt_err flags_check(struct check *self, struct rt_why *why) {
     const struct check_flags *flags = &self->flags;
-    if (!flags->from[0] || (self->verifies && !flags->key_file[0]))
-        return rt_why_set(why, RT_EINVAL, "give --from%s", self->verifies ? " and --key-file" : "");
+    if (self->verifies && !flags->key_file[0]) return rt_why_set(why, RT_EINVAL, "give --key-file");
     if (flags->instance[0] && !backup_instance_is_valid(flags->instance))
         return rt_why_set(why, RT_EINVAL, "--instance is an id as `geminga backup list` shows it");
     if (self->verifies && flags->at[0] && rt_time_parse(rt_bytes_of(flags->at), &self->at_ms))
         return rt_why_set(why, RT_EINVAL, "--at is a time such as 2026-12-18T17:00:00Z");
+    if (!flags->from[0]) return RT_OK;
     rt_err err = backup_place_parse(flags->from, &self->arena, &self->place, why);
     return err ? rt_why_prefix(why, err, "--from") : RT_OK;
+}
+
+// Takes the place from the cluster. Returns an exit status, after printing any error.
+static int place_ask(struct check *self) {
+    struct admin_session session;
+    struct rt_why why = {"the cluster names no geminga.backupUrl"};
+    const int status = admin_session_open(&session, self->command, &self->flags.access);
+    if (status) return status;
+    json_t *answer = admin_get(&session, "backups", true);
+    const char *url = broker_json_text_of(answer, "url");
+    const bool is_known = *url && !backup_place_parse(url, &self->arena, &self->place, &why);
+    if (is_known)
+        fprintf(stderr, "the cluster's backups are in %s\n", url);
+    else
+        pulsar_complain(self->command, "%s; give --from",
+                        answer ? why.text : "the cluster has not told its place");
+    json_decref(answer);
+    admin_session_close(&session);
+    return is_known ? CLI_OK : CLI_FAILED;
 }
 
 static void check_now(struct check *self) {
@@ -246,26 +272,22 @@ static void check_now(struct check *self) {
 }
 
 static int run_check(const struct cli_call *call) {
-    const struct rt_config_source source = {
-        .environment = call->environment, .argc = call->argc, .argv = call->argv};
-    struct rt_config_report report = {0};
     struct rt_why why = {{0}};
     struct check *self = RT_NEW(struct check);
     self->verifies = call->command->options == &verify_table;
     self->command = self->verifies ? "backup verify" : "backup list";
     self->at_ms = UINT64_MAX;
-    self->status = CLI_USAGE;
-    if (rt_config_load(call->command->options, &self->flags, &source, &report, NULL, NULL)) {
-        cli_print_report(self->command, &report);
-    } else if (flags_check(self, &why)) {
+    self->status =
+        pulsar_config_load(call, self->command, &ADMIN_URL_FLAG, 1, &self->flags, NULL, NULL);
+    const bool is_loaded = self->status == CLI_OK;
+    if (is_loaded && flags_check(self, &why)) {
         pulsar_complain(self->command, "%s", why.text);
-    } else {
-        self->status = CLI_OK;
-        check_now(self);
+        self->status = CLI_USAGE;
     }
+    if (!self->status && !self->flags.from[0]) self->status = place_ask(self);
+    if (!self->status) check_now(self);
     int status = self->status;
-    rt_config_fini(call->command->options, &self->flags);
-    rt_config_report_fini(&report);
+    if (is_loaded) rt_config_fini(call->command->options, &self->flags);
     rt_arena_fini(&self->fetch.arena);
     rt_arena_fini(&self->arena);
     rt_buf_fini(&self->size);
@@ -276,7 +298,7 @@ static int run_check(const struct cli_call *call) {
 const struct cli_command backup_command_list = {
     .name = "list",
     .summary = "List the backups in a bucket or folder, newest first.",
-    .usage = "--from URL [FLAGS]",
+    .usage = "[--from URL] [FLAGS]",
     .about = "`geminga restore --at` takes the times of this list.",
     .options = &list_table,
     .run = run_check,
@@ -285,7 +307,7 @@ const struct cli_command backup_command_list = {
 const struct cli_command backup_command_verify = {
     .name = "verify",
     .summary = "Read all of a backup, and check its checksums and its key.",
-    .usage = "--from URL --key-file FILE [FLAGS]",
+    .usage = "[--from URL] --key-file FILE [FLAGS]",
     .about =
         "Checks the newest backup of each cluster in the place, and names the objects that are\n"
         "missing or damaged. The exit status is then 1.",

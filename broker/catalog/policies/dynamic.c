@@ -1,8 +1,11 @@
 #include "broker/catalog/policies/dynamic.h"
 
+#include <string.h>
+
+#include "broker/config/stores.h"
 #include "runtime/log.h"
 
-#define PATH RT_BYTES_LITERAL("/admin/configuration")
+#define PATH RT_BYTES_LITERAL(BROKER_DYNAMIC_PATH)
 
 enum { RETRY_S = 5 };
 
@@ -49,6 +52,7 @@ static json_t *wanted_of(struct broker_dynamic *dynamic, json_t *values) {
     json_object_foreach(values, name, value) {
         const struct rt_option *option = rt_config_option(&broker_options, name);
         if (!option || !option->reloadable || !json_is_string(value)) continue;
+        if (broker_store_option_kind(option)) continue;
         if (!json_object_get(dynamic->originals, option->name)) {  // an option may have two names
             json_t *original = json_incref(json_object_get(wanted, option->name));
             json_object_set_new(dynamic->originals, option->name,
@@ -59,6 +63,47 @@ static json_t *wanted_of(struct broker_dynamic *dynamic, json_t *values) {
     return wanted;
 }
 
+// The result has secrets.
+static json_t *stores_in_effect(const struct broker_dynamic *dynamic) {
+    json_t *values = json_object();
+    for (size_t i = 0; i < broker_options.count; i++) {
+        const struct rt_option *option = &broker_options.options[i];
+        if (broker_store_option_kind(option))
+            json_object_set_new(values, option->name, value_of(dynamic->config, option));
+    }
+    return values;
+}
+
+// Returns whether an option has changed. The files of secrets are small, and are read in this turn,
+// so that a place is never seen without its credentials. One that cannot be read is tried again.
+static bool stores_apply(struct broker_dynamic *dynamic, const json_t *values) {
+    struct rt_machine *machine = rt_loop_machine(dynamic->loop);
+    struct rt_why why = {{0}}, former_why = {{0}};
+    json_t *before = stores_in_effect(dynamic), *formers, *value;
+    const char *name;
+    rt_loop_may_block(dynamic->loop);
+    const rt_err err = broker_stores_apply_now(machine, dynamic->files, values,
+                                               BROKER_STORE_OPTIONS, dynamic->config, &why);
+    if (broker_stores_formers_now(machine, dynamic->files, values, &formers, &former_why) && !err)
+        why = former_why;
+    if (why.text[0] && strcmp(why.text, dynamic->store_problem.text) != 0)
+        rt_log_warn("broker", "a dynamic option is not usable: %s", why.text);
+    if (why.text[0]) rt_timer_after(&dynamic->retry, RETRY_S * RT_NS_PER_S);
+    dynamic->store_problem = why;
+    bool is_new = json_array_size(formers) && !json_equal(formers, dynamic->former_stores);
+    json_t *after = stores_in_effect(dynamic);
+    json_object_foreach(after, name, value) {
+        if (json_equal(value, json_object_get(before, name))) continue;
+        rt_log_info("broker", "dynamic option changed name=%s", name);
+        is_new = true;
+    }
+    json_decref(after);
+    json_decref(before);
+    json_decref(dynamic->former_stores);
+    dynamic->former_stores = formers;
+    return is_new;
+}
+
 static void apply(struct broker_dynamic *dynamic, struct rt_bytes record) {
     json_t *values = NULL, *value;
     const char *name;
@@ -67,6 +112,7 @@ static void apply(struct broker_dynamic *dynamic, struct rt_bytes record) {
     json_t *wanted = wanted_of(dynamic, values);
     json_object_foreach(wanted, name, value) is_new |= value_apply(dynamic->config, name, value);
     json_decref(wanted);
+    is_new |= stores_apply(dynamic, values);
     json_decref(values);
     if (is_new) dynamic->changed(dynamic);
 }
@@ -77,7 +123,8 @@ static bool step_end(struct broker_dynamic *dynamic) {
     if (!dynamic->closed) return false;
     rt_arena_fini(&dynamic->arena);
     json_decref(dynamic->originals);
-    dynamic->originals = NULL;
+    json_decref(dynamic->former_stores);
+    dynamic->originals = dynamic->former_stores = NULL;
     rt_defer(dynamic->loop, dynamic->closed);
     return true;
 }

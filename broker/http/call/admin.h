@@ -45,6 +45,7 @@ struct broker_admin_site {
     struct broker_topics *topics;
     struct broker_owners *owners;
     struct broker_config *config;  // dynamic options change it
+    const struct broker_config *files;  // what the broker has started with
     const char *cluster, *metadata;
     const struct broker_auth *auth;
     struct broker_load_manager *load_manager;  // NULL: none

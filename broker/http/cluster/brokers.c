@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "broker/auth/tables/user_mirror.h"
+#include "broker/config/stores.h"
 #include "broker/http/call/call.h"
+#include "broker/http/cluster/stores.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/service/reach/reach.h"
 #include "runtime/config/config_shown.h"
@@ -128,6 +130,7 @@ static void get_runtime(struct admin_call *call) {
 static void values_read(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *values = err ? json_object() : admin_record(call);
+    json_object_del(values, BROKER_FORMER_STORES);
     if (values) admin_reply_json(call, values);
 }
 
@@ -182,7 +185,20 @@ static bool value_is_valid(struct admin_call *call) {
     return !err;
 }
 
+static bool is_of_stores(const char *name) {
+    return broker_store_option_kind(rt_config_option(&broker_options, name)) != 0;
+}
+
+static void post_values(struct admin_call *call) {
+    if (admin_body(call)) admin_stores_change(call, json_incref(call->body), true);
+}
+
 static void post_value(struct admin_call *call) {
+    const char *name = admin_param(call, "name");
+    if (is_of_stores(name))
+        return admin_stores_change(
+            call, json_pack("{s:o}", name, broker_json_text(admin_param_text(call, "value"))),
+            false);
     if (is_other_manager(call))
         return admin_refuse(call, 412,
                             "The load manager cannot be changed while brokers run: a bundle could "
@@ -197,7 +213,20 @@ static bool value_remove(struct admin_call *call, json_t *record) {
     return true;
 }
 
+// `names` has commas between the options.
+static void stores_reset(struct admin_call *call, const char *names) {
+    json_t *changes = json_object();
+    for (const char *at = names; *at; at += *at == ',') {
+        const size_t size = strcspn(at, ",");
+        json_object_setn_new_nocheck(changes, at, size, json_null());
+        at += size;
+    }
+    admin_stores_change(call, changes, strchr(names, ',') != NULL);
+}
+
 static void delete_value(struct admin_call *call) {
+    const char *name = admin_param(call, "name");
+    if (is_of_stores(name) || strchr(name, ',')) return stores_reset(call, name);
     if (may_change(call, "delete") && admin_path(call, "/admin/configuration"))
         admin_update_or_create(call, value_remove, value_written);
 }
@@ -256,8 +285,12 @@ static const struct admin_route routes[] = {
     {"GET", B "/configuration/runtime", ADMIN_SUPERUSER, get_runtime,
      .help = "Get all options with their current values. Secrets are shown as ***"},
     {"POST", B "/configuration/:name/:value", ADMIN_SUPERUSER, post_value,
-     .help = "Change an option at run time"},
-    {"DELETE", B "/configuration/:name", ADMIN_SUPERUSER, delete_value,
+     sizeof(struct stores_call), .help = "Change an option at run time"},
+    {"POST", B "/configuration", ADMIN_SUPERUSER, post_values, sizeof(struct stores_call),
+     .help = "Change several options of the offload store and of backups in one step"},
+    {"POST", ADMIN_STORES_TRIAL_PATH, ADMIN_SUPERUSER, admin_stores_try, sizeof(struct stores_call),
+     .help = "Try such a change on this broker. Brokers ask each other for this"},
+    {"DELETE", B "/configuration/:name", ADMIN_SUPERUSER, delete_value, sizeof(struct stores_call),
      .help = "Reset an option that was changed at run time"},
 };
 const struct admin_table admin_brokers = ADMIN_TABLE(routes);

@@ -54,7 +54,9 @@ static void on_source_asked(struct offload_custody_ask *ask, rt_err err) {
 static void source_ask(struct admin_call *call, rt_err err) {
     struct offload_custody_ask *ask = &rt_container_of(call, struct adopt_call, call)->ask;
     const struct broker_config_backup *config = &call->site->config->backup;
-    const struct backup_login login = {config->url, config->key_id, config->key_secret};
+    const struct broker_config_backup *files = &call->site->files->backup;
+    const struct backup_login newer = {config->url, config->key_id, config->key_secret, NULL};
+    const struct backup_login login = {files->url, files->key_id, files->key_secret, &newer};
     struct backup_restored restored;
     struct backup_place place;
     struct rt_why why;

@@ -77,10 +77,12 @@ rt_err backup_restored_place(const struct backup_restored *restored, struct back
                              struct rt_arena *arena, struct backup_place *place,
                              struct rt_why *why) {
     rt_err err = backup_place_parse(restored->from, arena, place, why);
+    if (login.newer && login.newer->url && strcmp(login.newer->url, restored->from) == 0)
+        login = *login.newer;
     if (err || !login.url || strcmp(login.url, restored->from) != 0) return err;
     if (login.key_id && login.key_id[0]) {
-        place->settings.key_id = login.key_id;
-        place->settings.key_secret = login.key_secret;
+        place->settings.key_id = rt_arena_optional_text(arena, login.key_id);
+        place->settings.key_secret = rt_arena_optional_text(arena, login.key_secret);
     }
     return RT_OK;
 }

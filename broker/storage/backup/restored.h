@@ -42,6 +42,7 @@ const char *backup_hold_key(const struct backup_place *place,
 // empty: not set.
 struct backup_login {
     const char *url, *key_id, *key_secret;
+    const struct backup_login *newer;  // takes precedence for its own URL; may be NULL
 };
 // Parses the place of the backup. It gets the credentials if they are for its URL.
 rt_err backup_restored_place(const struct backup_restored *restored, struct backup_login login,

@@ -126,16 +126,30 @@ static void folder_read(struct offload_identities *self) {
                        on_folder);
 }
 
-static void folder_find(struct offload_identities *self) {
-    const struct offload_settings *settings = self->settings;
-    bool is_folder = settings && strcmp(settings->driver, "filesystem") == 0;
-    const char *folder = is_folder ? offload_folder_path(settings->folder, &self->arena) : NULL;
-    if (!folder) return end(self, RT_OK);
+const char *offload_folder_record_path(const char *uri, struct rt_arena *arena) {
+    const char *folder = offload_folder_path(uri, arena);
+    if (!folder) return NULL;
     struct rt_buf path = {0};
     rt_buf_print(&path, "/admin/offload-folders/");
     broker_name_encode(rt_bytes_of(folder), &path);
-    self->path = rt_arena_copy(&self->arena, rt_buf_bytes(&path));
+    const char *text = rt_arena_text(arena, rt_buf_bytes(&path));
     rt_buf_fini(&path);
+    return text;
+}
+
+bool offload_folder_is_used(struct rt_bytes record) {
+    char id[OFFLOAD_ID_SIZE];
+    id_copy(id, record);
+    return !rt_bytes_equal(rt_bytes_skip(record, strlen(id)), RT_BYTES_LITERAL(" new"));
+}
+
+static void folder_find(struct offload_identities *self) {
+    const struct offload_settings *settings = self->settings;
+    bool is_folder = settings && strcmp(settings->driver, "filesystem") == 0;
+    const char *path =
+        is_folder ? offload_folder_record_path(settings->folder, &self->arena) : NULL;
+    if (!path) return end(self, RT_OK);
+    self->path = rt_bytes_of(path);
     folder_read(self);
 }
 

@@ -40,6 +40,11 @@ struct offload_identities {
 // Finds the identities, and marks a folder that is used for the first time. Holds the storage.
 void offload_identities_find(struct offload_identities *self);
 
+// Returns the path of the record of a fileSystemURI. NULL: that is no folder.
+const char *offload_folder_record_path(const char *uri, struct rt_arena *arena);
+// Whether this record says that the folder has had a mark.
+bool offload_folder_is_used(struct rt_bytes record);
+
 // Gives the folder of the settings its identity in the background, if an earlier release has used
 // it: `is_used` says so, or it has a mark. Otherwise a later offload could take the empty mount
 // point for a new folder.

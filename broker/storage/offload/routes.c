@@ -151,7 +151,9 @@ static struct offload_settings at_record(struct finding *self, struct offload_se
     return settings;
 }
 
-static void route_add(struct finding *self, struct offload_settings settings, bool is_recorded) {
+// `broker` is the layer of broker.conf that says which credentials the operator permits.
+static void route_add(struct finding *self, const json_t *broker, struct offload_settings settings,
+                      bool is_recorded) {
     struct offload_storage *storage = self->storage;
     struct offload_routes *routes = self->routes;
     struct offload_route route = {.is_recorded = is_recorded};
@@ -159,8 +161,8 @@ static void route_add(struct finding *self, struct offload_settings settings, bo
         .id = property_or(self->place, folder_id_key, NULL, &self->arena)};
     route.has_folder_id = mark.id != NULL;
     bool was_operators = is_recorded && property_or(self->place, operators_key, NULL, &self->arena);
-    route.is_restricted = offload_places_restrict(&storage->places, storage->broker, was_operators,
-                                                  &settings, &self->arena);
+    route.is_restricted =
+        offload_places_restrict(&storage->places, broker, was_operators, &settings, &self->arena);
     if (is_folder(settings.driver) && !offload_folder_path(settings.folder, &self->arena))
         route.err = rt_why_set(&route.why, RT_EUNSUPPORTED,
                                "it is in Hadoop's format, which is not supported, at '%s'",
@@ -191,16 +193,48 @@ static void moved_add(struct finding *self, const struct offload_settings *setti
     if (*settings->folder) moved.folder = settings->folder;
     if (is_same_server(&moved, recorded, &self->arena)) return;
     if (offload_storage_permits(self->storage, settings, NULL)) return;
-    route_add(self, moved, false);
+    route_add(self, self->storage->broker, moved, false);
 }
 
-// The ledger may have gone to the store of broker.conf before a policy named other credentials.
-static void brokers_add(struct finding *self, const struct offload_settings *recorded) {
+// How much a layer of the broker has in common with the recorded place. The drivers share one pair
+// of keys, so a layer with another driver may have the right bucket and the wrong keys.
+enum { SAME_SERVER = 1, SAME_DRIVER = 2, SAME_BUCKET = 4, SAME_PLACE = 7 };
+
+static unsigned likeness_of(struct finding *self, const json_t *broker,
+                            const struct offload_settings *recorded) {
+    const char *driver = broker_json_text_of(broker, "managedLedgerOffloadDriver");
     struct offload_settings own;
+    offload_settings_of_broker(broker, recorded->driver, &self->arena, &own);
+    if (strcmp(own.endpoint, recorded->endpoint) != 0) return 0;
+    return SAME_SERVER | (strcasecmp(driver, recorded->driver) == 0 ? SAME_DRIVER : 0) |
+           (strcmp(own.bucket, recorded->bucket) == 0 ? SAME_BUCKET : 0);
+}
+
+static void layer_add(struct finding *self, const json_t *broker,
+                      const struct offload_settings *recorded) {
+    struct offload_settings own;
+    offload_settings_of_broker(broker, recorded->driver, &self->arena, &own);
+    route_add(self, broker, at_record(self, own), true);
+}
+
+// The ledger may have gone to the broker's store before a policy or a dynamic option named other
+// credentials. It may also have gone to a policy's bucket with the credentials of a former store.
+static void brokers_add(struct finding *self, const struct offload_settings *recorded) {
+    const struct offload_storage *storage = self->storage;
     if (is_folder(recorded->driver) || !*recorded->bucket) return;
-    offload_settings_of_broker(self->storage->broker, recorded->driver, &self->arena, &own);
-    if (strcmp(own.bucket, recorded->bucket) == 0 && strcmp(own.endpoint, recorded->endpoint) == 0)
-        route_add(self, at_record(self, own), true);
+    const unsigned current = likeness_of(self, storage->broker, recorded);
+    if (current & SAME_BUCKET) layer_add(self, storage->broker, recorded);
+    if (current == SAME_PLACE) return;
+    const json_t *best = NULL;
+    unsigned most = 0;
+    for (size_t i = 0; i < json_array_size(storage->formers) && most < SAME_PLACE; i++) {
+        const json_t *former = json_array_get(storage->formers, i);
+        const unsigned likeness = likeness_of(self, former, recorded);
+        if (likeness <= most) continue;
+        most = likeness;
+        best = former;
+    }
+    if (best) layer_add(self, best, recorded);
 }
 
 void offload_routes_find(struct offload_storage *storage, const struct offload_settings *settings,
@@ -211,7 +245,7 @@ void offload_routes_find(struct offload_storage *storage, const struct offload_s
     if (!settings) settings = offload_settings_of(storage, &none);
     const struct offload_settings recorded = at_record(&finding, *settings);
     routes->count = 0;
-    route_add(&finding, recorded, true);
+    route_add(&finding, storage->broker, recorded, true);
     brokers_add(&finding, &recorded);
     moved_add(&finding, settings, &recorded);
     rt_arena_fini(&finding.arena);

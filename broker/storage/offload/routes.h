@@ -10,7 +10,7 @@
 
 #include "broker/storage/offload/storage.h"
 
-enum { OFFLOAD_ROUTES_MAX = 3 };
+enum { OFFLOAD_ROUTES_MAX = 4 };
 
 struct offload_route {
     struct object_store *store;  // NULL: it cannot be opened

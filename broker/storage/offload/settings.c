@@ -84,7 +84,8 @@ static void old_members_take(json_t *merged, const json_t *record) {
 }
 
 // A request to Google's store has a token of the broker, which is good for all buckets of its
-// service account. So a tenant's policy may not send it to another server; broker.conf may.
+// service account. So only broker.conf may send it to another server: no policy, and no dynamic
+// option.
 static bool is_of_google(const char *endpoint) {
     static const char scheme[] = "https://", domain[] = ".googleapis.com";
     if (strncmp(endpoint, scheme, strlen(scheme)) != 0) return false;
@@ -104,7 +105,7 @@ static void google_endpoint_check(json_t *merged, const json_t *broker) {
         const char *endpoint = json_string_value(json_object_get(merged, names[i]));
         json_t *own = json_object_get(broker, names[i]);
         if (!endpoint || is_of_google(endpoint)) continue;
-        if (own)
+        if (own && !json_object_get(broker, OFFLOAD_DYNAMIC_ENDPOINT))
             json_object_set(merged, names[i], own);
         else
             json_object_del(merged, names[i]);

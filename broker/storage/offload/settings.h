@@ -24,6 +24,9 @@ struct offload_settings {
     bool prefers_bookies;    // reads from the bookies while they have the ledger
 };
 
+// A member of the broker's layer: its endpoint is not from broker.conf.
+#define OFFLOAD_DYNAMIC_ENDPOINT "isEndpointDynamic"
+
 // JSON objects with the members of Pulsar's offload policy; NULL: none.
 struct offload_layers {
     const json_t *topic;   // `offloadPolicies` of the topic

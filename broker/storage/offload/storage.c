@@ -60,32 +60,6 @@ static const char *or_null(const char *text) {
     return *text ? text : NULL;
 }
 
-static rt_err store_open(struct offload_storage *storage, const struct offload_settings *settings,
-                         struct object_mark mark, uint64_t patience_ms, const char *key,
-                         struct object_store **store, struct rt_why *why) {
-    const struct object_store_settings wanted = {.driver = settings->driver,
-                                                 .bucket = or_null(settings->bucket),
-                                                 .region = or_null(settings->region),
-                                                 .endpoint = or_null(settings->endpoint),
-                                                 .key_id = or_null(settings->key_id),
-                                                 .key_secret = or_null(settings->key_secret),
-                                                 .role = or_null(settings->role),
-                                                 .role_session = or_null(settings->role_session),
-                                                 .key_file = or_null(settings->key_file),
-                                                 .folder = or_null(settings->folder),
-                                                 .bucket_in_host = settings->bucket_in_host,
-                                                 .patience_ms = patience_ms};
-    rt_err err = object_store_open(storage->loop, &wanted, store, why);
-    if (err) return err;
-    object_store_mark(*store, mark);
-    struct offload_store *item = RT_NEW(struct offload_store);
-    item->store = *store;
-    item->storage = storage;
-    item->key = rt_strdup(key);
-    HASH_ADD_KEYPTR(hh, storage->stores, item->key, strlen(item->key), item);
-    return RT_OK;
-}
-
 // Keys and role of AWS are for stores with its protocol. The broker may have them for new ledgers
 // while older ones are in another cloud.
 static struct offload_settings own_keys_only(const struct offload_settings *settings) {
@@ -99,6 +73,37 @@ static struct offload_settings own_keys_only(const struct offload_settings *sett
         own.role = own.key_file = "";
     }
     return own;
+}
+
+struct object_store_settings offload_store_settings(const struct offload_settings *settings) {
+    const struct offload_settings own = own_keys_only(settings);
+    return (struct object_store_settings){.driver = own.driver,
+                                          .bucket = or_null(own.bucket),
+                                          .region = or_null(own.region),
+                                          .endpoint = or_null(own.endpoint),
+                                          .key_id = or_null(own.key_id),
+                                          .key_secret = or_null(own.key_secret),
+                                          .role = or_null(own.role),
+                                          .role_session = or_null(own.role_session),
+                                          .key_file = or_null(own.key_file),
+                                          .folder = or_null(own.folder),
+                                          .bucket_in_host = own.bucket_in_host};
+}
+
+static rt_err store_open(struct offload_storage *storage, const struct offload_settings *settings,
+                         struct object_mark mark, uint64_t patience_ms, const char *key,
+                         struct object_store **store, struct rt_why *why) {
+    struct object_store_settings wanted = offload_store_settings(settings);
+    wanted.patience_ms = patience_ms;
+    rt_err err = object_store_open(storage->loop, &wanted, store, why);
+    if (err) return err;
+    object_store_mark(*store, mark);
+    struct offload_store *item = RT_NEW(struct offload_store);
+    item->store = *store;
+    item->storage = storage;
+    item->key = rt_strdup(key);
+    HASH_ADD_KEYPTR(hh, storage->stores, item->key, strlen(item->key), item);
+    return RT_OK;
 }
 
 static rt_err store_get(struct offload_storage *storage, const struct offload_settings *wanted,
@@ -201,6 +206,13 @@ void offload_storage_configure(struct offload_storage *storage, const struct off
     storage->broker = broker;
 }
 
+void offload_storage_move(struct offload_storage *storage, json_t *broker, json_t *formers) {
+    json_decref(storage->broker);
+    json_decref(storage->formers);
+    storage->broker = broker;
+    storage->formers = formers;
+}
+
 void offload_storage_identify(struct offload_storage *storage, struct meta_records *records,
                               const char *ledgers) {
     struct rt_arena arena = {0};
@@ -230,6 +242,7 @@ static void storage_free(struct offload_storage *storage) {
     if (storage->custody) offload_custody_free(storage->custody);
     if (storage->guard) storage->guard->destroy(storage->guard);
     json_decref(storage->broker);
+    json_decref(storage->formers);
     rt_free(storage->cluster);
     rt_free(storage->version);
     rt_free(storage->instance_path);

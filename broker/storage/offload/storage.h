@@ -51,6 +51,7 @@ struct offload_storage {
     unsigned uploading;
     struct rt_list waiting;        // struct offload_turn
     json_t *broker;                // broker.conf
+    json_t *formers;               // array of its earlier values, newest first; may be NULL
     struct offload_places places;  // its lists are in `lists`
     struct rt_arena lists;
     struct offload_settings_item *items;  // settings in use, once each
@@ -78,6 +79,9 @@ struct offload_limits {
 // Takes over the reference to `broker`: see struct offload_layers.
 void offload_storage_configure(struct offload_storage *storage, const struct offload_limits *limits,
                                json_t *broker);
+// Dynamic options have changed that layer. Takes over both references. Settings and stores that are
+// in use stay valid.
+void offload_storage_move(struct offload_storage *storage, json_t *broker, json_t *formers);
 
 // Where the identities are. `ledgers` is the path of the ledgers' metadata.
 void offload_storage_identify(struct offload_storage *storage, struct meta_records *records,
@@ -93,6 +97,8 @@ rt_err offload_storage_permits(const struct offload_storage *storage,
 const struct offload_settings *offload_settings_of(struct offload_storage *storage,
                                                    const struct offload_layers *layers);
 
+// Borrows the texts.
+struct object_store_settings offload_store_settings(const struct offload_settings *settings);
 // The store that new ledgers go to. RT_EACCESS: the operator does not permit it.
 rt_err offload_store_for(struct offload_storage *storage, const struct offload_settings *settings,
                          struct object_mark mark, struct object_store **store, struct rt_why *why);

@@ -4,6 +4,7 @@ import contextlib
 import hashlib
 import hmac
 import json
+import os
 import shutil
 import signal
 import subprocess
@@ -13,12 +14,14 @@ import unittest
 import urllib.error
 import urllib.request
 from pathlib import Path
+from unittest import mock
 
 import pulsar
 from confluent_kafka import Producer
 
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.half_wire import SEND_RECEIPT, BatchProducer
+from tests.interop.support.memory_bucket import MemoryBucket
 from tests.interop.support.protocol_clients import (AmqpClient, KafkaClient, Message, MqttClient, PulsarClient,
                                                     RocketMqClient)
 from tests.interop.support.pulsar_wire import fields
@@ -98,6 +101,27 @@ class PairCase(unittest.TestCase):
                    cls.key)
 
     @classmethod
+    def unload(cls, topic):
+        cls.east.ask("PUT", f"persistent/{SPACE}/{topic}/unload")
+
+    @classmethod
+    def ledgers(cls, topic):
+        return [row["ledgerId"] for row in cls.east.ask("GET", f"persistent/{SPACE}/{topic}/internalStats")["ledgers"]]
+
+    @classmethod
+    def deletion_await(cls, ledger):
+        wait_until("the bookie's copy is deleted",
+                   lambda: run("zk", "--server", cls.east.meta, "stat", f"/ledgers/00/0000/L{ledger:04}").returncode)
+
+    @classmethod
+    def offload(cls, topic):
+        *closed, last = cls.ledgers(topic)
+        cls.east.ask("PUT", f"persistent/{SPACE}/{topic}/offload", {"ledgerId": last, "entryId": 0})
+        for ledger in closed:
+            cls.deletion_await(ledger)
+        return closed
+
+    @classmethod
     def fork(cls):
         now_ms = time.time() * 1000
         wait_until("a cut", lambda: (cls.order(cls.west, "status").get("cut") or {}).get("timeMs", 0) > now_ms)
@@ -172,27 +196,6 @@ class DeletedLedgers(PairCase):
         cls.deletion_await(first)
 
     @classmethod
-    def unload(cls, topic):
-        cls.east.ask("PUT", f"persistent/{SPACE}/{topic}/unload")
-
-    @classmethod
-    def ledgers(cls, topic):
-        return [row["ledgerId"] for row in cls.east.ask("GET", f"persistent/{SPACE}/{topic}/internalStats")["ledgers"]]
-
-    @classmethod
-    def deletion_await(cls, ledger):
-        wait_until("the bookie's copy is deleted",
-                   lambda: run("zk", "--server", cls.east.meta, "stat", f"/ledgers/00/0000/L{ledger:04}").returncode)
-
-    @classmethod
-    def offload(cls, topic):
-        *closed, last = cls.ledgers(topic)
-        cls.east.ask("PUT", f"persistent/{SPACE}/{topic}/offload", {"ledgerId": last, "entryId": 0})
-        for ledger in closed:
-            cls.deletion_await(ledger)
-        return closed
-
-    @classmethod
     def bucket(cls):
         return {path: (path.stat().st_mtime_ns, hashlib.sha256(path.read_bytes()).digest())
                 for path in (cls.folder / "bucket").rglob("*-ledger-*")}
@@ -223,6 +226,55 @@ class DeletedLedgers(PairCase):
         self.assertRegex((folder / "not-exported.txt").read_text(),
                          rf"\Apersistent://{SPACE}/cold, ledger {self.forked} from entry 1 on: .*object storage")
         self.assertEqual(self.saved("cold.json.incomplete", folder), self.cold[1:])
+
+
+class DynamicStore(PairCase):
+    """Only the dynamic options have the credentials of the offload store."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.enterClassContext(mock.patch.dict(os.environ, AWS_ACCESS_KEY_ID="stranger", AWS_SECRET_ACCESS_KEY="none"))
+        super().setUpClass()
+        cls.store_fill("first")
+        cls.store_fill("second")
+        now_ms = time.time() * 1000
+        wait_until("a cut", lambda: cls.order(cls.west, "status")["cut"]["timeMs"] > now_ms)
+        (cls.folder / "drill").mkdir()
+        cls.drill = run("backup", "--to", cls.folder / "drill", "--key-file", cls.key, "--admin-url", cls.west.http,
+                        "--standby-key-file", cls.key)
+        cls.fork()
+        cls.store_fill("third")
+        cls.store_fill("fourth")
+        cls.fail_over()
+
+    @classmethod
+    def store_fill(cls, name):
+        bucket = cls.enterClassContext(MemoryBucket(name))
+        (cls.folder / name).write_text("made-up")
+        cls.east.ask("POST", "brokers/configuration",
+                     {**bucket.policy(), "s3ManagedLedgerOffloadCredentialSecret": f"file:{cls.folder / name}"})
+        wait_until("the change", lambda: cls.east.ask("GET", "brokers/configuration/runtime")
+                   .get("s3ManagedLedgerOffloadCredentialId") == name)
+        for text in "offloaded", "on the bookie":
+            with PulsarClient(cls.east, f"{SPACE}/{name}") as client:
+                client.send(*messages(text))
+            if text == "offloaded":
+                cls.unload(name)
+        cls.offload(name)
+        assert bucket.objects
+
+    def test_a_backup_of_the_standby_reads_the_current_and_the_former_store(self):
+        self.assertEqual(self.drill.returncode, 0, self.drill.stderr)
+
+    def test_the_export_reads_them(self):
+        self.assertEqual((self.done.returncode, self.done.stderr), (0, ""))
+        for name in "third", "fourth":
+            saved = lines_of((self.out / f"messages/public.default.{name}.json").read_text())
+            self.assertEqual(contents(saved), ["offloaded", "on the bookie"])
+
+    def test_the_promoted_cluster_reads_them(self):
+        for name in "first", "second":
+            self.assertEqual(contents(RegionExport.read(self.west, name)), ["offloaded", "on the bookie"])
 
 
 class RegionExport(PairCase):

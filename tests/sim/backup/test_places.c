@@ -427,7 +427,7 @@ static void restore_boot(struct rt_sim_program *program, struct rt_machine *mach
     (void)program;
     restoring.restore = (struct backup_restore){.from = stage.options.url,
                                                 .key = stage.options.key,
-                                                .login = {stage.options.url, "id", "secret"},
+                                                .login = {stage.options.url, "id", "secret", NULL},
                                                 .done = on_fetched};
     backup_restore_fetch(&restoring.restore, rt_machine_loop(machine, 0));
 }

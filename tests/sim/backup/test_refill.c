@@ -110,7 +110,7 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
                                          .shape = {3, 3, 2},
                                          .bytes_per_s = RATE,
                                          .disk_percent = PERCENT,
-                                         .login = {stage.options.url, "id", "secret"},
+                                         .login = {stage.options.url, "id", "secret", NULL},
                                          .leads = leads};
     self.restored = (struct backup_restored){.from = stage.options.url,
                                              .instance = "a",

@@ -106,7 +106,7 @@ static void restore_boot(struct rt_sim_program *program, struct rt_machine *mach
     self.machine = machine;
     self.restore = (struct backup_restore){.from = url_of(self.region),
                                            .instance = self.instances[self.region],
-                                           .login = {url_of(self.region), "id", "secret"},
+                                           .login = {url_of(self.region), "id", "secret", NULL},
                                            .done = on_fetched};
     RT_IGNORE(backup_key_parse(RT_BYTES_LITERAL(KEY_TEXT), &self.restore.key, NULL));
     backup_restore_fetch(&self.restore, rt_machine_loop(machine, 0));

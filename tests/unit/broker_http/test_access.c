@@ -67,6 +67,8 @@ static const char *const superuser_routes[] = {
     "GET /admin/v2/brokers/:cluster/:broker/ownedNamespaces",
     "GET /admin/v2/brokers/backlog-quota-check",
     "GET /admin/v2/brokers/configuration",
+    "POST /admin/v2/brokers/configuration",
+    "POST /admin/v2/brokers/configuration-trial",
     "DELETE /admin/v2/brokers/configuration/:name",
     "POST /admin/v2/brokers/configuration/:name/:value",
     "GET /admin/v2/brokers/configuration/runtime",

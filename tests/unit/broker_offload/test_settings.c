@@ -135,6 +135,18 @@ Test(broker_offload_settings, a_policy_cannot_send_tokens_for_google_to_another_
     rt_arena_clear(&arena);
 }
 
+Test(broker_offload_settings, a_dynamic_endpoint_gets_no_tokens_for_google) {
+    static const char layer[] =
+        "{\"managedLedgerOffloadServiceEndpoint\": \"http://proxy:80\", "
+        "\"" OFFLOAD_DYNAMIC_ENDPOINT "\": true}";
+    struct offload_settings own =
+        settings_of("{\"managedLedgerOffloadDriver\": \"google-cloud-storage\"}", NULL, layer);
+    cr_expect_str_eq(own.endpoint, "");
+    own = settings_of("{\"managedLedgerOffloadDriver\": \"S3\"}", NULL, layer);
+    cr_expect_str_eq(own.endpoint, "http://proxy:80");
+    rt_arena_clear(&arena);
+}
+
 Test(broker_offload_settings, an_unknown_driver_is_none) {
     struct offload_settings own =
         settings_of("{\"managedLedgerOffloadDriver\": \"tape\"}", NULL, NULL);

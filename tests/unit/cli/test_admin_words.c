@@ -212,7 +212,7 @@ static int arguments_make(struct rt_arena *arena, struct rt_bytes word, const ch
         strcmp(arguments[0], "--messageId") == 0 || strcmp(arguments[0], "--position") == 0 ? "1:2"
                                                                                             : "1";
     bool is_map = strcmp(arguments[0], "--auto-failover-policy-params") == 0 ||
-                  strcmp(arguments[0], "--metadata") == 0;
+                  strcmp(arguments[0], "--metadata") == 0 || strcmp(arguments[0], "--set") == 0;
     if (is_map) arguments[1] = "a=1";
     return 2;
 }
