@@ -234,7 +234,7 @@ static void list_print(const json_t *topics, const char *member, const char *tit
 
 void status_topics_print(const struct health_facts *facts, struct rt_buf *out) {
     list_print(facts->busiest, "msgRateIn", "topics with the most traffic", out);
-    list_print(facts->lagging, "msgBacklog", "topics with the largest backlog", out);
+    list_print(facts->lagging, "msgBacklog", "topics with the largest backlog, in entries", out);
 }
 
 void status_groups_print(const struct health_facts *facts, struct rt_buf *out) {

@@ -16,21 +16,27 @@ static struct own_spaces *self_of(struct admin_call *call) {
 
 static void walk(struct own_spaces *self);
 
+static void space_add(struct own_spaces *self) {
+    json_array_append_new(self->call.result,
+                          json_sprintf("%s/%s", self->tenants[self->tenant_at - 1],
+                                       self->call.spaces[self->space_at]));
+}
+
 static void on_permit(struct admin_call *call, rt_err err) {
     struct own_spaces *self = self_of(call);
-    const char *space = call->spaces[self->space_at++];
     if (err && err != RT_EACCESS && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!err)
-        json_array_append_new(call->result,
-                              json_sprintf("%s/%s", self->tenants[self->tenant_at - 1], space));
+    if (!err) space_add(self);
+    self->space_at++;
     walk(self);
 }
 
-// The tenant may have been deleted meanwhile.
+// The tenant may have been deleted meanwhile. Without authorization, each client is a superuser.
 static void on_spaces(struct admin_call *call, rt_err err) {
+    struct own_spaces *self = self_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    self_of(call)->space_at = 0;
-    walk(self_of(call));
+    const size_t permitted = admin_is_superuser(call) ? call->space_count : 0;
+    for (self->space_at = 0; self->space_at < permitted; self->space_at++) space_add(self);
+    walk(self);
 }
 
 static void walk(struct own_spaces *self) {

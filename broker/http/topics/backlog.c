@@ -5,11 +5,13 @@
 #include "broker/http/call/fields.h"
 #include "broker/http/topics/positions.h"
 #include "broker/http/topics/topic_call.h"
+#include "broker/parts/compaction/compaction.h"
 #include "broker/parts/queues/filters/filters.h"
 #include "broker/parts/queues/shared/queue_values.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/chunks.h"
+#include "broker/topic/place.h"
 
 // The entries of a read are judged in one turn, which takes longer with filters.
 enum { READ_COUNT = 100, FILTERED_READ_COUNT = 10, READ_SIZE = 4 << 20 };
@@ -30,6 +32,7 @@ struct backlog_call {
     struct managed_read read;
     uint64_t next, begun_ns;  // next: an ordinal
     uint64_t done;            // the mark-delete position when the read began
+    uint64_t passed;          // the last entry of this read that is skipped as a whole; 0: none
     uint64_t entries, messages;
     bool is_incomplete;
     uint64_t wanted;                              // messages to skip
@@ -68,11 +71,17 @@ static void on_read(struct managed_read *read, rt_err err) {
         subscription = topic_subscription(&own->topic);
     if (subscription) {
         const struct broker_acks *acks = broker_subscription_acks(subscription);
+        // After a reset, a skip would also take the messages in front of the read, uncounted.
+        goes_on = !own->wanted || acks->done >= own->done;
+        own->is_incomplete |= !goes_on;
         for (unsigned i = 0; goes_on && i < held.count; i++) {
             if (broker_acks_has(acks, held.first + i)) continue;
             goes_on = own->visit(own, subscription, &held.entries[i]);
             own->entries++;
         }
+        // Once for each read, since it walks all entries that consumers hold.
+        if (own->passed) (void)broker_subscription_skip(subscription, own->passed);
+        own->passed = 0;
         own->next = is_dropped ? held.gone + 1 : held.first + held.count;
     }
     managed_read_fini(&held);
@@ -205,9 +214,23 @@ static void count_reply(struct topic_call *self) {
     admin_reply_json(&self->call, out);
 }
 
+// Whether compacted messages that the log has lost may still wait. Any skip discards all of them.
+static bool reads_compacted_first(const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    return subscription->place &&
+           (!subscription->cursor || broker_place_is_before_log(subscription)) &&
+           (broker_compaction_figures(topic).ledger >= 0 || broker_compaction_lacks_ledger(topic));
+}
+
 static void each_from_front(struct topic_call *self) {
     struct broker_subscription *subscription = topic_subscription(self);
     if (!subscription || (own_of(self)->wanted && !topic_may_move(self, subscription))) return;
+    const bool lacks_front = reads_compacted_first(subscription);
+    if (lacks_front && own_of(self)->wanted)
+        return topic_refuse(self, 412,
+                            "The next messages of this subscription are in the compacted ledger, "
+                            "where they cannot be skipped by number. Reset it, or skip all");
+    own_of(self)->is_incomplete |= lacks_front;
     own_of(self)->next = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;
     step(own_of(self), subscription);
 }
@@ -251,12 +274,9 @@ static bool batch_skip(struct broker_subscription *subscription, const struct ma
 static bool skip_visit(struct backlog_call *own, struct broker_subscription *subscription,
                        const struct managed_entry *entry) {
     const uint64_t left = own->wanted - own->messages;
-    // After a reset, messages that were not counted lie in front of the entry.
-    own->is_incomplete = broker_subscription_acks(subscription)->done < own->done;
-    if (own->is_incomplete) return false;
     const uint32_t waiting = waiting_in(subscription, entry);
     if (waiting <= left) {
-        (void)broker_subscription_skip(subscription, entry->ordinal);
+        own->passed = entry->ordinal;
         own->messages += waiting;
         return true;
     }

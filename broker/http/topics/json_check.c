@@ -65,14 +65,22 @@ static bool is_real_word(const json_t *value) {
     return text && (strcmp(text, "NaN") == 0 || strcmp(text + (*text == '-'), "Infinity") == 0);
 }
 
+// Each client has its own JSON for dates, decimals and the like. Java describes Object, Date and
+// JsonNode as records, and char[] and some maps as arrays, but writes other values for them.
+static bool is_free_form(const struct broker_avro_type *type) {
+    const char *java = json_string_value(json_object_get(type->json, "java-class"));
+    if (type->kind == BROKER_AVRO_RECORD)
+        return !type->count || rt_bytes_starts_with(type->name, RT_BYTES_LITERAL("java."));
+    if (type->kind == BROKER_AVRO_ARRAY)
+        return java && (strcmp(java, "[C") == 0 || strstr(java, "Map"));
+    return java || json_object_get(type->json, "logicalType");
+}
+
 static bool fits(struct check *self, const struct broker_avro_type *type, const json_t *value) {
     const json_int_t number = json_integer_value(value);
     if (!self->steps_left) return false;
     self->steps_left--;
-    // Each client has its own JSON for dates, decimals and the like.
-    if (!json_is_null(value) &&
-        (json_object_get(type->json, "logicalType") || json_object_get(type->json, "java-class")))
-        return true;
+    if (!json_is_null(value) && is_free_form(type)) return true;
     switch (type->kind) {
     case BROKER_AVRO_NULL: return json_is_null(value);
     case BROKER_AVRO_BOOLEAN: return json_is_boolean(value);

@@ -1,3 +1,8 @@
+#include <float.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
 #include "broker/listeners/registry/decoding.h"
 
 #include "broker/listeners/registry/call.h"
@@ -36,10 +41,42 @@ static int text_append(const char *text, size_t size, void *out) {
     return ((struct rt_buf *)out)->size > TEXT_BYTES_MAX ? -1 : 0;
 }
 
+// Returns the size of the text's next token: a string, a number, or any other byte.
+static size_t token_size(const char *text) {
+    size_t size = 1;
+    if (*text == '-' || (*text >= '0' && *text <= '9')) return strspn(text, "0123456789+-.e");
+    if (*text != '"') return 1;
+    while (text[size] != '"') size += text[size] == '\\' ? 2 : 1;
+    return size + 1;
+}
+
+// Jansson prints each real with 17 digits, as 0.10000000000000001. Returns the JSON text with the
+// fewest digits that stand for the same doubles.
+static json_t *reals_shorten(struct rt_buf *text) {
+    struct rt_buf out = {0};
+    rt_buf_append(text, RT_BYTES("", 1));
+    for (const char *at = (const char *)text->data; *at; at += token_size(at)) {
+        struct rt_bytes token = RT_BYTES(at, token_size(at));
+        const bool is_real = *at != '"' && memchr(at, '.', token.size);
+        char shorter[32];
+        for (int digits = DBL_DIG; is_real && digits < DBL_DECIMAL_DIG; digits++) {
+            const double value = strtod(at, NULL);
+            (void)snprintf(shorter, sizeof(shorter), "%.*g", digits, value);
+            if (strtod(shorter, NULL) != value) continue;
+            if (strpbrk(shorter, ".e")) token = rt_bytes_of(shorter);
+            break;
+        }
+        rt_buf_append(&out, token);
+    }
+    json_t *result = broker_json_text(rt_buf_bytes(&out));
+    rt_buf_fini(&out);
+    return result;
+}
+
 // Returns why it is not decoded, or NULL.
 static const char *part_decode(struct registry_call *call, json_t *message,
                                const struct part *part) {
-    const size_t flags = JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(15);
+    const size_t flags = JSON_COMPACT | JSON_ENCODE_ANY;
     const json_int_t added = json_integer_value(call->answer);
     struct rt_buf bytes = {0}, text = {0};
     const char *fault = NULL;
@@ -55,7 +92,7 @@ static const char *part_decode(struct registry_call *call, json_t *message,
     else if (json_dump_callback(value, text_append, &text, flags))
         fault = "Its text has more than 1 MiB.";
     else
-        json_object_set_new(message, part->decoded, broker_json_text(rt_buf_bytes(&text)));
+        json_object_set_new(message, part->decoded, reals_shorten(&text));
     json_integer_set(call->answer, added + (json_int_t)text.size);
     json_decref(value);
     rt_buf_fini(&bytes);

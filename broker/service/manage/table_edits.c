@@ -8,6 +8,7 @@
 #include "broker/auth/rules/rules.h"
 #include "broker/service/manage/edit_job.h"
 #include "broker/service/manage/operations.h"
+#include "runtime/text/comma_list.h"
 
 enum { OWN_PASSWORDS_MAX = 8 };  // that roles which are no superusers change at a time
 
@@ -382,19 +383,30 @@ static bool is_edited(const struct edit_job *self, struct rt_bytes name) {
     return false;
 }
 
-// Users that the request edits do not count, since it may remove them too.
-static bool has_other_superuser(const struct edit_job *self) {
+// Finds a superuser beside the acting role; RT_ENOTFOUND: there is none. Users that the request
+// edits do not count, since it may remove them too.
+static rt_err other_superuser_find(const struct edit_job *self) {
     const struct broker_table *users;
     const struct broker_entry *entry;
-    if (*self->job.service->config->superusers) return true;
+    const char *rest = self->job.service->config->superusers;
+    for (struct rt_bytes role; (role = rt_comma_list_next(&rest)).size;) {
+        if (!is_edited(self, role)) return RT_OK;
+    }
     rt_err err = broker_tables_get(broker_service_tables(self->job.service), BROKER_TABLE_USERS,
                                    RT_BYTES("", 0), &users);
     if (!err) err = broker_table_next(users, RT_BYTES("", 0), &entry);
     for (; !err; err = broker_table_next(users, entry->key, &entry)) {
         const struct broker_user *user = entry->value;
-        if (user->is_superuser && !is_edited(self, entry->key)) return true;
+        if (user->is_superuser && !is_edited(self, entry->key)) return RT_OK;
     }
-    return false;
+    return err;
+}
+
+// A role in superUserRoles keeps its rights, but may need its password to use them.
+static bool gives_superuser(const struct manage_job *job, const json_t *user) {
+    if (rt_comma_list_has(job->service->config->superusers, rt_bytes_of(job->role)))
+        return json_object_get(user, "password") != NULL;
+    return json_is_true(json_object_get(user, "superuser"));
 }
 
 // Only a superuser edits other users, so one remains unless it gives up its own rights.
@@ -404,12 +416,14 @@ static rt_err user_merge_keeping_superuser(struct broker_table_edit *edit, size_
     const struct manage_job *job = &self->job;
     const bool is_acting = job->role && job->service->config->authorizes &&
                            rt_bytes_equal(edit->items[item].key, rt_bytes_of(job->role)) &&
-                           json_is_true(json_object_get(*user, "superuser"));
-    const rt_err err = user_merge(edit, item, user, why);
-    if (err || !is_acting || json_object_get(*user, "superuser") || has_other_superuser(self))
-        return err;
-    return rt_why_set(why, RT_EINVAL,
-                      "This is the last superuser; first make another user a superuser");
+                           gives_superuser(job, *user);
+    rt_err err = user_merge(edit, item, user, why);
+    if (err || !is_acting || gives_superuser(job, *user)) return err;
+    err = other_superuser_find(self);
+    if (err == RT_ENOTFOUND)
+        return rt_why_set(why, RT_EINVAL,
+                          "This is the last superuser; first make another user a superuser");
+    return err ? rt_why_set(why, err, "The other users cannot be read now") : RT_OK;
 }
 
 static const char *user_edit_fault(const json_t *given) {

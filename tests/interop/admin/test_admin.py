@@ -61,6 +61,9 @@ class AdminCase(unittest.TestCase):
 
 
 class Plain(AdminCase):
+    def test_without_logins_all_namespaces_are_the_clients_own(self):
+        self.assertIn("public/default", self.check(200, "GET", "own-namespaces")["namespaces"])
+
     def test_lookup(self):
         status, answer = self.ask("GET", "/lookup/v2/topic/persistent/public/default/a%2Bb%20c")
         self.assertEqual(status, 200)

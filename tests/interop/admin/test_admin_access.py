@@ -52,6 +52,15 @@ class AdminAccess(unittest.TestCase):
         assert reply.status == status, f"{role}: {method} {path}: {reply.status} {text}"
         return json.loads(text)["reason"] if status >= 400 else text
 
+    def test_a_role_finds_only_the_namespaces_whose_topics_it_may_list(self):
+        def own(role, original=None):
+            text = self.expect(200, role, "GET", "/admin/v2/own-namespaces", original=original)
+            return json.loads(text)["namespaces"]
+        self.expect(204, "lead", "POST", f"{TOPIC}/permissions/guest", ["consume"])
+        self.assertLessEqual({"public/default", "team/space"}, set(own("admin")))
+        self.assertEqual([own("reader"), own("proxy", "reader")], [["team/space"]] * 2)
+        self.assertEqual([own("stranger"), own("guest"), own("proxy", "stranger")], [[]] * 3)
+
     def test_permissions_of_topic_routes(self):
         stats, skip = ("GET", f"{TOPIC}/stats"), ("POST", f"{TOPIC}/subscription/s/skip_all")
         self.expect(204, "reader", "PUT", f"{TOPIC}/subscription/s")

@@ -294,6 +294,26 @@ class Subscriptions(TopicCase):
             self.assertIn("almost catch up", self.check(409, "POST", f"{which}/expireMessages/0")["reason"])
         self.check(404, "POST", f"{self.path}/subscription/none/skip_all")
 
+    def test_a_skip_passes_the_acknowledged_messages_of_batches(self):
+        route = f"{self.path}/subscription/s"
+        options = {"consumer_type": pulsar.ConsumerType.Shared, "batch_index_ack_enabled": True}
+        consumer = self.subscribe(**options)
+        producer = self.client.create_producer(self.topic, batching_enabled=True, batching_max_messages=70,
+                                               batching_max_publish_delay_ms=PATIENCE_MS)
+        for number in range(210):
+            producer.send_async(b"%d" % number, None)
+        for message in [consumer.receive(PATIENCE_MS) for _ in range(210)]:
+            if int(message.data()) % 3 == 0:
+                consumer.acknowledge(message)
+        consumer.close()
+        waiting = [number for number in range(210) if number % 3]
+        self.assertEqual(self.check(200, "GET", f"{route}/countMessages")["messages"], len(waiting))
+        for count in (1, 43, 50):
+            self.assertEqual(self.check(200, "POST", f"{route}/skipMessages/{count}")["messages"], count)
+            del waiting[:count]
+        consumer = self.subscribe(**options)
+        self.assertEqual([int(consumer.receive(PATIENCE_MS).data()) for _ in waiting], waiting)
+
     def test_a_backlog_is_analyzed(self):
         ids = self.produce(5)
         path = f"{self.path}/subscription/s"
@@ -447,6 +467,22 @@ class Schemas(TopicCase):
             self.check(200, "POST", path, {"type": kind, "schema": "", "properties": {}})
             self.assertEqual(self.check(200, "GET", path)["type"], "NONE")
         self.check(422, "POST", path, {"type": "AUTO_CONSUME", "schema": ""})
+
+    def test_json_is_checked_as_javas_client_writes_it(self):
+        kinds = {"list": {"type": "array", "items": "string", "java-class": "java.util.List"},
+                 "any": {"type": "map", "values": {"type": "record", "name": "Object", "namespace": "java.lang",
+                                                   "fields": []}}}
+        record = {"type": "record", "name": "R",
+                  "fields": [{"name": name, "type": ["null", kind]} for name, kind in kinds.items()]}
+        schema = json.dumps({"type": "JSON", "schema": json.dumps(record)})
+        self.check(204, "PUT", self.path)
+        for value, fits in (({"list": ["a"], "any": {"n": 1, "s": "x", "o": {}}}, True), ({"list": 5}, False),
+                            ({"list": [5]}, False), ({"any": 5}, False)):
+            with self.subTest(value):
+                _, answer = self.ask("POST", f"/topics/{self.path}",
+                                     {"valueSchema": schema, "messages": [{"payload": json.dumps(value)}]})
+                self.assertEqual("does not have the type" not in str(answer), fits, answer)
+        self.assertEqual(self.check(200, "GET", f"{self.path}/stats")["msgInCounter"], 1)
 
     def test_key_value_schemas(self):
         path = f"schemas/public/default/{self.topic}/schema"

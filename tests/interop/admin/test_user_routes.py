@@ -70,6 +70,14 @@ class UserRoutes(unittest.TestCase):
         self.assertEqual(self.ask("GET", "users/paged-0?hashes=true")["hash"], HASH)
         self.assertNotIn("hash", self.ask("GET", "users/paged-0?hashes=true", role="paged-0"))
 
+    def test_the_only_role_of_the_configuration_keeps_its_password(self):
+        self.results("users", [{"name": "root", "hash": HASH}])
+        removal = [{"name": "root", "action": "remove"}]
+        self.assertEqual(self.results("users", removal), ["invalid"])
+        self.results("users", [{"name": "deputy", "hash": HASH, "superuser": True}])
+        self.assertEqual(self.results("users", removal), ["removed"])
+        self.ask("DELETE", "users/deputy")
+
     def test_a_user_changes_only_its_own_password(self):
         self.results("users", [{"name": "own", "hash": HASH}, {"name": "locked"}])
         self.assertEqual(self.ask("PUT", "users/own", {"password": "new"}, "own"), {"result": "changed"})

@@ -150,6 +150,24 @@ class Compaction(AdminCase):
         consumer = self.client.subscribe(self.topic, "s", is_read_compacted=True)
         self.assertEqual([consumer.receive(PATIENCE_MS).data() for _ in range(2)], [b"1", b"2"])
 
+    def test_skipping_a_message_does_not_discard_the_compacted_ledger(self):
+        self.publish([(key, "1") for key in "abc"], batching_enabled=False)
+        self.compact()
+        self.check(204, "DELETE", f"{self.path}/truncate")
+        self.publish([("d", "1"), ("e", "1")], batching_enabled=False)
+        route = f"{self.path}/subscription/s"
+        options = {"is_read_compacted": True, "initial_position": pulsar.InitialPosition.Earliest}
+        self.client.subscribe(self.topic, "s", **options).close()
+        self.assertIn("compacted ledger", self.check(412, "POST", f"{route}/skipMessages/1")["reason"])
+        self.assertFalse(self.check(200, "GET", f"{route}/countMessages")["complete"])
+        consumer = self.client.subscribe(self.topic, "s", **options)
+        messages = [consumer.receive(PATIENCE_MS) for _ in range(4)]
+        self.assertEqual([message.partition_key() for message in messages], list("abcd"))
+        consumer.acknowledge_cumulative(messages[-1])
+        consumer.close()
+        self.wait(lambda: self.check(200, "GET", f"{route}/countMessages")["complete"], "it has not reached the log")
+        self.assertEqual(self.check(200, "POST", f"{route}/skipMessages/2"), {"messages": 1, "complete": True})
+
     def acknowledge(self, ledger, message):
         """Acknowledges on __compaction as `pulsar compact-topic` does after it has written the ledger."""
         host, port = self.server.url.removeprefix("pulsar://").split(":")

@@ -289,6 +289,17 @@ class Thinned(TransactionCase):
         wait_until("ledgers are dropped", is_thinned)
         self.assertEqual(self.ledgers(), [ledgers[index] for index in indexes])
 
+    def test_a_skip_counts_neither_markers_nor_aborted_messages_nor_dropped_ledgers(self):
+        self.open("skipped")
+        self.write("xt tA xx xx tC xx x")
+        ledgers = self.ledgers()
+        self.acknowledge(ledgers[2:4])
+        wait_until("ledgers are dropped", lambda: self.topic_admin("POST", "trim") or ledgers[3] not in self.ledgers())
+        for wanted, skipped, left in ((1, 1, 4), (2, 2, 2), (5, 2, 0)):
+            self.assertEqual(self.topic_admin("POST", f"subscription/s/skipMessages/{wanted}")["messages"], skipped)
+            self.assertEqual(self.topic_admin("GET", "subscription/s/countMessages"),
+                             {"messages": left, "complete": True})
+
     def test_ledgers_go_unless_they_decide_messages_that_stay(self):
         self.open("decided")
         self.write("xt At Cx xt Cx tt tt A")

@@ -128,6 +128,18 @@ class OnStandalone(Commands):
         self.assertEqual([(row["partitions"], row["bytes"] > 0) for row in self.topics("-n", space).values()],
                          [(5, False), (5, True)])
 
+    def test_topics_that_are_not_loaded_yet_have_their_figures(self):
+        space = f"public/{self.name}"
+        self.server.ask("PUT", f"namespaces/{space}")
+        names = [f"{self.name}-{number}" for number in range(3)]
+        for name in names:
+            self.server.ask("PUT", f"persistent/{space}/{name}/subscription/{name}")
+            self.text("produce", f"{space}/{name}", "-m", "x")
+        self.server.ask("PUT", f"namespaces/{space}/unload")
+        self.assertEqual(self.lags("-n", space), {("subscription", name): 1 for name in names})
+        self.server.ask("PUT", f"namespaces/{space}/unload")
+        self.assertEqual([row["bytes"] > 0 for row in self.topics("-n", space).values()], [True] * 3)
+
     def test_a_replicator_holds_bytes_but_is_no_group(self):
         space, (closed_port,) = f"{self.name}/copied", free_ports(1)
         self.server.ask("PUT", "clusters/west", {"brokerServiceUrl": f"pulsar://127.0.0.1:{closed_port}"})

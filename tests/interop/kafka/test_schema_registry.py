@@ -489,6 +489,14 @@ class Api(Case):
         self.assertEqual([each["decoded"] for each in self.server.search("numbers")],
                          [*(f'{{"sum":"{text}"}}' for text in sums), "0.1", '{"f":0.1}'])
 
+    def test_the_search_shows_doubles_with_the_fewest_digits_that_are_exact(self):
+        schema = self.server.registry.register("reals", record("Real", ("s", "string"), ("d", "double")))
+        digits, reals = b'\\"0.10000000000000001', (0.1, 0.1 + 0.2, -1 / 3, 100.0, 1.5e+300)
+        head = b"\0" + struct.pack(">i", schema) + bytes([2 * len(digits)]) + digits
+        self.server.produce("reals", [(None, head + struct.pack("<d", real)) for real in reals])
+        self.assertEqual([each["decoded"].replace("e300", "e+300") for each in self.server.search("reals")],
+                         [json.dumps({"s": digits.decode(), "d": real}, separators=(",", ":")) for real in reals])
+
     def test_the_search_leaves_a_message_with_a_schema_of_pulsar_alone(self):
         looks_alike = b"\0" + struct.pack(">i", self.server.registry.register("n-value", '"string"')) + b"\2k"
         client = pulsar.Client(self.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))

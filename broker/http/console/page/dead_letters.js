@@ -24,7 +24,7 @@ function lettersLink(topic, holder) {
 const topicColumns = [
     { title: "Topic", name: "name", cell: topicLink },
     { title: "Namespace", minor: true, name: "weak", cell: (row) => split(row.topic).space },
-    { title: "Waiting", isNumber: true, cell: (row) => (row.holder ? format.count(row.msgBacklog) : h("span", { class: "weak" }, "no subscription")) },
+    { title: "Waiting", isNumber: true, cell: (row) => (row.holder ? format.entries(row.msgBacklog) : h("span", { class: "weak" }, "no subscription")) },
     { title: "", minor: true, cell: (row) => sparkline(row.msgBacklogHistory, "Waiting letters", 3) },
     { title: "", isNumber: true, cell: (row) => lettersLink(row.topic, row.holder) },
 ];

@@ -3,6 +3,7 @@ import { askEachBroker, seriesSum } from "./brokers.js";
 import { chart } from "./chart.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { BACKLOG_UNIT } from "./widgets.js";
 
 const FIGURES = ["msgRateIn", "msgRateOut", "msgThroughputIn", "msgThroughputOut", "msgBacklog"];
 
@@ -17,14 +18,13 @@ function gapOf({ answers, missing }) {
     return answers.every((answer) => answer.complete) ? null : "The charts may be too low: a broker keeps the history of its busiest topics and namespaces only.";
 }
 
-// `note` is said below the charts.
-export function historyDraw(history, note) {
+export function historyDraw(history) {
     if (!history) return h("div");
-    const { stepSeconds, endMs } = history, gap = [gapOf(history), note].filter(Boolean).join(" ");
+    const { stepSeconds, endMs } = history;
     const both = (key) => [{ title: "In", values: history[`${key}In`], number: 1 }, { title: "Out", values: history[`${key}Out`], number: 2 }];
     return h("div", null, h("div", { class: "charts" },
         chart(both("msgRate"), { title: "Messages/s", text: format.rate, stepSeconds, endMs }),
         chart(both("msgThroughput"), { title: "Bytes/s", text: format.bytes, isBytes: true, stepSeconds, endMs }),
         chart([{ values: history.msgBacklog, number: 3 }], { title: "Backlog", text: format.count, stepSeconds, endMs })),
-    gap ? h("p", { class: "hint" }, gap) : null);
+    h("p", { class: "hint" }, [gapOf(history), BACKLOG_UNIT].filter(Boolean).join(" ")));
 }

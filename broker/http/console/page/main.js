@@ -6,7 +6,7 @@ import { deadLettersPage, lettersPage } from "./dead_letters.js";
 import { h, render } from "./dom.js";
 import { groupPage, kafkaPage } from "./kafka.js";
 import { devicePage, mqttPage } from "./mqtt.js";
-import { homeNamespace, namespacePage, namespacesPage, ownNamespacesLoad } from "./namespaces.js";
+import { homeNamespace, namespacePage, namespacesPage, ownNamespacesForget, ownNamespacesLoad } from "./namespaces.js";
 import * as notice from "./notice.js";
 import { overviewPage } from "./overview.js";
 import { regionPage } from "./region.js";
@@ -98,12 +98,13 @@ function pageOpen() {
 async function start() {
     needsSignIn = false;
     notice.clear("done");
+    ownNamespacesForget();
     try {
         const settings = await getIfAllowed("brokers/configuration/runtime"), clusters = settings ? [] : await get("clusters");
         cluster = clusters.length === 1 ? clusters[0] : "";
         cluster = settings?.clusterName ?? cluster;
         hasAuthentication = String(settings?.authenticationEnabled) !== "false";
-        await ownNamespacesLoad(!settings);
+        if (!settings) await ownNamespacesLoad();
     } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         if (error.status === 401) return;  // the sign-in form is shown

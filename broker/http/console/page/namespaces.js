@@ -15,9 +15,12 @@ const INTERVAL_MS = 15000, SHOWN_MAX = 500;
 // {namespaces, complete} of a role that may not list the tenants, or null. It is costly, so it is kept until the next sign-in.
 let own = null;
 
-export async function ownNamespacesLoad(isRestricted) {
+export function ownNamespacesForget() {
     own = null;
-    if (isRestricted) own = await getIfAllowed("own-namespaces");
+}
+
+export async function ownNamespacesLoad() {
+    return (own ??= await getIfAllowed("own-namespaces"));
 }
 
 // The namespace on which the pages of such a role open, if it has one.
@@ -27,7 +30,7 @@ export function homeNamespace() {
 
 export async function namespacesAll() {
     const tenants = await getIfAllowed("tenants");
-    if (!tenants) return (own ??= await getIfAllowed("own-namespaces"))?.namespaces ?? [];
+    if (!tenants) return (await ownNamespacesLoad())?.namespaces ?? [];
     return (await Promise.all(tenants.map((tenant) => getIfAllowed(path`namespaces/${tenant}`, [])))).flat();
 }
 

@@ -12,7 +12,7 @@ import { live } from "./live.js";
 import { summariesLoad } from "./summaries.js";
 import { table } from "./table.js";
 import { topicLink } from "./topics.js";
-import { pageLink, waitingDraw } from "./widgets.js";
+import { gapsDraw, pageLink, waitingDraw } from "./widgets.js";
 
 const INTERVAL_MS = 5000, OLD_MS = 3 * INTERVAL_MS, ROWS = 5, ROWS_ASKED = 100;
 
@@ -55,7 +55,7 @@ function overviewDraw(health, traffic) {
     return [
         h("div", { class: "head" }, h("h1", null, "Overview"), verdictDraw(health), shown ? totalsDraw(shown) : null,
             h("span", { class: "actions" }, h("button", { class: "main", onclick: () => createDialog() }, "Create topic…"))),
-        findingsDraw(health), historyDraw(shown?.history), health.error ? h("div") : mapDraw({ ...shown, ...health }),
+        findingsDraw(health), gapsDraw({ isLoading: shown?.busiest.isLoading }), historyDraw(shown?.history), health.error ? h("div") : mapDraw({ ...shown, ...health }),
         !shown ? h("div", { class: "empty" }, "Rates and topics are not known until all brokers have answered.") : h("div", { class: "halves" },
             listDraw("Busiest topics", { sort: "msgRateIn" }, busyColumns, shown.busiest.topics, "No topics yet."),
             listDraw("Blocked or without consumer", { blocked: 1 }, stuckColumns, shown.stuck, "No subscription is blocked.")),

@@ -15,7 +15,7 @@ import { schemaTab } from "./schema.js";
 import { sendDialog } from "./send.js";
 import { policiesTab } from "./topic_policies.js";
 import { reasonsOf, subscriptionsDraw } from "./subscriptions.js";
-import { isQueue, kindOf } from "./subscription_kinds.js";
+import { isGroup, isQueue, kindOf } from "./subscription_kinds.js";
 import { table } from "./table.js";
 import { addressOf, partitionOf, pathOf, split } from "./topic_names.js";
 import { Rates } from "./topics.js";
@@ -54,7 +54,7 @@ const partitionColumns = [
     { title: "Partition", isNumber: true, cell: ([full]) => h("a", { href: addressOf(full) }, partitionOf(full)?.number ?? full) },
     { title: "In msg/s", isNumber: true, cell: ([, one]) => format.rate(one.msgRateIn) },
     { title: "Out msg/s", isNumber: true, cell: ([, one]) => format.rate(one.msgRateOut) },
-    { title: "Backlog", isNumber: true, cell: ([, one]) => format.count(backlogOf(one)) },
+    { title: "Backlog", isNumber: true, cell: ([, one]) => backlogText(one) },
     { title: "Stored", isNumber: true, cell: ([, one]) => format.bytes(one.storageSize) },
     { title: "Broker", minor: true, cell: ([, one]) => one.ownerBroker },
 ];
@@ -67,7 +67,7 @@ function partitionsDraw({ stats }) {
 const replicationColumns = [
     { title: "Cluster", name: "name", cell: ([cluster]) => cluster },
     { title: "State", cell: ([, one]) => h("span", { class: `tag ${one.connected ? "good" : "bad"}` }, one.connected ? "connected" : "not connected") },
-    { title: "Backlog", isNumber: true, hint: "Entries that the other cluster lacks: a batch counts as one", cell: ([, one]) => format.count(one.replicationBacklog) },
+    { title: "Backlog", isNumber: true, hint: "Entries that the other cluster lacks: a batch counts as one", cell: ([, one]) => format.entries(one.replicationBacklog) },
     { title: "Out msg/s", isNumber: true, cell: ([, one]) => format.rate(one.msgRateOut) },
     { title: "In msg/s", isNumber: true, cell: ([, one]) => format.rate(one.msgRateIn) },
     { title: "Delay", isNumber: true, cell: ([, one]) => format.duration(1000 * (one.replicationDelayInSeconds ?? 0)) },
@@ -79,24 +79,24 @@ function replicationDraw({ stats }) {
 
 // FIGURES
 
-function backlogOf(stats) {
-    return Object.values(stats.subscriptions ?? {}).reduce((sum, one) => sum + (one.msgBacklog ?? 0), 0);
+// Groups and queues count messages, and other subscriptions entries, so the two have their own sums.
+function backlogText(stats) {
+    const all = Object.values(stats.subscriptions ?? {}), hasMessages = (one) => isGroup(one) || (one.groupBacklog ?? one.queue?.messages) !== undefined;
+    const sumOf = (some) => some.reduce((sum, one) => sum + (one.msgBacklog ?? 0), 0);
+    const entries = sumOf(all.filter((one) => !hasMessages(one))), messages = sumOf(all.filter(hasMessages));
+    if (Number.isNaN(messages)) return format.count(messages);
+    return [entries && format.entries(entries), messages && format.plural(messages, "message")].filter(Boolean).join(", ") || "0";
 }
 
-// A queue reads ahead of its consumers, so the topic's own rate would mislead.
+// The topic's own rate has what a queue takes from it, also to drop or show it, and no redeliveries.
 function outRateOf(name, { out, subscriptions = {} }) {
     const keys = Object.keys(subscriptions);
     return keys.length === 1 && isQueue(name, keys[0]) ? subscriptions[keys[0]].queue?.message_stats?.deliver_get_details?.rate : out;
 }
 
-function historyNoteOf({ name, stats }) {
-    const all = Object.entries(stats.subscriptions ?? {});
-    return all.some(([key]) => isQueue(name, key)) ? "Out in the charts includes what the queue reads ahead of its consumers." : null;
-}
-
 function figures({ name, stats, partitions }) {
     const rows = [
-        ["In msg/s", format.rate(stats.in)], ["Out msg/s", format.rate(outRateOf(name, stats))], ["Backlog", format.count(backlogOf(stats))],
+        ["In msg/s", format.rate(stats.in)], ["Out msg/s", format.rate(outRateOf(name, stats))], ["Backlog", backlogText(stats)],
         ["Stored", format.bytes(stats.storageSize)],
         stats.offloadedStorageSize ? ["Offloaded", format.bytes(stats.offloadedStorageSize)] : null,
         ["Average size", format.bytes(stats.averageMsgSize)], ["Last publish", stats.lastPublishTimeStamp ? format.ago(stats.lastPublishTimeStamp) : "–"],
@@ -213,7 +213,7 @@ export function topicPage(root, query) {
     function draw() {
         if (!page.stats) return render(root, headDraw(page), gone(fault));
         opened ??= tabs[tab].open?.(page) ?? { draw: () => tabs[tab].draw(page) };
-        return render(root, headDraw(page), figures(page), h("div", null, queueFiguresDraw(page.stats)), tabsDraw(page), historyDraw(page.history, historyNoteOf(page)), h("div", { "data-key": tab }, opened.draw()));
+        return render(root, headDraw(page), figures(page), h("div", null, queueFiguresDraw(page.stats)), tabsDraw(page), historyDraw(page.history), h("div", { "data-key": tab }, opened.draw()));
     }
 
     const updates = live(() => load(page), (result, error) => {

@@ -10,7 +10,7 @@ import { shownNameOf } from "./subscription_kinds.js";
 import { summariesLoad } from "./summaries.js";
 import { table } from "./table.js";
 import { addressOf, split } from "./topic_names.js";
-import { gapsDraw, tilesDraw, waitingDraw } from "./widgets.js";
+import { BACKLOG_UNIT, gapsDraw, tilesDraw, waitingDraw } from "./widgets.js";
 
 const STEP = 100, MOST = 1000, TYPING_MS = 250;
 const NAMESPACE = /^[^/\s]+\/[^/\s]+$/;
@@ -61,7 +61,7 @@ const columns = [
     { title: "In msg/s", sort: "msgRateIn", isNumber: true, cell: (row) => format.rate(row.in) },
     { title: "Out msg/s", sort: "msgRateOut", isNumber: true, cell: (row) => format.rate(row.out) },
     { title: "", minor: true, hint: "Messages in, during the last hour", cell: (row) => sparkline(row.msgRateInHistory, "Rate of messages in") },
-    { title: "Backlog", sort: "msgBacklog", isNumber: true, hint: "What subscriptions have not acknowledged. For Pulsar's consumers these are entries: a batch counts as one", cell: (row) => format.count(row.msgBacklog) },
+    { title: "Backlog", sort: "msgBacklog", isNumber: true, hint: "What subscriptions have not acknowledged", cell: (row) => format.count(row.msgBacklog) },
     { title: "", minor: true, hint: "Backlog, during the last hour", cell: (row) => sparkline(row.msgBacklogHistory, "Backlog", 3) },
     { title: "Blocked subscription", name: "blocked", hint: "The subscription with the largest backlog of those that are blocked", cell: blockedCell },
     { title: "Stored", sort: "storageSize", isNumber: true, minor: true, cell: (row) => format.bytes(row.storageSize) },
@@ -146,7 +146,8 @@ export function topicsPage(root, query) {
             filters(wish, namespaces, answer, change),
             gapsDraw(answer),
             answer?.matchedCount ? totalsDraw(answer) : null,
-            answer ? [h("div", { class: "topics" }, table(columns, answer.topics, (row) => row.topic, order, emptyText(wish))), footer(wish, answer, change)] : faultDraw(wish, fault));
+            answer ? [h("div", { class: "topics" }, table(columns, answer.topics, (row) => row.topic, order, emptyText(wish))), footer(wish, answer, change)] : faultDraw(wish, fault),
+            answer?.totals.msgBacklog ? h("p", { class: "hint" }, BACKLOG_UNIT) : null);
     }
 
     // For most roles the refusal of all namespaces is a state of the page, not a failure.

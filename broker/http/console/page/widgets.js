@@ -6,6 +6,9 @@ export const pageLink = (page, query) => `#/${page}?${new URLSearchParams(query)
 // Takes the place of a result that has not come. An empty list would state a fact.
 export const waitingDraw = (error) => h("div", { class: "empty" }, error ? h("span", { class: "fault" }, error.message) : "Asking the brokers…");
 
+// Counting the messages of a subscription's entries would need reads at each refresh.
+export const BACKLOG_UNIT = "The backlog of a subscription or queue counts entries: a batch of messages is one entry. That of a group counts messages.";
+
 // The main figures of a page. rows: [title, value], or null.
 export function tilesDraw(rows) {
     return h("dl", { class: "tiles" }, rows.filter(Boolean).map(([title, value]) => h("div", null, h("dt", null, title), h("dd", null, value))));

@@ -143,7 +143,7 @@ class ConsoleCluster(unittest.TestCase):
             producer.send(HARD.encode(), partition_key=HARD)
             consumer.negative_acknowledge(consumer.receive(1000 * START_TIMEOUT_S))
         self.open("dead-letters")
-        self.wait_row("jobs-mail-out-DLQ", "3")
+        self.wait_row("jobs-mail-out-DLQ", "3 entries")
         self.browser.click("a", "Show letters")
         self.check_page("3 letters in", "<img src=x>", "refused")
         self.browser.screen(400)

@@ -8,6 +8,7 @@ import random
 import signal
 import struct
 import subprocess
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -312,7 +313,11 @@ class ConsoleTopics(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.server = cls.enterClassContext(ListenerStandalone("standalone", ["transactionCoordinatorEnabled=true"]))
+        cls.store = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.server = cls.enterClassContext(ListenerStandalone("standalone", [
+            "transactionCoordinatorEnabled=true", "managedLedgerOffloadDriver=filesystem",
+            f"fileSystemURI=file://{cls.store}", "managedLedgerOffloadDeletionLagMs=0",
+            "retentionCheckIntervalInSeconds=1"]))
         cls.client = pulsar.Client(cls.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
         cls.addClassCleanup(cls.client.close)
         cls.browser = cls.enterClassContext(Browser())
@@ -369,11 +374,14 @@ class ConsoleTopics(unittest.TestCase):
         self.skip(24, "s has skipped 24 messages.")
         self.ask("PUT", "batched/unload")
         self.assertEqual(self.subscribe("batched", "s").receive(1000 * PATIENCE_S).data(), b"25")
-        self.see("Backlog\n8 entries", "Unacked\n75 messages")
+        self.see("Backlog\n8 entries", "Unacked\n75 messages", "a batch of messages is one entry")
+        self.assertEqual(self.browser.text().count("8 entries"), 2)
         self.browser.click("button", "Skip…")
         self.browser.click("dialog[open] label", "the whole backlog")
         self.see("The 75 messages that wait now")
         self.browser.click("dialog[open] button", "Cancel")
+        self.open("topics", "a batch of messages is one entry")
+        self.open_topic("batched", "Backlog")
         self.skip(1000, "s has skipped 75 messages. No more were waiting.")
 
     def test_a_chunked_message_is_skipped_as_one(self):
@@ -384,6 +392,40 @@ class ConsoleTopics(unittest.TestCase):
         self.assertEqual(self.ask("GET", "chunked/subscription/s/countMessages"), {"messages": 2, "complete": True})
         self.assertEqual(self.ask("POST", "chunked/subscription/s/skipMessages/1"), {"messages": 1, "complete": True})
         self.assertEqual(self.ask("GET", "chunked/stats")["subscriptions"]["s"]["msgBacklog"], 1)
+
+    def test_an_offloaded_backlog_is_counted_and_a_failure_of_the_store_is_an_error(self):
+        self.ask("PUT", "cold/subscription/s")
+        for _ in range(2):
+            self.ask("PUT", "cold/unload")
+            self.send_batches("cold", 2)
+        last = self.ask("GET", "cold/internalStats")["ledgers"][-1]["ledgerId"]
+        self.ask("PUT", "cold/offload", {"ledgerId": last, "entryId": 0})
+        wait_until("the ledger leaves the bookies", lambda: any(
+            ledger["offloaded"] and not ledger.get("ensembles")
+            for ledger in self.ask("GET", "cold/internalStats?metadata=true")["ledgers"]))
+        self.open_topic("cold&tab=ledgers", "in tiered storage only", "Offloaded")
+        self.open_topic("cold", "Backlog")
+        self.skip(3, "s has skipped 3 messages.")
+        self.ask("PUT", "cold/unload")
+        for path in list(self.store.rglob("*-ledger-*")):
+            path.unlink()
+        self.open_topic("cold", "Backlog")
+        self.browser.click("button", "Skip…")
+        self.see("The messages cannot be counted: Failed to read the backlog")
+        self.browser.click("dialog[open] label", "messages")
+        self.submit()
+        self.browser.wait("the refusal", "() => document.querySelector('dialog[open]').innerText"
+                                         ".split('Failed to read the backlog').length === 3")
+        self.assertEqual(self.ask("GET", "cold/stats")["subscriptions"]["s"]["msgBacklog"], 4)
+
+    def test_a_region_that_is_away_is_shown_with_what_it_lacks(self):
+        (closed_port,) = free_ports(1)
+        self.server.ask("PUT", "clusters/west", {"brokerServiceUrl": f"pulsar://127.0.0.1:{closed_port}"})
+        self.server.ask("PUT", "tenants/wide", {"allowedClusters": ["standalone", "west"]})
+        self.server.ask("PUT", "namespaces/wide/space", {"replication_clusters": ["standalone", "west"]})
+        self.send_batches("wide/space/copied", 3)
+        self.open("topic?name=persistent://wide/space/copied&tab=replication", "not connected", "3 entries")
+        self.open("overview", "3 entries behind")
 
     def test_the_dialogs_of_a_partitioned_topic_count_and_reset(self):
         self.ask("PUT", "parts/partitions", 3)
@@ -517,6 +559,16 @@ class ConsoleTopics(unittest.TestCase):
             return hint()
         wait_until("the hint is there", lambda: "still loading topics" in hint_after_move())
         wait_until("the hint is gone", lambda: not hint())
+        self.browser.run("""() => {
+            const plain = window.fetch;
+            window.fetch = async (address, options) => {
+                const answer = await plain(address, options);
+                if (!/topic-summaries/.test(address)) return answer;
+                return Response.json({ ...await answer.json(), loading: true });
+            };
+        }""")
+        self.browser.click("nav a", "Overview")
+        self.see("Busiest topics", "still loading topics")
 
     def test_policies_are_exact_and_current(self):
         space = "namespaces/public/exact"
