@@ -273,11 +273,14 @@ static void bookies_check(json_t *problems, const struct health_facts *facts) {
                            writable, wanted);
     json_array_foreach(all, i, bookie) bookie_check(problems, bookie);
     if (lacking > 0)
-        health_finding_add(
-            problems, "ledgersLackCopies",
-            "%.0f ledgers lack copies. Auto-recovery makes them; if the number does not "
-            "fall, check that 'geminga autorecovery' runs.",
-            lacking);
+        health_finding_add(problems, "ledgersLackCopies",
+                           "%.0f %s copies. Auto-recovery makes them; if the number does not "
+                           "fall, check that 'geminga autorecovery' runs.",
+                           lacking, lacking == 1 ? "ledger lacks" : "ledgers lack");
+    if (facts->bookies && !json_object_get(facts->bookies, "underReplicatedCount"))
+        health_finding_add(problems, "notAsked",
+                           "Whether ledgers lack copies is not known: the metadata service has "
+                           "not listed them in time. Ask again.");
 }
 
 // TOPICS
@@ -368,8 +371,11 @@ void health_findings_make(const struct health_facts *facts, struct health_findin
         health_views_check(facts, findings->problems);
     } else if (facts->load) {
         cluster_check(facts, findings);
-    } else {
+    } else if (json_object_size(facts->unasked)) {
         unasked_check(findings->problems, facts);
+    } else {
+        health_finding_add(findings->problems, "brokersUnknown",
+                           "The broker has no list of brokers, so nothing was checked.");
     }
     health_findings_describe(findings);
 }

@@ -302,6 +302,7 @@ void health_survey_init(struct health_survey *self, const char *own_id) {
                                              .lagging = json_array(),
                                              .blocked = json_array(),
                                              .groups = json_array()}};
+    if (own_id) json_object_set_new(self->facts.config, "brokerId", json_string(own_id));
 }
 
 // THE END

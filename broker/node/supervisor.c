@@ -1,5 +1,6 @@
 #include "broker/node/supervisor.h"
 
+#include "broker/http/cluster/roster.h"
 #include "broker/node/start_checks.h"
 
 static struct broker_supervisor *supervisor_of(const struct broker_node *node) {
@@ -59,6 +60,7 @@ static void on_serving(struct broker_node *node) {
 static void on_failed(struct broker_node *node, rt_err err, const char *what) {
     struct broker_supervisor *self = supervisor_of(node);
     self->has_failed = true;
+    admin_roster_abandon(self->options.admin);
     self->failed(self, err, what);
 }
 

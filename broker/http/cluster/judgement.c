@@ -5,6 +5,7 @@
 #include "broker/http/cluster/survey_run.h"
 
 enum { PAUSE_S = 1, VALID_S = 300 };  // from the end of a survey for the metric
+enum { SURVEYS_MAX = 4 };             // that run for requests at once
 
 // THE METRIC
 
@@ -55,13 +56,37 @@ void admin_health_metrics_print(struct admin_call *call, struct rt_buf *out) {
 
 struct health_call {
     struct admin_call call;
-    struct admin_survey survey;
+    struct admin_survey survey;  // `done` is set while it runs
+    struct health_call *next;    // further calls that wait for the same survey
 };
 
 static void on_judged(struct admin_survey *survey, json_t *report) {
-    struct admin_call *call = &rt_container_of(survey, struct health_call, survey)->call;
-    if (!report) return admin_refuse(call, 503, "The broker is stopping");
-    admin_reply_json(call, report);
+    struct health_call *self = rt_container_of(survey, struct health_call, survey);
+    struct rt_buf text = {0};
+    survey->done = NULL;
+    if (report) broker_json_print(report, &text);
+    json_decref(report);
+    while (self) {
+        struct admin_call *call = &self->call;
+        self = self->next;
+        if (text.size)
+            admin_reply(call, 200, "application/json", rt_buf_bytes(&text));
+        else
+            admin_refuse(call, 503, "The broker is stopping");
+    }
+    rt_buf_fini(&text);
+}
+
+// Returns the latest call that runs a survey, or NULL if another survey may begin.
+static struct health_call *call_to_join(struct admin_call *call) {
+    unsigned count = 0;
+    rt_list_each (node, &call->admin->calls) {
+        struct admin_call *other = rt_container_of(node, struct admin_call, link);
+        if (other->route != call->route) continue;
+        struct health_call *found = rt_container_of(other, struct health_call, call);
+        if (found->survey.done && ++count == SURVEYS_MAX) return found;
+    }
+    return NULL;
 }
 
 static void health_cancel(struct admin_call *call) {
@@ -69,7 +94,14 @@ static void health_cancel(struct admin_call *call) {
 }
 
 static void get_health(struct admin_call *call) {
-    struct admin_survey *survey = &rt_container_of(call, struct health_call, call)->survey;
+    struct health_call *self = rt_container_of(call, struct health_call, call);
+    struct health_call *joined = call_to_join(call);
+    struct admin_survey *survey = &self->survey;
+    if (joined) {
+        self->next = joined->next;
+        joined->next = self;
+        return;
+    }
     *survey = (struct admin_survey){.admin = call->admin,
                                     .authorization = rt_http_header(call->http, "Authorization"),
                                     .principal = rt_http_header(call->http, "X-Original-Principal"),

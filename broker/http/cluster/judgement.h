@@ -1,7 +1,8 @@
 // GET /admin/v2/health: the judgement of broker/health, and its metric.
 //
-// Each request runs a survey. A scrape cannot wait for one, so it gets the last result and begins
-// the next survey. Only the leader of the brokers has the metric. Loop: the broker's first.
+// A request runs a survey; if four run already, it gets the result of the latest. A scrape cannot
+// wait for one, so it gets the last result and begins the next survey. Only the leader of the
+// brokers has the metric. Loop: the broker's first.
 #ifndef GEMINGA_BROKER_HTTP_CLUSTER_JUDGEMENT_H
 #define GEMINGA_BROKER_HTTP_CLUSTER_JUDGEMENT_H
 

@@ -23,6 +23,9 @@ struct admin_roster {
     struct rt_timer timer;
     struct rt_arena arena;
     struct rt_bytes path;
+    const struct rt_bytes *names;  // of the records that are left to look at, for a place
+    size_t name_count;
+    const char *candidate, *replaced;  // paths: the record being read; the one to delete
     bool was_registered, is_busy, is_leaving, is_signing_off;
 };
 
@@ -62,6 +65,14 @@ static void on_signed_off(struct meta_record_op *op, rt_err err) {
     end_if_idle(self);
 }
 
+void admin_roster_abandon(struct broker_admin *admin) {
+    struct admin_roster *self = admin->roster;
+    if (!self || self->is_leaving) return;
+    self->is_leaving = true;
+    if (self->is_busy) meta_record_cancel(&self->op);
+    end_if_idle(self);
+}
+
 void broker_admin_sign_off(struct broker_admin *admin) {
     struct admin_roster *self = admin->roster;
     if (!self || self->is_leaving) return;
@@ -92,20 +103,44 @@ static void on_replaced(struct meta_record_op *op, rt_err err) {
     meta_record_create(self->records, op, self->path, RT_BYTES_LITERAL("{}"), on_enlisted);
 }
 
-static void on_listed(struct meta_record_op *op, rt_err err) {
+static void place_take(struct admin_roster *self) {
+    if (!self->replaced) return on_replaced(&self->op, RT_OK);
+    meta_record_delete(self->records, &self->op, rt_bytes_of(self->replaced), -1, on_replaced);
+}
+
+static void place_seek(struct admin_roster *self);
+
+// The place of a stopped broker comes first, so that a rolling update hides no missing broker.
+static void on_candidate(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
-    struct rt_buf name = {0};
-    const char *absent = NULL;
     if ((err && err != RT_ENOTFOUND) || self->is_leaving) return on_enlisted(op, err);
-    for (size_t i = 0; !err && !absent && i < op->name_count; i++) {
+    if (!err) self->replaced = self->candidate;
+    if (!err && !rt_bytes_equal(op->data, RT_BYTES_LITERAL("{}"))) return place_take(self);
+    place_seek(self);
+}
+
+static void place_seek(struct admin_roster *self) {
+    struct rt_buf name = {0};
+    self->candidate = NULL;
+    while (!self->candidate && self->name_count) {
         rt_buf_clear(&name);
-        if (broker_name_decode(op->names[i], &name)) continue;
+        if (broker_name_decode(self->names[--self->name_count], &name)) continue;
         const char *id = rt_arena_text(&self->arena, rt_buf_bytes(&name));
-        if (!is_registered(self->admin, id)) absent = path_of(id, &self->arena);
+        if (!is_registered(self->admin, id)) self->candidate = path_of(id, &self->arena);
     }
     rt_buf_fini(&name);
-    if (!absent) return on_replaced(op, RT_OK);
-    meta_record_delete(self->records, op, rt_bytes_of(absent), -1, on_replaced);
+    if (!self->candidate) return place_take(self);
+    meta_record_read(self->records, &self->op, rt_bytes_of(self->candidate), &self->arena, NULL,
+                     on_candidate);
+}
+
+static void on_listed(struct meta_record_op *op, rt_err err) {
+    struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
+    if ((err && err != RT_ENOTFOUND) || self->is_leaving) return on_enlisted(op, err);
+    self->names = op->names;
+    self->name_count = err ? 0 : op->name_count;
+    self->replaced = NULL;
+    place_seek(self);
 }
 
 static void on_written(struct meta_record_op *op, rt_err err) {

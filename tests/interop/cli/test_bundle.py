@@ -11,6 +11,7 @@ import unittest.mock
 
 from tests.interop.cli import test_init_secure
 from tests.interop.support.own_network import in_own_network
+from tests.interop.support.servers import wait_until
 
 COMMON = {"doctor.txt", "missing.txt"}
 OF_CLUSTER = {"status.json", "region-status.json", "backups.json"}
@@ -74,7 +75,8 @@ class Secure(Case):
             self.run_command("produce", "orders", "-k", "PLANTED-key", "-p", "a=PLANTED-property", "-m", "PLANTED-body")
             self.run_command("produce", "orders", "-m", "x", "--user=PLANTED-mistyped", "--password-file=-",
                              input="PLANTED-wrong\n", status=1)
-            self.run_command("backup")
+            wait_until("no other backup runs",
+                       lambda: "409" not in self.run_command("backup", status=None).split(": "))
             parts = self.bundle("--user=admin", "--password-file=-", input="PLANTED-login\n")
             refused = self.bundle("--user=admin", "--password-file=-", input="PLANTED-wrong\n")
         server = "servers/1-localhost_8443/"

@@ -10,14 +10,17 @@ import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from http.client import HTTPConnection
 from pathlib import Path
 
 from tests.interop.listeners.test_pulsar_access import Guarded, token
 from tests.interop.support.ailments import (AILMENTS, IGNORED, cluster, findings, go_through, run, status,
                                             wait_enlisted)
-from tests.interop.support.servers import START_TIMEOUT_S, free_ports, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, free_ports, freeze, wait_until
 
 PATIENCE_S = 3 * START_TIMEOUT_S
+ROSTER = "/loadbalance/geminga-brokers"
+CLOSE_WAIT = "08"  # in /proc/net/tcp
 
 
 def counted(http):
@@ -95,6 +98,39 @@ class Brokers(unittest.TestCase):
         found = wait_until("it is missing", lambda: findings(self.first.http).get("brokerMissing"), PATIENCE_S)
         run(*found["command"].replace("'", "").split()[1:], "--url", self.first.http, check=False)
         self.assertEqual(findings(self.first.http), {})
+
+    def test_a_new_broker_replaces_a_stopped_one_and_a_failure_is_no_shutdown(self):
+        self.start()
+
+        def zk(*words):
+            return run("zk", "--server", self.tiers.hosts, *words).stdout
+        missing = ["0a", "0b", "ya", "yb", "yc"]
+        for name in missing:
+            zk("create", f"{ROSTER}/{name}", "{}")
+        self.second.restart({"webServicePort": free_ports(1)[0]})
+        wait_enlisted(self.tiers)
+        self.assertEqual(sorted(row["id"] for row in status(self.first.http)["absentBrokers"]), missing)
+        for path in ("", "/t", "/t/n", "/t/n/s"):  # a scalable topic ends the brokers
+            zk("create", f"/topics{path}", '{"segments":{}}')
+        self.assertEqual(self.second.process.wait(PATIENCE_S), 1)
+        self.assertEqual(zk("get", f"{ROSTER}/" + self.second.http.removeprefix("http://").replace(":", "%3A")).strip(),
+                         "{}")
+
+    def test_many_callers_share_a_few_surveys(self):
+        self.start()
+        freeze(self.second.process)
+        self.addCleanup(self.second.process.send_signal, signal.SIGCONT)
+        callers = [HTTPConnection(self.first.http.removeprefix("http://"), timeout=PATIENCE_S) for _ in range(40)]
+        for caller in callers:
+            self.addCleanup(caller.close)
+            caller.request("GET", "/admin/v2/health")
+        reports = [caller.getresponse().read() for caller in callers]
+        for report in reports:
+            self.assertIn("brokerSilent", [found["kind"] for found in json.loads(report)["problems"]])
+        # The frozen broker has accepted none of them.
+        port = f":{int(self.second_id.rpartition(':')[2]):04X}"
+        rows = [line.split() for table in Path("/proc/net").glob("tcp*") for line in table.read_text().splitlines()]
+        self.assertLess(sum(row[1].endswith(port) and row[3] == CLOSE_WAIT for row in rows), len(callers))
 
     def test_without_a_broker_the_state_is_unknown(self):
         url = f"http://127.0.0.1:{free_ports(1)[0]}"

@@ -21,6 +21,7 @@ static const struct answer usual[] = {
     {"b", "reachability", 200, "{\"brokerId\":\"b\"}", 0, 0},
     {NULL, "summaries", 200, "{\"topicCount\":2}", 0, 0},
     {"b", "summaries", 200, "{\"topicCount\":3}", 0, 0},
+    {NULL, "bookies/status", 200, "{\"underReplicatedCount\":0}", 0, 0},
     {NULL, "/admin/v3/", 405, "", 0, 0},
     {NULL, "", 200, "{}", 0, 0}};
 
@@ -55,6 +56,8 @@ Test(health, each_answer_gives_its_state_and_finding) {
         {"unknown", "notAsked", {{NULL, "mqtt/shards", 503, "", 0, 0}}},
         {"unknown", "notAsked", {{"b", "", 401, "", 0, 0}}},
         {"unknown", "bookiesUnknown", {{NULL, "bookies/status", 503, "", 0, 0}}},
+        {"unknown", "notAsked", {{NULL, "bookies/status", 200, "{}", 0, 0}}},
+        {"unknown", "brokersUnknown", {{NULL, "load-report", 404, "", 0, 0}}},
         {"unknown", "damageUnknown", {{NULL, "bookies/damage", 503, "", 0, 0}}},
         {"healthy", "", {{NULL, "region/pair", 503, "", 0, 1}}},
         {"problems", "brokerSilent", {{"b", "", 0, "", 0, 0}}},

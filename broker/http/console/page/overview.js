@@ -55,7 +55,7 @@ function overviewDraw(health, traffic) {
     return [
         h("div", { class: "head" }, h("h1", null, "Overview"), verdictDraw(health), shown ? totalsDraw(shown) : null,
             h("span", { class: "actions" }, h("button", { class: "main", onclick: () => createDialog() }, "Create topic…"))),
-        findingsDraw(health), gapsDraw({ isLoading: shown?.busiest.isLoading }), historyDraw(shown?.history), health.error ? h("div") : mapDraw({ ...shown, ...health }),
+        findingsDraw(health), gapsDraw(shown?.busiest), historyDraw(shown?.history), health.error ? h("div") : mapDraw({ ...shown, ...health }),
         !shown ? h("div", { class: "empty" }, "Rates and topics are not known until all brokers have answered.") : h("div", { class: "halves" },
             listDraw("Busiest topics", { sort: "msgRateIn" }, busyColumns, shown.busiest.topics, "No topics yet."),
             listDraw("Blocked or without consumer", { blocked: 1 }, stuckColumns, shown.stuck, "No subscription is blocked.")),
