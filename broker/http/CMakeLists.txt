@@ -34,11 +34,12 @@ gem_library(gem_broker_admin
         topics/subscriptions.c topics/topic_bundle.c topics/topic_call.c
         topics/topic_policies.c topics/topic_properties.c topics/topics.c topics/websocket.c
         region/custody.c region/salvage.c region/salvaged_topics.c
+        region/restored_ledgers.c region/restored_topics.c
         region/loaded_topics.c region/status.c region/stored_topics.c region/survey.c region/tally.c
         search/chunks.c search/found.c search/query.c search/search_call.c search/step.c search/walk.c
         trace/trace_call.c trace/trace_events.c trace/trace_ids.c trace/trace_states.c
         transactions/topic_transactions.c transactions/transaction_positions.c transactions/transactions.c
-    DEPENDS gem_broker_health gem_broker_backup gem_broker_backup_format gem_broker_definitions gem_broker_documents gem_broker_reach gem_broker_leases gem_broker_offsets gem_broker_manage gem_broker_topic_policies
+    DEPENDS gem_broker_health gem_broker_backup gem_broker_backup_format gem_broker_restore gem_broker_definitions gem_broker_documents gem_broker_reach gem_broker_leases gem_broker_offsets gem_broker_manage gem_broker_topic_policies
         gem_autorecovery gem_broker_transactions gem_broker_console gem_broker_websocket gem_broker_compaction gem_broker_avro gem_broker_auth gem_broker_schemas gem_broker_load_manager gem_broker_owners gem_broker_config gem_broker_parts gem_broker_topic gem_meta_client gem_runtime gem::jansson)
 
 gem_folders(console)

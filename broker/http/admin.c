@@ -27,6 +27,8 @@ enum { BODY_SIZE_MAX = 4 << 20 };
 #define START_PATIENCE_NS (10 * RT_NS_PER_S)
 
 static const struct admin_table *const tables[] = {&admin_custody,
+                                                   &admin_restored_ledgers,
+                                                   &admin_restored_topics,
                                                    &admin_salvage,
                                                    &admin_salvaged_topics,
                                                    &admin_region_status,

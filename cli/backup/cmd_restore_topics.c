@@ -6,6 +6,7 @@
 #include "broker/json.h"
 #include "broker/partitions.h"
 #include "cli/backup/restore_online.h"
+#include "cli/backup/topics_from_backup.h"
 #include "cli/backup/topics_plan.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
@@ -19,6 +20,7 @@ enum { PART_LEDGERS = 1024 };  // in one request, for each of which the broker t
 struct topics_config {
     struct admin_access access;
     char *from, *instance;
+    char *key_file, *at, *as;
     bool is_dry_run;
 };
 
@@ -34,6 +36,22 @@ static const struct rt_option options[] = {
      .offset = offsetof(struct topics_config, instance),
      .fallback = "",
      .help = "The installation whose objects are restored, if the store has those of several."},
+    {.name = "keyFile",
+     .type = RT_OPTION_TEXT,
+     .offset = offsetof(struct topics_config, key_file),
+     .fallback = "",
+     .help = "File with the key of the backups. With it, --from names the place of backups."},
+    {.name = "at",
+     .type = RT_OPTION_TEXT,
+     .offset = offsetof(struct topics_config, at),
+     .fallback = "",
+     .help =
+         "Take the newest backup that is no later than this time, such as 2026-12-18T17:00:00Z."},
+    {.name = "as",
+     .type = RT_OPTION_TEXT,
+     .offset = offsetof(struct topics_config, as),
+     .fallback = "",
+     .help = "Another name for the one topic or namespace that is read from a backup."},
     {.name = "dryRun",
      .type = RT_OPTION_BOOL,
      .offset = offsetof(struct topics_config, is_dry_run),
@@ -140,7 +158,8 @@ static json_t *installation_choose(struct restoring *self) {
         self->instance = json_object_iter_key(json_object_iter(all));
     if (json_object_get(all, self->instance)) return json_object_get(all, self->instance);
     if (!json_object_size(all)) {
-        pulsar_complain(command_name, "the store has no offloaded ledger%s",
+        pulsar_complain(command_name,
+                        "the store has no offloaded ledger%s; a backup needs --key-file",
                         self->word_count ? " of these topics" : "");
         return NULL;
     }
@@ -317,6 +336,12 @@ static void topic_restore(struct restoring *self, const char *whole, json_t *top
 static int restore(struct restoring *self) {
     const char *whole;
     json_t *topic;
+    const struct topics_config *config = &self->config;
+    if (*config->key_file || *config->at || *config->as)
+        return restore_topics_from_backup(
+            &self->session,
+            &(struct backup_topics_wish){config->from, config->key_file, config->instance,
+                                         config->at, config->as, self->words, config->is_dry_run});
     self->from = users_encode(&self->arena, self->config.from);
     json_t *topics = objects_list(self) ? installation_choose(self) : NULL;
     if (!topics) return CLI_FAILED;
@@ -352,12 +377,14 @@ static int run(const struct cli_call *call) {
 
 const struct cli_command restore_command_topics = {
     .name = "topics",
-    .summary = "Make topics of the offloaded ledgers that a lost cluster has left.",
+    .summary = "Bring topics back from a backup, or from offloaded objects.",
     .usage = "[TENANT/NAMESPACE | TOPIC ...] [FLAGS]",
     .about =
-        "The messages stay in the store and keep Kafka's offsets. The namespaces must exist. No "
-        "topic is overwritten, so the command can be repeated. It names what is missing.\n"
-        "Example:\n"
+        "With --key-file, topics are copied from a backup, with offsets, settings, schemas and "
+        "positions. Otherwise they are made of the offloaded ledgers that a lost cluster has left, "
+        "in namespaces that exist. No topic is overwritten, so the command can be repeated.\n"
+        "Examples:\n"
+        "  geminga restore topics orders --from /mnt/backups --key-file backup.key\n"
         "  geminga restore topics --from s3://offload --dry-run",
     .options = &table,
     .run = run,

@@ -20,4 +20,12 @@ const struct offload_settings *admin_salvage_settings(struct admin_call *call);
 bool admin_salvage_ledger(struct admin_call *call, const struct offload_settings *settings,
                           const char *key, const char *instance, struct proto_ml_ledger *ledger);
 
+// FOR THE RESTORE OF TOPICS FROM A BACKUP
+extern const struct admin_table admin_restored_topics, admin_restored_ledgers;
+// These two read the topic's name and the body, and a member of the body in Base64. They return
+// false after refusing the call.
+bool admin_restored_begin(struct admin_call *call, struct broker_name *name);
+bool admin_restored_bytes(struct admin_call *call, const char *key, struct rt_bytes *bytes);
+int64_t admin_restored_number(const struct admin_call *call, const char *key);  // 0: none
+
 #endif

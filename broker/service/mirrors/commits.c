@@ -7,6 +7,8 @@
 #include "broker/partitions.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/restored_names.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/service/mirrors/log_start.h"
 #include "broker/service/rpc/remote.h"
 #include "broker/topic/batch_front.h"
@@ -264,6 +266,12 @@ static bool commit_start(void *service, struct broker_subscription *mirror,
     return true;
 }
 
+bool broker_mirror_is_restored(const struct broker_subscription *mirror) {
+    int64_t mark = 0;
+    return mirror->is_mirror &&
+           managed_cursor_number(mirror->cursor, BROKER_RESTORED_MIRROR, &mark);
+}
+
 // A POSITION THAT IS NOT COMMITTED YET. Each step holds the topic until its completion has run.
 
 struct awaited {
@@ -312,6 +320,8 @@ static void on_awaited_topic(struct broker_wait *wait, rt_err err) {
     if (topic->state != BROKER_TOPIC_READY) return awaited_end(self, RT_EAGAIN, -1);
     const struct broker_subscription *mirror =
         broker_topic_subscription(topic, self->request->bytes);
+    if (mirror && broker_mirror_is_restored(mirror))
+        return awaited_end(self, RT_OK, broker_mirror_state(mirror).offset);
     if (!mirror || !mirror->is_mirror || !awaits_first_commit(mirror))
         return awaited_end(self, RT_OK, -1);
     self->done = broker_subscription_acks(mirror)->done;

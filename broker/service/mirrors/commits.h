@@ -43,6 +43,11 @@ bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_com
 // After -1 the caller asks the coordinator again, since the commit may just have been stored.
 #define BROKER_MIRROR_AWAITED "mirror.awaited"
 
+// Whether a mirror is from a backup, and its group has not committed since. The offset that it
+// shows is then the answer to BROKER_MIRROR_AWAITED.
+struct broker_subscription;
+bool broker_mirror_is_restored(const struct broker_subscription *mirror);
+
 void broker_mirror_commits_serve(struct broker_service *service);
 
 #endif

@@ -5,6 +5,8 @@
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/offsets/walk.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/restored_names.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/batch_front.h"
@@ -55,7 +57,15 @@ static void move_end(struct move *move, rt_err err) {
 
 // A commit for another cluster may have waited for this move, or for the members to leave.
 static void state_set(struct move *move, struct broker_subscription *mirror) {
+    const int64_t shown = broker_mirror_state(mirror).offset;
     broker_mirror_set_state(mirror, move->state);
+    if (broker_mirror_is_restored(mirror))
+        managed_cursor_set_number(mirror->cursor, BROKER_RESTORED_MIRROR, NULL);
+    // A restore takes the stored offset for the group's. That may lag, but not be missing or ahead.
+    if (shown < 0 || move->state.offset < shown) {
+        managed_cursor_pin_numbers(mirror->cursor);
+        replication_cursor_flush(mirror->cursor);
+    }
     replication_mirror_commit_later(mirror);
     move_end(move, RT_OK);
 }

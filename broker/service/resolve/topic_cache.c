@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#include "broker/restored_names.h"
 #include "runtime/account.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/machine.h"
@@ -92,6 +93,10 @@ void broker_topic_record_id(const struct broker_topic_record *record,
     uint8_t digest[RT_SHA256_SIZE];
     rt_sha256_of(nonce.size ? nonce : RT_BYTES(&made_ms, sizeof(made_ms)), digest);
     memcpy(id, digest, BROKER_RECORD_ID_SIZE);
+    static_assert(BROKER_RESTORED_ID_AT + BROKER_RESTORED_ID_SIZE == (int)BROKER_RECORD_ID_SIZE);
+    const bool is_restored = json_object_get(record->properties, BROKER_RESTORED_MARK) != NULL;
+    for (size_t i = 0; is_restored && i < BROKER_RESTORED_ID_SIZE; i++)
+        id[BROKER_RESTORED_ID_AT + i] = (uint8_t)BROKER_RESTORED_ID_END[i];
 }
 
 uint64_t broker_record_tag(const uint8_t id[BROKER_RECORD_ID_SIZE]) {

@@ -100,6 +100,8 @@ static void on_found(struct kafka_lookup *lookup) {
     const char *space = self->request->conn->space;
     if (lookup->topics->presence == KAFKA_TOPIC_UNDECIDED) topic_fail(self);
     if (lookup->topics->presence != KAFKA_TOPIC_EXISTS) return topic_next(self);
+    if (!self->lacks_policies && !self->region.replicates && !lookup->topics->is_restored)
+        return topic_next(self);
     self->mirror = coord_mirror_name(BROKER_MIRRORS_OF_KAFKA, space, self->group->group_id,
                                      coord_offset_topic_name(space, self->key.name), &self->arena);
     self->next_partition = 0;
@@ -133,7 +135,7 @@ static void topic_find(struct filling *self) {
 static void on_region(struct broker_region_ask *ask, rt_err err) {
     struct filling *self = rt_container_of(ask, struct filling, region);
     self->lacks_policies = err != RT_OK;
-    if (!(err || ask->replicates) || is_given_up(self)) return topic_next(self);
+    if (is_given_up(self)) return topic_next(self);
     topic_find(self);
 }
 

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/kafka_names.h"
+#include "broker/restored_names.h"
 #include "proto/kafka/records/batch.h"
 #include "runtime/digest/sha256.h"
 
@@ -64,6 +65,7 @@ void kafka_topic_describe(struct kafka_topic *topic, const struct broker_topic_r
                                              space_properties};
     topic->presence = KAFKA_TOPIC_EXISTS;
     topic->is_partitioned = record->partitions > 0;
+    topic->is_restored = json_object_get(record->properties, BROKER_RESTORED_MARK) != NULL;
     topic->partitions = record->partitions ? record->partitions : 1;
     topic->configs = broker_log_configs_read(broker_log_layered_property, &layers);
     topic->compression = compression_read(&layers);

@@ -25,6 +25,7 @@ struct kafka_topic {
     struct broker_name name;
     uint32_t partitions;  // at least 1. This and the following only if the topic exists.
     bool is_partitioned;
+    bool is_restored;  // from a backup, so its mirrors may have offsets that the groups lack
     bool is_internal;  // __consumer_offsets, whose partitions are no topics (core/offsets_topic.h)
     struct proto_kafka_uuid id;  // a topic that is deleted and created again gets another
     struct broker_log_configs configs;

@@ -5,6 +5,7 @@
 #include "broker/kafka_names.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/groups/acts.h"
+#include "broker/restored_names.h"
 #include "broker/listeners/rocketmq/topics/directory.h"
 #include "proto/decimal.h"
 
@@ -26,6 +27,15 @@ static bool offset_find(struct coord_group *group, const struct rocketmq_mark *m
 
 static bool is_of_topic(const struct coord_offset *offset, const struct rocketmq_mark *mark) {
     return memcmp(&offset->topic_id, &mark->topic_id, sizeof(mark->topic_id)) == 0;
+}
+
+// On a topic from a backup the offset of a former topic does not count, so that its mirror decides.
+static bool offset_find_valid(struct coord_group *group, const struct rocketmq_mark *mark,
+                              struct coord_offset *found) {
+    const uint8_t *end = (const uint8_t *)&mark->topic_id + BROKER_RESTORED_ID_AT;
+    return offset_find(group, mark, found) &&
+           (is_of_topic(found, mark) ||
+            memcmp(end, BROKER_RESTORED_ID_END, BROKER_RESTORED_ID_SIZE) != 0);
 }
 
 // A broker whose clock is ahead must not hold up the commits of others.
@@ -68,7 +78,7 @@ static void offset_put(struct rocketmq_act *act, const struct rocketmq_mark *mar
 // again has an offset of the former one, so it is sent to the start as by a reset.
 static void commit_decide(struct rocketmq_act *act, struct rocketmq_mark mark, size_t *added) {
     struct coord_offset former;
-    if (!offset_find(act->group, &mark, &former)) {
+    if (!offset_find_valid(act->group, &mark, &former)) {
         if (mark.offset >= 0) offset_put(act, &mark, NULL, false, added);
         return;
     }
@@ -105,7 +115,7 @@ static void sync_report(struct rocketmq_act *act) {
     rt_read_u8(&act->input);
     rt_buf_append(&act->answer, RT_BYTES(&switches, 1));
     for (struct rocketmq_mark mark; rocketmq_mark_read(&act->input, &mark);) {
-        const bool is_found = offset_find(act->group, &mark, &found);
+        const bool is_found = offset_find_valid(act->group, &mark, &found);
         const bool counts = is_found && is_of_topic(&found, &mark);
         mark.offset = is_found ? 0 : -1;
         if (counts) mark.offset = found.offset;

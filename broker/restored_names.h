@@ -1,0 +1,15 @@
+// The marks of a topic that is restored from a backup into a running cluster.
+#ifndef GEMINGA_BROKER_RESTORED_NAMES_H
+#define GEMINGA_BROKER_RESTORED_NAMES_H
+
+// The only property of its record until the restore ends. Such a log opens only to be deleted.
+#define BROKER_CLAIM_MARK "geminga.claimedByRestore"
+// A property of the restored topic and its partitions: "BACKUP INSTANCE TOPIC" of their source.
+#define BROKER_RESTORED_MARK "geminga.fromBackup"
+// A number of the cursor of a restored mirror, until its group commits.
+#define BROKER_RESTORED_MIRROR "geminga.mirrorIsRestored"
+// The last 8 of the 16 bytes of a restored topic's id, since coordinators know only the id.
+#define BROKER_RESTORED_ID_END "restored"
+enum { BROKER_RESTORED_ID_AT = 8, BROKER_RESTORED_ID_SIZE = 8 };
+
+#endif

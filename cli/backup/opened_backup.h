@@ -1,0 +1,75 @@
+// A backup of which single topics are read: its nodes in memory, and its entries on demand. It is
+// held against pruning while it is open. All calls block. Errors are explained in `why`.
+#ifndef GEMINGA_CLI_BACKUP_OPENED_BACKUP_H
+#define GEMINGA_CLI_BACKUP_OPENED_BACKUP_H
+
+#include "broker/json.h"
+#include "broker/names.h"
+#include "broker/storage/backup/restore.h"
+#include "proto/pulsar/managed_ledger.h"
+
+struct opened_node {
+    const char *path;
+    struct rt_bytes data;
+    int32_t version;
+};
+
+// Where the bookies had a ledger.
+struct opened_placement {
+    struct ledger_wish wish;
+    const char *isolation;  // NULL: none
+};
+
+struct opened_backup {
+    struct backup_restore restore;    // the caller sets what backup_restore_fetch needs, but `done`
+    const struct opened_node *nodes;  // of topics, cursors, pages, schemas and policies; by path
+    size_t node_count;
+    struct opened_placement *placements;  // for each ledger of the manifest
+    uint64_t read_bytes;                  // of packs
+    struct rt_why why;
+
+    struct rt_machine *machine;  // private from here
+    struct backup_place place;
+    struct rt_buf found;
+    struct rt_arena arena;
+    struct rt_task task;
+    struct rt_latch *ended;
+    struct object_get get;
+    struct object_delete release;
+    rt_err err;
+};
+
+// It must be closed also after an error.
+rt_err opened_backup_open(struct opened_backup *self, struct rt_machine *machine);
+void opened_backup_close(struct opened_backup *self);
+
+const struct opened_node *opened_backup_node(const struct opened_backup *self, const char *path);
+// Returns the nodes whose paths begin with `prefix`, and their number.
+const struct opened_node *opened_backup_nodes(const struct opened_backup *self, const char *prefix,
+                                              size_t *count);
+
+// Decodes the record of a topic, with the rows of all its pages.
+rt_err opened_backup_topic(struct opened_backup *self, const struct opened_node *node,
+                           struct rt_arena *arena, struct proto_ml_info *info);
+// Decodes the record of a cursor, and finds its latest state.
+rt_err opened_backup_cursor(struct opened_backup *self, const struct opened_node *node,
+                            struct rt_arena *arena, struct proto_ml_cursor *cursor,
+                            struct proto_ml_acks *state);
+// Returns the ledger with the result of a compaction that this state of a cursor names; -1: none.
+int64_t opened_backup_compacted(const struct proto_ml_acks *state);
+// Finds a ledger that is whole and has at least so many entries. With 0, a ledger that the backup
+// lacks counts as empty.
+rt_err opened_backup_ledger(struct opened_backup *self, int64_t id, int64_t entries_min,
+                            struct backup_ledger *ledger);
+// Reads a piece into the arena.
+rt_err opened_backup_piece(struct opened_backup *self, const struct backup_ledger *ledger,
+                           size_t index, struct rt_arena *arena,
+                           struct backup_piece_reader *reader);
+// Reads the last entry of a ledger that has one.
+rt_err opened_backup_last_entry(struct opened_backup *self, int64_t id, struct rt_arena *arena,
+                                struct rt_bytes *entry);
+
+// topic_policies.c: adds the policies of a namespace's topics to `policies`, by their full names.
+rt_err opened_backup_policies(struct opened_backup *backup, const char *space, json_t *policies);
+
+#endif
