@@ -10,6 +10,9 @@ json_t *health_finding_add(json_t *list, const char *kind, const char *format, .
 // Gives a finding the command that says why a subscription does not advance.
 void health_why_command_add(json_t *finding, const char *topic, const char *subscription);
 
+// Appends the finding of a cluster that serves no clients. `state` is that of GET /health.
+void health_standby_add(json_t *problems, const char *url, const char *state);
+
 // Gives each finding its entry in the run book, by its kind.
 void health_findings_describe(struct health_findings *findings);
 void health_time_print(double seconds, struct rt_buf *out);  // "5 min"
@@ -40,6 +43,8 @@ void health_memory_check(const struct health_facts *facts, json_t *notes);  // m
 void health_records_check(const struct health_facts *facts, struct health_findings *findings);
 // groups.c
 void health_groups_check(const struct health_facts *facts, struct health_findings *findings);
+// strain.c
+void health_strain_check(const struct health_facts *facts, struct health_findings *findings);
 // access.c
 void health_access_check(const struct health_facts *facts, struct health_findings *findings);
 

@@ -70,6 +70,18 @@ static const struct kind {
     {"sessionFull", "GemingaMqttMessagesDropped", CONSUMERS, "problem"},
     {"offlineSessionFull", "GemingaMqttMessagesDropped", CONSUMERS, "note"},
     {"producersRefused", "GemingaProducersRefused", PUBLISHERS, "problem"},
+    {"memoryFull", "GemingaMemoryFull", SERVERS, "problem"},
+    {"fileDescriptors", "GemingaFileDescriptors", SERVERS, "problem"},
+    {"entriesLost", "GemingaLostEntriesSkipped", DAMAGE, "note"},
+    {"backlogNearQuota", "GemingaBacklogQuota", CONSUMERS, "note"},
+    {"amqpDeadLettersStuck", "GemingaAmqpDeadLettersStuck", CONSUMERS, "problem"},
+    {"mqttMessagesDropped", "GemingaMqttMessagesDropped", CONSUMERS, "note"},
+    {"mqttMessagesUnstored", "GemingaMqttMessagesUnstored", PUBLISHERS, "note"},
+    {"amqpMessagesRefused", "GemingaAmqpMessagesRefused", PUBLISHERS, "note"},
+    {"amqpPublishersBlocked", "GemingaAmqpPublishersBlocked", PUBLISHERS, "note"},
+    {"halfMessagesParked", "GemingaHalfMessagesParked", PUBLISHERS, "problem"},
+    {"halfMessagesStuck", "GemingaHalfMessagesStuck", PUBLISHERS, "problem"},
+    {"delayedMessagesStuck", "GemingaHalfMessagesStuck", PUBLISHERS, "problem"},
 };
 enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
 
@@ -92,6 +104,20 @@ static void list_describe(json_t *list, bool are_notes) {
         if (strcmp(kind->severity, "unknown") == 0)
             json_object_set_new(finding, "isUnknown", json_true());
     }
+}
+
+void health_standby_add(json_t *problems, const char *url, const char *state) {
+    json_t *finding =
+        health_finding_add(problems, "standby",
+                           "The cluster at %s serves no clients; its state is: %s. "
+                           "`geminga region status --standby-key-file FILE` says more.",
+                           url, state);
+    const char *entry = strcmp(state, "fenced") == 0    ? "GemingaClusterFenced"
+                        : strcmp(state, "waiting") == 0 ? "GemingaPrimaryWaits"
+                                                        : NULL;
+    if (!entry) return;
+    json_object_set_new(finding, "entry", json_string(entry));
+    json_object_set_new(finding, "runbook", json_string("docs/run-book.md#" COPIES));
 }
 
 void health_findings_describe(struct health_findings *findings) {

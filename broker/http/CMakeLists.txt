@@ -8,7 +8,7 @@ gem_library(gem_broker_admin
         cluster/backups.c cluster/bookie_status.c cluster/bookies.c cluster/brokers.c cluster/clusters.c cluster/health.c
         cluster/heartbeat.c cluster/isolation.c cluster/load_reports.c cluster/metadata_servers.c
         cluster/damage.c cluster/damage_watch.c cluster/reachability.c
-        cluster/judgement.c cluster/protection.c cluster/roster.c cluster/survey_run.c
+        cluster/judgement.c cluster/protection.c cluster/roster.c cluster/strain.c cluster/survey_run.c
         cluster/amqp.c cluster/decisions.c cluster/kafka.c cluster/listener_call.c
         cluster/mqtt.c cluster/offload_scan.c cluster/resource_groups.c cluster/stores.c cluster/users.c
         functions/multipart.c functions/package_call.c functions/package_download.c

@@ -12,6 +12,7 @@
 #include "broker/http/cluster/kafka.h"
 #include "broker/http/cluster/reachability.h"
 #include "broker/http/cluster/roster.h"
+#include "broker/http/cluster/strain.h"
 #include "broker/http/cluster/users.h"
 #include "broker/http/metrics/telemetry.h"
 #include "broker/http/namespaces/definitions.h"
@@ -386,6 +387,7 @@ void broker_admin_attach(struct broker_admin *admin, const struct broker_admin_s
     admin_websockets_open(admin);
     telemetry_start(admin);
     if (site->topics) admin->damage = admin_damage_watch_open(site);
+    if (site->topics) admin_strain_open(admin);
     if (site->owners) admin_roster_open(admin);
     early_requests_resume(admin);
 }
@@ -394,6 +396,7 @@ static void closing_begin(struct broker_admin *admin) {
     admin->is_closing = true;
     admin_region_close(admin);
     admin_health_close(admin);
+    admin_strain_close(admin);
     broker_admin_sign_off(admin);
     early_requests_resume(admin);
 }

@@ -117,10 +117,7 @@ static void refusal_explain(struct admin_session *session, json_t *problems) {
     json_t *health = status == 503 ? admin_get(session, "/health", false) : NULL;
     const char *state = broker_json_text_of(health, "status"), *url = session->access->url;
     if (*state && strcmp(state, "ok") != 0)
-        health_finding_add(problems, "standby",
-                           "The cluster at %s serves no clients; its state is: %s. `geminga region "
-                           "status --standby-key-file FILE` says more.",
-                           url, state);
+        health_standby_add(problems, url, state);
     else
         health_finding_add(
             problems, "noAnswer", "No broker at %s has given the state of the cluster. %s", url,

@@ -219,6 +219,27 @@ static struct rt_metric *metric_after(const struct family *family, struct rt_lis
     return NULL;
 }
 
+static int64_t value_of(struct rt_metric *metric) {
+    if (metric->kind == RT_METRIC_COUNTER)
+        return (int64_t)atomic_load(&rt_container_of(metric, struct rt_counter, metric)->value);
+    if (metric->kind == RT_METRIC_GAUGE)
+        return atomic_load(&rt_container_of(metric, struct rt_gauge, metric)->value);
+    assert(metric->kind == RT_METRIC_READ);
+    struct rt_metric_read *computed = rt_container_of(metric, struct rt_metric_read, metric);
+    return computed->read(computed);
+}
+
+int64_t rt_metrics_sum(struct rt_metrics *metrics, const char *name) {
+    int64_t sum = 0;
+    pthread_mutex_lock(&metrics->lock);
+    struct family *family = family_at(metrics, family_place(metrics, name), name);
+    for (struct rt_metric *metric = family ? metric_after(family, &family->members) : NULL; metric;
+         metric = metric_after(family, &metric->link))
+        sum += value_of(metric);
+    pthread_mutex_unlock(&metrics->lock);
+    return sum;
+}
+
 static void scrape_step(struct rt_metrics_scrape *scrape, struct rt_buf *out) {
     struct family *family = scrape->families[scrape->at];
     struct rt_list *cursor = &scrape->cursor.link;

@@ -101,6 +101,10 @@ void rt_histogram_merge(struct rt_histogram *into, const struct rt_histogram *fr
 // U+FFFD.
 void rt_metric_label(struct rt_buf *labels, const char *name, struct rt_bytes value);
 
+// Returns the sum of all counters or gauges of this name, ignoring `decimals`; 0 if there is none.
+// It takes the lock.
+int64_t rt_metrics_sum(struct rt_metrics *metrics, const char *name);
+
 // Appends the whole registry: families sorted by name, HELP and TYPE once each.
 void rt_metrics_render(struct rt_metrics *metrics, struct rt_buf *out);
 

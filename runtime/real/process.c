@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -40,7 +41,10 @@ static uint64_t resident_bytes(void) {
     return resident * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
+// From Linux 6.2 on, the size of the directory is the count, which needs no free descriptor.
 static uint64_t open_files(void) {
+    struct stat status;
+    if (stat("/proc/self/fd", &status) == 0 && status.st_size > 0) return (uint64_t)status.st_size;
     DIR *dir = opendir("/proc/self/fd");
     if (!dir) return 0;
     uint64_t count = 0;

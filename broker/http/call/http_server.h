@@ -38,6 +38,7 @@ struct broker_admin {
     struct rt_task damage_closed;
     struct admin_region *region;  // the last status of the region; NULL: none was asked for
     struct admin_health *health;  // the last judgement, for metrics; NULL: none was asked for
+    struct admin_strain *strain;  // NULL: no broker is attached, or there are no metrics
     struct admin_roster *roster;  // NULL: this broker is not enlisted, or has signed off
     struct rt_list calls;
     struct rt_list early;            // requests that wait for the broker to be attached

@@ -86,6 +86,10 @@ static void topic_count(json_t *sum, const struct broker_topic *topic, const cha
     if (seconds) field_int(sum, "seconds", seconds);
 }
 
+void admin_view_count_topic(json_t *view, const char *member, const struct broker_topic *topic) {
+    topic_count(member_need(view, member), topic, NULL, 0);
+}
+
 static void replicator_look(json_t *view, const struct broker_subscription *cursor) {
     const char *cluster = broker_replication_cluster(cursor);
     struct broker_replication_view state;

@@ -7,5 +7,7 @@
 
 void admin_protection_describe(struct admin_call *call, json_t *view);            // first loop
 void admin_protection_add_topic(json_t *view, const struct broker_topic *topic);  // its loop
+// Adds 1 to `count` of this member of the view, and names the first topic in `topic`.
+void admin_view_count_topic(json_t *view, const char *member, const struct broker_topic *topic);
 
 #endif

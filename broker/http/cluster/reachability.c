@@ -5,6 +5,7 @@
 #include "broker/http/call/redirect.h"
 #include "broker/http/cluster/accounts.h"
 #include "broker/http/cluster/protection.h"
+#include "broker/http/cluster/strain.h"
 #include "broker/service/reach/metadata_survey.h"
 #include "broker/service/reach/reach.h"
 #include "broker/storage/log/absence.h"
@@ -29,6 +30,7 @@ struct view {
     struct bookie *bookies;
     size_t bookie_count, left;
     struct rt_timer patience;
+    uint64_t lost_count;  // entries, since the start
     uint64_t stalled_count;
     const char *stalled_topic;
     uint64_t awaiting_count;  // topics whose readers wait for an entry
@@ -96,7 +98,9 @@ static void topics_look(struct admin_call *call) {
         record_look(self, topic);
         absence_look(self, topic);
         admin_protection_add_topic(self->answer, topic);
+        admin_strain_add_topic(self->answer, topic);
     }
+    self->lost_count += call->site->topics->lost_entries;
 }
 
 static void view_reply(struct admin_call *call) {
@@ -108,6 +112,9 @@ static void view_reply(struct admin_call *call) {
     field_int(self->answer, "stalledTopicCount", self->stalled_count);
     if (self->stalled_topic)
         field_text(self->answer, "stalledTopic", rt_bytes_of(self->stalled_topic));
+    if (self->lost_count)
+        json_object_set_new(self->answer, "lostEntries",
+                            json_pack("{s:I}", "count", (json_int_t)self->lost_count));
     if (self->large_count) records_describe(self);
     if (self->awaiting_count) absences_describe(self);
     json_object_set_new(self->answer, "memory",
@@ -189,6 +196,7 @@ static void get_reachability(struct admin_call *call) {
                                       "isCertain",
                                       offload_custody_state(storage) == OFFLOAD_CUSTODY_COPY));
     admin_protection_describe(call, self->answer);
+    admin_strain_describe(call->admin, self->answer);
     json_object_set_new(self->answer, "metadataServers", json_object());
     json_object_set_new(self->answer, "bookies", json_object());
     self->left = 1;

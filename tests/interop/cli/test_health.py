@@ -1,5 +1,6 @@
 """One judgement of health: each condition comes and goes in `geminga status` and in the metric."""
 
+import contextlib
 import json
 import re
 import signal
@@ -16,6 +17,7 @@ from pathlib import Path
 from tests.interop.listeners.test_pulsar_access import Guarded, token
 from tests.interop.support.ailments import (AILMENTS, IGNORED, cluster, findings, go_through, run, status,
                                             wait_enlisted)
+from tests.interop.support.more_ailments import QUICK
 from tests.interop.support.servers import START_TIMEOUT_S, free_ports, freeze, wait_until
 
 PATIENCE_S = 3 * START_TIMEOUT_S
@@ -31,23 +33,36 @@ def counted(http):
     return {kind: entry for kind, entry, count in rows if count != "0" and kind not in IGNORED} if rows else None
 
 
-class Conditions(unittest.TestCase):
-    def check(self, kind, entry, text, ailment):
-        def on_healthy(http):
-            wait_until(f"no finding around {kind}", lambda: not findings(http) and counted(http) == {}, PATIENCE_S)
+def check(case, kind, entry, text, ailment):
+    def on_healthy(http):
+        with contextlib.suppress(TimeoutError):
+            return wait_until("no finding", lambda: not findings(http) and counted(http) == {}, PATIENCE_S)
+        return case.fail((findings(http), counted(http)))
 
-        def on_ill(http):
-            found = wait_until(kind, lambda: findings(http).get(kind), PATIENCE_S)
-            self.assertIn(text, found["text"])
-            self.assertEqual((found["entry"], found["runbook"].split("#")[0]), (entry, "docs/run-book.md"))
+    def on_ill(http):
+        def shown():
+            found = findings(http).get(kind)
+            return found if found and text in found["text"] else None
+        try:
+            found = wait_until(kind, shown, PATIENCE_S)
+        except TimeoutError:
+            case.fail(findings(http))
+        case.assertEqual((found["entry"], found["runbook"].split("#")[0]), (entry, "docs/run-book.md"))
+        if kind != "standby":  # a cluster that serves no clients has only the metrics of its pair
             wait_until(f"{kind} in the metric", lambda: (counted(http) or {}).get(kind) == entry, PATIENCE_S)
-        go_through(ailment, on_healthy, on_ill)
+    go_through(ailment, on_healthy, on_ill)
 
+
+def check_all(case, rows):
+    with ThreadPoolExecutor(6) as pool:  # they mostly wait
+        for row, result in [(row, pool.submit(check, case, *row)) for row in rows]:
+            with case.subTest(row[0], text=row[2]):
+                result.result()
+
+
+class Conditions(unittest.TestCase):
     def test_each_condition_comes_and_goes(self):
-        with ThreadPoolExecutor(4) as pool:  # they mostly wait
-            for row, result in [(row, pool.submit(self.check, *row)) for row in reversed(AILMENTS)]:
-                with self.subTest(row[0]):
-                    result.result()
+        check_all(self, AILMENTS[::-1] + QUICK)
 
 
 class Brokers(unittest.TestCase):

@@ -434,6 +434,12 @@ struct amqp_queue_figures rig_figures(void) {
     return figures;
 }
 
+// The rig has no listener.
+void broker_listener_count(const struct broker_listener *listener, size_t statistic, int64_t more) {
+    (void)listener;
+    assert(statistic == AMQP_STATISTIC_DEAD_LETTER_FAILURES && more == 1);
+}
+
 // OPENING AND CLOSING
 
 static void boot(struct rt_sim_program *program, struct rt_machine *machine) {

@@ -1,5 +1,6 @@
 // The survey of broker/health, with answers that real servers do not give on demand.
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "broker/health/survey.h"
@@ -95,4 +96,33 @@ Test(health, each_answer_gives_its_state_and_finding) {
         cr_expect_leq(json_array_size(problems), 1, "row %zu", i);
         json_decref(report);
     }
+}
+
+// Checks the kinds of the first problem and note that these members of a view cause; "": none.
+static void view_expect(const char *members, const char *problem, const char *note) {
+    struct health_survey survey;
+    char text[256];
+    snprintf(text, sizeof(text), "{\"brokerId\":\"b\",%s}", members);
+    const struct answer odd[2] = {{"b", "reachability", 200, text, 0, 0}};
+    unsigned seen[2] = {0};
+    health_survey_init(&survey, "a");
+    while (health_survey_next(&survey)) {
+        for (size_t i = 0; i < survey.count; i++) question_answer(&survey.questions[i], odd, seen);
+    }
+    json_t *report = health_survey_end(&survey, 1);
+    const json_t *first = json_array_get(json_object_get(report, "problems"), 0);
+    cr_expect_str_eq(broker_json_text_of(first, "kind"), problem, "%s", members);
+    first = json_array_get(json_object_get(report, "notes"), 0);
+    cr_expect_str_eq(broker_json_text_of(first, "kind"), note, "%s", members);
+    json_decref(report);
+}
+
+Test(health, a_peak_or_an_old_event_is_no_finding) {
+    view_expect("\"memoryFull\":{\"count\":95,\"seconds\":20}", "memoryFull", "");
+    view_expect("\"memoryFull\":{\"count\":95,\"seconds\":15}", "", "");
+    view_expect("\"amqpBlocked\":{\"count\":1,\"seconds\":5}", "", "");
+    view_expect("\"amqpDeadLetters\":{\"count\":9,\"secondsAgo\":6}", "", "");
+    view_expect("\"mqttDroppedFull\":{\"count\":1,\"secondsAgo\":600}", "", "mqttMessagesDropped");
+    view_expect("\"mqttDroppedFull\":{\"count\":1,\"secondsAgo\":601}", "", "");
+    view_expect("\"lostEntries\":{\"count\":3}", "", "entriesLost");
 }

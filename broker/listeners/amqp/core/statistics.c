@@ -30,6 +30,8 @@ const struct broker_statistic amqp_statistics[AMQP_STATISTICS] = {
     // BACKLOGS
 
     // QUEUES
+    COUNTER(DEAD_LETTER_FAILURES, "dead_letter_failures",
+            "Failed attempts to store a dead letter in its target."),
 
     // MANAGEMENT
 };

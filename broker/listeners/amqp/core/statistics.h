@@ -28,6 +28,7 @@ enum amqp_statistic {
     // BACKLOGS
 
     // QUEUES
+    AMQP_STATISTIC_DEAD_LETTER_FAILURES,
 
     // MANAGEMENT
 

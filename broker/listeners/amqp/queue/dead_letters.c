@@ -184,6 +184,7 @@ static void failed_add(struct amqp_dead_letters *letters, struct amqp_taken *tak
     rt_list_push_back(&letters->failed, &taken->link);
     if (amqp_taken_awaits_region(taken)) return;
     if (is_first_failure) amqp_taken_keep_dead(letters->queue);
+    amqp_count(queue->server, AMQP_STATISTIC_DEAD_LETTER_FAILURES, 1);
 
     if (now_ns < letters->warning_ns) return;
     letters->warning_ns = now_ns + WARNING_INTERVAL_S * RT_NS_PER_S;

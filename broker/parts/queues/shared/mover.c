@@ -524,7 +524,7 @@ const char *queue_mover_target(const struct queue_mover *mover) {
 const char *queue_mover_trouble(const struct queue_mover *mover) {
     const struct mover_link *link = &mover->link;
     if (!has_moves(mover)) return "";
-    if (link->trouble[0]) return link->trouble;
+    if (link->failures >= MOVER_REPORTED_AFTER) return link->trouble;
     if (mover->read_err) return "the next entry cannot be read from storage";
     if (rt_loop_now(mover->loop) - mover->progress_ns < PATIENCE_S * RT_NS_PER_S) return "";
     const char *of_client = link->user.remote ? replication_remote_trouble(&link->user) : "";

@@ -11,7 +11,6 @@
 
 enum {
     PAUSE_MAX_MS = 5000,
-    REPORTED_AFTER = 3,  // failures in a row; fewer are usual while a topic moves
     // The mover has lower limits, so the producer's queue is never full.
     QUEUE_COUNT = 1 << 20,
     QUEUE_BYTES = 1 << 30
@@ -42,7 +41,7 @@ void mover_link_fail(struct mover_link *link, const char *why) {
     if (link->is_ending || link->state == MOVER_CLOSING) return;
     snprintf(link->trouble, sizeof(link->trouble), "%s", why);
     link->all_failures++;
-    if (++link->failures == REPORTED_AFTER)
+    if (++link->failures == MOVER_REPORTED_AFTER)
         rt_log_warn("broker", "messages cannot be moved and stay topic=%s target=%s why=%s",
                     link->topic->full, link->target, link->trouble);
     uint64_t pause_ms = replication_pause_ms(link->failures);
@@ -54,7 +53,7 @@ void mover_link_fail(struct mover_link *link, const char *why) {
 }
 
 void mover_link_recover(struct mover_link *link) {
-    if (link->failures >= REPORTED_AFTER)
+    if (link->failures >= MOVER_REPORTED_AFTER)
         rt_log_info("broker", "messages wait for their target no more topic=%s target=%s",
                     link->topic->full, link->target);
     link->failures = 0;

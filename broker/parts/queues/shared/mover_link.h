@@ -27,6 +27,8 @@ static inline bool mover_routing_equal(struct queue_routing a, struct queue_rout
     return a.partitions == b.partitions && a.hashing == b.hashing;
 }
 
+enum { MOVER_REPORTED_AFTER = 3 };  // failures in a row; fewer are usual while a topic moves
+
 struct mover_link {
     // The mover sets these before mover_link_init; the texts outlast the link.
     struct broker_topic *topic;

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from tests.interop.support.ailments import AILMENTS, IGNORED, cluster, go_through
 from tests.interop.support.browser import Browser
+from tests.interop.support.more_ailments import QUICK
 from tests.interop.support.servers import START_TIMEOUT_S, freeze, wait_until
 
 PATIENCE_S = 3 * START_TIMEOUT_S
@@ -32,7 +33,7 @@ class ConsoleHealth(unittest.TestCase):
         wait_until(kind, lambda: kind in self.kinds(), PATIENCE_S)
 
     def test_each_condition_comes_and_goes(self):
-        for kind, _, _, ailment in AILMENTS:
+        for kind, _, _, ailment in AILMENTS + QUICK:
             with self.subTest(kind):
                 go_through(ailment, self.wait_healthy, lambda _, own=kind: self.wait_ill(own))
 

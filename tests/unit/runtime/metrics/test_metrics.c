@@ -36,6 +36,23 @@ Test(runtime_metrics, metric_families_are_sorted_and_have_one_header) {
     rt_buf_fini(&out);
 }
 
+Test(runtime_metrics, a_sum_has_all_series_of_a_name_also_during_a_scrape) {
+    struct rt_metrics *metrics = rt_metrics_new();
+    struct rt_gauge first = {.value = 0}, second = {.value = 0};
+    struct rt_buf out = {0};
+    rt_gauge_register(&first, metrics, "b", "B.", "x=\"1\"");
+    rt_gauge_register(&second, metrics, "b", "B.", "x=\"2\"");
+    rt_gauge_set(&first, 7);
+    rt_gauge_set(&second, -2);
+    struct rt_metrics_scrape *scrape = rt_metrics_scrape_new(metrics);
+    cr_assert(rt_metrics_scrape_next(scrape, &out, 1));
+    cr_assert(rt_metrics_sum(metrics, "b") == 5);
+    cr_assert(rt_metrics_sum(metrics, "a") == 0 && rt_metrics_sum(metrics, "c") == 0);
+    rt_metrics_scrape_free(scrape);
+    rt_metrics_free(metrics);
+    rt_buf_fini(&out);
+}
+
 Test(runtime_metrics, computed_metrics_print_all_64_bits_with_and_without_decimals) {
     struct rt_metrics *metrics = rt_metrics_new();
     struct rt_metric_read plain = {.decimals = 0}, seconds = {.decimals = 9};
