@@ -11,6 +11,9 @@
 
 // On a topic that another cluster has created here: the id of the topic there.
 #define BROKER_TOPIC_COPY_OF "geminga.copyOf"
+// On a topic that has returned after its deletion: when its first record was made, which keeps its
+// id for Kafka's and RocketMQ's groups.
+#define BROKER_TOPIC_FIRST_MADE "geminga.firstMadeMs"
 
 // `properties` are those of the partitioned topic, or of a topic without partitions; may be NULL.
 json_t *broker_topic_identity(const json_t *properties, int64_t made_ms, const char *cluster);

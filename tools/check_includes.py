@@ -52,7 +52,7 @@ ORDER = {
     "broker/listeners/pulsar": (".", "front"),
     "broker/listeners/registry": ("formats", "."),
     "broker/http": ("call", "topics", "trace", "search", "functions", "namespaces", "stats", "transactions",
-                    "cluster", "region", "metrics", "console", "."),
+                    "cluster", "region", "deleted", "metrics", "console", "."),
     "broker": (".", "forms", "storage", "config", "auth", "cluster", "catalog", "topic", "balancer", "parts",
                "coordinators", "service", "backup", "standby", "health", "listeners", "http", "node", "proxy",
                "mqtt_front"),

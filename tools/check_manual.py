@@ -44,7 +44,7 @@ BUDGETS = {
     "docs/production.md": 1264,
     "docs/pulsar.md": 1445,
     "docs/queues.md": 1845,
-    "docs/retention.md": 1002,
+    "docs/retention.md": 1150,
     "docs/rocketmq.md": 1055,
     "docs/run-book.md": 2640,
     "docs/scaling.md": 1134,

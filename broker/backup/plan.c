@@ -6,6 +6,7 @@
 #include "broker/names.h"
 #include "broker/own_names.h"
 #include "broker/pulsar_codes.h"
+#include "broker/storage/log/kept/kept.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
 #include "meta/client/records_mount.h"
@@ -191,7 +192,8 @@ static rt_err nodes_sort_out(struct planning *self) {
         struct rt_bytes path = rt_bytes_of(node->path), below = rt_bytes_skip(path, root.size);
         struct mention mention = {.node = node};
         if (!node->exists || node->stat.ephemeral_owner ||
-            meta_path_is_within(path, RT_BYTES_LITERAL(BACKUP_RECORDS)))
+            meta_path_is_within(path, RT_BYTES_LITERAL(BACKUP_RECORDS)) ||
+            meta_path_is_within(path, RT_BYTES_LITERAL(BROKER_KEPT_ROOT)))
             continue;
         if (!meta_path_is_within(path, root)) {
             rt_buf_append(&self->nodes, RT_BYTES(&node, sizeof(const struct backup_node *)));

@@ -154,7 +154,7 @@ struct broker_config {
     uint64_t quota_check_s;
     uint64_t ttl_s;
     int64_t retention_min, retention_mb;  // BROKER_LOG_UNSET: not stated
-    uint64_t retention_check_s, orphan_sweep_s;
+    uint64_t retention_check_s, orphan_sweep_s, keeps_deleted_s;
     bool sweeps_remote_ledgers, steps_aside;
     int deletes_idle;  // 0: auto; then words for true and false in turn
     uint64_t idle_check_s, idle_s;

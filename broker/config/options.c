@@ -251,6 +251,10 @@ static const struct rt_option options[] = {
             "retention other than 0 needs both the time and the size."),
     TIME("retentionCheckIntervalInSeconds", retention_check_s, "120", S, FIXED,
          "Interval at which topics delete ledgers that are no longer needed."),
+    TIME_IN(S, "geminga.deletedTopicRetentionSeconds", keeps_deleted_s, "86400", 0, INT32_MAX,
+            DYNAMIC,
+            "Time for which a deleted topic or queue can be restored. 0 deletes its messages at "
+            "once."),
     TIME_IN(S, "geminga.orphanSweepIntervalSeconds", orphan_sweep_s, "21600", 0, INT32_MAX, FIXED,
             "Interval at which the leader looks for ledgers and offloaded objects that no record "
             "refers to. A ledger is deleted when two sweeps in a row have found it. 0 is never."),

@@ -11,6 +11,7 @@ gem_library(gem_broker_admin
         cluster/judgement.c cluster/protection.c cluster/roster.c cluster/strain.c cluster/survey_run.c
         cluster/amqp.c cluster/decisions.c cluster/kafka.c cluster/listener_call.c
         cluster/mqtt.c cluster/offload_scan.c cluster/resource_groups.c cluster/stores.c cluster/users.c
+        deleted/checks.c deleted/deleted.c deleted/records.c deleted/return.c
         functions/multipart.c functions/package_call.c functions/package_download.c
         functions/package_metadata.c functions/package_removal.c functions/package_store.c
         functions/package_upload.c functions/packages.c functions/workers.c
@@ -39,7 +40,7 @@ gem_library(gem_broker_admin
         search/chunks.c search/found.c search/query.c search/search_call.c search/step.c search/walk.c
         trace/trace_call.c trace/trace_events.c trace/trace_ids.c trace/trace_states.c
         transactions/topic_transactions.c transactions/transaction_positions.c transactions/transactions.c
-    DEPENDS gem_broker_health gem_broker_backup gem_broker_backup_format gem_broker_restore gem_broker_definitions gem_broker_documents gem_broker_reach gem_broker_leases gem_broker_offsets gem_broker_manage gem_broker_topic_policies
+    DEPENDS gem_broker_health gem_broker_backup gem_broker_backup_format gem_broker_restore gem_broker_definitions gem_broker_documents gem_broker_reach gem_broker_mirrors gem_broker_leases gem_broker_offsets gem_broker_manage gem_broker_topic_policies
         gem_autorecovery gem_broker_transactions gem_broker_console gem_broker_websocket gem_broker_compaction gem_broker_avro gem_broker_auth gem_broker_schemas gem_broker_load_manager gem_broker_owners gem_broker_config gem_broker_parts gem_broker_topic gem_meta_client gem_runtime gem::jansson)
 
 gem_folders(console)

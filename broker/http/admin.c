@@ -18,6 +18,7 @@
 #include "broker/http/namespaces/definitions.h"
 #include "broker/http/namespaces/own_spaces.h"
 #include "broker/http/namespaces/removed_routes.h"
+#include "broker/http/deleted/deleted.h"
 #include "broker/http/region/region.h"
 #include "broker/http/stats/rate_history.h"
 #include "runtime/http/http_origin.h"
@@ -32,6 +33,7 @@ static const struct admin_table *const tables[] = {&admin_custody,
                                                    &admin_restored_topics,
                                                    &admin_salvage,
                                                    &admin_salvaged_topics,
+                                                   &admin_deleted_topics,
                                                    &admin_region_status,
                                                    &admin_plain,
                                                    &admin_lookup,

@@ -4,12 +4,15 @@
 #include "broker/config/offload.h"
 #include "broker/config/stores.h"
 #include "broker/coordinators/transactions/coordinators.h"
+#include "broker/listeners/amqp/topology/queue_records.h"
 #include "broker/node/listener_table.h"
 #include "broker/node/rate_shares.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/offload/pressure.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/parts/replication/shadow_access.h"
+#include "broker/parts/upkeep/purge.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/storage/backup/source.h"
 #include "broker/standby/objects.h"
@@ -17,6 +20,7 @@
 #include "broker/storage/offload/custody_walk.h"
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/shared_store.h"
+#include "broker/topic/deleted/keeping.h"
 
 static void topics_configure(struct broker_shard *shard) {
     const struct broker_config *config = &shard->config;
@@ -42,6 +46,9 @@ static void topics_configure(struct broker_shard *shard) {
     shard->topics.consumer_waiting_max = (uint64_t)config->consumer_waiting_max;
     shard->topics.counts_batches = config->counts_batches;
     shard->topics.limits_backlogs_only = !config->limits_all_dispatch;
+    broker_keeping_configure(
+        &shard->topics, (struct broker_keeping_rules){config->keeps_deleted_s * 1000,
+                                                      &amqp_queue_records, broker_topics_auth});
     broker_upkeep_pace(&shard->topics, &paces);
     broker_pressure_limit(&shard->topics, (unsigned)config->offload.disk_percent);
     if (config->offload.driver && *config->offload.driver) broker_pressure_watch(&shard->topics);
@@ -95,6 +102,7 @@ static void on_dynamic(struct broker_dynamic *dynamic) {
                          json_incref(dynamic->former_stores));
     topics_configure(shard);
     broker_namespaces_rebase(&shard->topics.spaces);
+    broker_purges_hurry(&shard->topics);
     if (shard->reconfigured) shard->reconfigured(shard);
 }
 
@@ -222,6 +230,7 @@ void broker_shard_collect(struct broker_shard *shard, unsigned index) {
                                 .deletes_remote = config->sweeps_remote_ledgers,
                                 .leads = orphans_lead};
     broker_orphans_open(&shard->orphans);
+    if (!index) broker_purges_start(&shard->topics);
     shard->refill =
         (struct backup_refill){.context = &shard->storage.context,
                                .shape = shard->topics.options.recipe.shape,

@@ -5,6 +5,7 @@ gem_library(gem_broker_topic
         bundle_loading.c
         chunks.c
         closing.c
+        deleted/keeping.c
         deleted_partitions.c
         delivery.c
         departures.c
@@ -51,7 +52,7 @@ gem_library(gem_broker_topic
         topics.c
         trimming.c
         blocked_reason.c
-    DEPENDS gem_broker_topic_policies gem_broker_owners gem_broker_policies gem_broker_managed gem_ledger gem_bookie_client gem_meta_client
+    DEPENDS gem_broker_schemas gem_broker_auth gem_broker_topic_policies gem_broker_owners gem_broker_policies gem_broker_managed gem_ledger gem_bookie_client gem_meta_client
         gem_broker_log_configs gem_proto gem_runtime
         gem_broker_storage gem_broker_forms gem_broker_base gem::jansson)
 gem_planted_bugs(gem_broker_topic subscribing.c subscription/consumers.c subscription/redelivery.c)

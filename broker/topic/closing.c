@@ -1,6 +1,7 @@
 // Closing and deleting of topics: disconnects producers and consumers, stores and closes the
 // cursors, then closes the managed ledger and frees the topic.
 #include "broker/storage/log/cursor_purge.h"
+#include "broker/topic/deleted/keeping.h"
 #include "broker/topic/deleted_partitions.h"
 #include "broker/topic/limits.h"
 #include "broker/topic/properties.h"
@@ -35,12 +36,19 @@ static void on_cursors_purged(struct managed_op *op, rt_err err) {
                           on_log_deleted);
 }
 
+static void on_kept(struct managed_op *op, rt_err err) {
+    if (err != RT_EUNSUPPORTED) return on_log_deleted(op, err);
+    managed_cursors_purge(rt_container_of(op, struct broker_trimming, op)->topic->log, op,
+                          on_cursors_purged);
+}
+
 // A topic that has failed to load has cursors that were not opened, and so not deleted.
 static void log_delete(struct broker_topic *topic) {
     topic->is_deleting = false;
     broker_topic_hold(topic);
     struct broker_trimming *trimming = RT_NEW(struct broker_trimming);
     trimming->topic = topic;
+    if (topic->keeping) return broker_keeping_finish(topic, &trimming->op, on_kept);
     if (topic->err) return managed_cursors_purge(topic->log, &trimming->op, on_cursors_purged);
     managed_ledger_delete(topic->log, &trimming->op, on_log_deleted);
 }
@@ -125,7 +133,7 @@ void broker_topic_close(struct broker_topic *topic) {
     broker_topic_drop(topic);
 }
 
-void broker_topic_end(struct broker_topic *topic, struct broker_ending *ending, bool deletes) {
+static void topic_end(struct broker_topic *topic, struct broker_ending *ending, bool deletes) {
     bool is_late = topic->state != BROKER_TOPIC_READY;
     ending->err = deletes && is_late ? RT_EAGAIN : RT_OK;
     rt_list_push_back(&topic->endings, &ending->link);
@@ -133,4 +141,13 @@ void broker_topic_end(struct broker_topic *topic, struct broker_ending *ending, 
     topic->is_deleting = deletes;
     if (deletes) broker_deleted_partition_note(topic);
     broker_topic_close(topic);
+}
+
+void broker_topic_end(struct broker_topic *topic, struct broker_ending *ending, bool deletes) {
+    if (deletes && topic->state == BROKER_TOPIC_READY) broker_keeping_begin(topic);
+    topic_end(topic, ending, deletes);
+}
+
+void broker_topic_discard(struct broker_topic *topic, struct broker_ending *ending) {
+    topic_end(topic, ending, true);
 }

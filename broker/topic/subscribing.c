@@ -241,7 +241,7 @@ static void cursor_end(struct broker_subscription *subscription, bool deletes,
         change_new(subscription->topic, rt_bytes_of(subscription->name));
     change->cursor = subscription->cursor;
     change->holds = 1;
-    change->deletes = deletes;
+    change->deletes = deletes && !subscription->topic->keeping;
     change->ending = ending;
     for (; *kind; kind++) {
         if ((*kind)->closes) (*kind)->closes(subscription, deletes);

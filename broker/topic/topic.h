@@ -21,6 +21,7 @@
 #include "broker/topic/trimming.h"
 #include "runtime/account.h"
 
+struct broker_keeping;
 struct broker_topics;
 struct broker_topic;
 struct broker_whole;
@@ -143,6 +144,7 @@ struct broker_topic {
     struct broker_subscriber *subscribers;  // clients that subscribed recently (limits.c)
     struct broker_trimming *trimming;       // NULL: no trimming is under way
     struct rt_list endings;
+    struct broker_keeping *keeping;  // it is being deleted, and its log is kept; NULL: no
 };
 
 // ALL TOPICS of a loop
@@ -306,6 +308,8 @@ void broker_topic_close(struct broker_topic *topic);
 // Closes the topic, or waits until it is closed, then calls `ending`. `deletes`: also deletes the
 // log and all subscriptions; RT_EAGAIN if the topic was not ready, and then nothing is deleted.
 void broker_topic_end(struct broker_topic *topic, struct broker_ending *ending, bool deletes);
+// Deletes the topic likewise, but never keeps its log (deleted/keeping.h).
+void broker_topic_discard(struct broker_topic *topic, struct broker_ending *ending);
 bool broker_topic_is_used(const struct broker_topic *topic);  // it has producers or consumers
 // Starts to delete ledgers that no cursor and no retention policy needs.
 void broker_topic_trim(struct broker_topic *topic);

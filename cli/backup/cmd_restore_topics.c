@@ -5,6 +5,7 @@
 
 #include "broker/json.h"
 #include "broker/partitions.h"
+#include "cli/backup/deleted_topics.h"
 #include "cli/backup/restore_online.h"
 #include "cli/backup/topics_from_backup.h"
 #include "cli/backup/topics_plan.h"
@@ -22,6 +23,8 @@ struct topics_config {
     char *from, *instance;
     char *key_file, *at, *as;
     bool is_dry_run;
+    char *id;
+    bool is_deleted, purges;
 };
 
 static const struct rt_option options[] = {
@@ -51,12 +54,27 @@ static const struct rt_option options[] = {
      .type = RT_OPTION_TEXT,
      .offset = offsetof(struct topics_config, as),
      .fallback = "",
-     .help = "Another name for the one topic or namespace that is read from a backup."},
+     .help = "Another name for one topic, or for one namespace of a backup."},
     {.name = "dryRun",
      .type = RT_OPTION_BOOL,
      .offset = offsetof(struct topics_config, is_dry_run),
      .fallback = "false",
      .help = "Print what would be restored and what is missing, and change nothing."},
+    {.name = "deleted",
+     .type = RT_OPTION_BOOL,
+     .offset = offsetof(struct topics_config, is_deleted),
+     .fallback = "false",
+     .help = "Bring back deleted topics or queues that are still kept. Without names: list them."},
+    {.name = "id",
+     .type = RT_OPTION_TEXT,
+     .offset = offsetof(struct topics_config, id),
+     .fallback = "",
+     .help = "With --deleted: which one, if a name was deleted several times."},
+    {.name = "purge",
+     .type = RT_OPTION_BOOL,
+     .offset = offsetof(struct topics_config, purges),
+     .fallback = "false",
+     .help = "With --deleted: destroy the named topics now instead."},
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option_table table = {
     .name = "restore", .options = options, .count = sizeof(options) / sizeof(options[0])};
@@ -333,10 +351,23 @@ static void topic_restore(struct restoring *self, const char *whole, json_t *top
 
 // THE COMMAND
 
+static int deleted_restore(struct restoring *self) {
+    const struct topics_config *config = &self->config;
+    const struct deleted_request request = {self->words, self->word_count, config->as,
+                                            config->id,  config->purges,   config->is_dry_run};
+    if (config->is_deleted && !*config->from && !*config->instance && !*config->key_file &&
+        !*config->at)
+        return deleted_topics_run(&self->session, &request);
+    pulsar_complain(command_name, config->is_deleted ? "--deleted reads no store or backup"
+                                                     : "--id and --purge need --deleted");
+    return CLI_USAGE;
+}
+
 static int restore(struct restoring *self) {
     const char *whole;
     json_t *topic;
     const struct topics_config *config = &self->config;
+    if (config->is_deleted || config->purges || *config->id) return deleted_restore(self);
     if (*config->key_file || *config->at || *config->as)
         return restore_topics_from_backup(
             &self->session,
@@ -377,13 +408,15 @@ static int run(const struct cli_call *call) {
 
 const struct cli_command restore_command_topics = {
     .name = "topics",
-    .summary = "Bring topics back from a backup, or from offloaded objects.",
+    .summary = "Bring topics back after a deletion, from a backup, or from offloaded objects.",
     .usage = "[TENANT/NAMESPACE | TOPIC ...] [FLAGS]",
     .about =
+        "With --deleted, the cluster brings back topics that it still keeps. "
         "With --key-file, topics are copied from a backup, with offsets, settings, schemas and "
         "positions. Otherwise they are made of the offloaded ledgers that a lost cluster has left, "
         "in namespaces that exist. No topic is overwritten, so the command can be repeated.\n"
         "Examples:\n"
+        "  geminga restore topics --deleted orders\n"
         "  geminga restore topics orders --from /mnt/backups --key-file backup.key\n"
         "  geminga restore topics --from s3://offload --dry-run",
     .options = &table,

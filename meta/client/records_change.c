@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "meta/client/records_commit.h"
 #include "meta/client/records_internal.h"
 #include "proto/zookeeper/zookeeper_path.h"
 #include "runtime/log.h"
@@ -246,6 +247,48 @@ void meta_record_delete(struct meta_records *records, struct meta_record_op *op,
                         struct rt_bytes path, int32_t version, meta_record_done_fn *done) {
     const struct meta_record_arguments deletion = {META_RECORD_DELETE, path, .version = version};
     meta_record_change(records, op, &deletion, done);
+}
+
+// SEVERAL CHANGES AT ONCE
+
+static struct proto_zk_op change_op(const struct meta_record_arguments *change) {
+    // The client replaces this ACL if it is configured to protect its records.
+    static const struct proto_zk_acl anyone = {
+        .perms = PROTO_ZK_PERM_ALL,
+        .id = {{(const uint8_t *)"world", 5}, {(const uint8_t *)"anyone", 6}}};
+    const struct rt_bytes data = change->data.size ? change->data : RT_BYTES_LITERAL("");
+    if (change->verb == META_RECORD_CREATE)
+        return (struct proto_zk_op){
+            .opcode = PROTO_ZK_OP_CREATE,
+            .create = {.path = change->path, .data = data, .acl = {.items = &anyone, .count = 1}}};
+    if (change->verb == META_RECORD_WRITE)
+        return (struct proto_zk_op){.opcode = PROTO_ZK_OP_SET_DATA,
+                                    .set_data = {change->path, data, change->version}};
+    return (struct proto_zk_op){.opcode = change->verb == META_RECORD_DELETE ? PROTO_ZK_OP_DELETE
+                                                                             : PROTO_ZK_OP_CHECK,
+                                .versioned = {change->path, change->version}};
+}
+
+static void commit_step(struct meta_record_request *request) {
+    request->answered = version_answered;
+    if (!meta_retry_op_has_client(&request->retry)) return;
+    struct proto_zk_op *ops = rt_alloc_zero(request->change_count, sizeof(*ops));
+    for (size_t i = 0; i < request->change_count; i++) ops[i] = change_op(&request->changes[i]);
+    meta_client_multi(request->retry.client, &request->retry.op, ops, request->change_count,
+                      meta_retry_op_replied);
+    rt_free(ops);
+}
+
+void meta_records_commit(struct meta_records *records, struct meta_record_op *op,
+                         const struct meta_record_arguments *changes, size_t count,
+                         meta_record_done_fn *done) {
+    assert(count);
+    struct meta_record_request *request = meta_request_new(records, op, changes->path, done);
+    request->changes = changes;
+    request->change_count = count;
+    request->made_zxid = changes->made_zxid;
+    request->change = commit_step;
+    meta_request_go(request, request->made_zxid ? check_step : commit_step);
 }
 
 // DELETING WHAT WAS READ: counts the nodes that the parent has ever had, then makes sure that the

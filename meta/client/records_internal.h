@@ -30,6 +30,8 @@ struct meta_record_request {
     int32_t guard_version;
     size_t name_room;    // list: capacity of op->names
     struct rt_buf path, data;
+    const struct meta_record_arguments *changes;  // of a commit; borrowed
+    size_t change_count;
 };
 
 struct meta_records {

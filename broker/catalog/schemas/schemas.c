@@ -275,6 +275,15 @@ void broker_schema_put(const struct broker_schemas *registry, struct broker_sche
     register_begin(registry, op, id, schema, &rule, SCHEMA_PUT, done);
 }
 
+void broker_schema_restore(const struct broker_schemas *registry, struct broker_schema_op *op,
+                           struct rt_bytes id, const struct broker_schema *schema,
+                           broker_schema_done_fn *done) {
+    const struct broker_schema_rule rule = {
+        .strategy = BROKER_SCHEMA_ALWAYS, .updates = true, .is_in_namespace = true};
+    register_begin(registry, op, id, schema, &rule, SCHEMA_PUT, done);
+    op->is_numbered = true;
+}
+
 void broker_schema_delete(const struct broker_schemas *registry, struct broker_schema_op *op,
                           struct rt_bytes id, broker_schema_done_fn *done) {
     begin(registry, op, id, SCHEMA_DELETE, done);

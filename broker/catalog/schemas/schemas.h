@@ -63,7 +63,7 @@ struct broker_schema_op {
     struct proto_schema_locator locator;
     int32_t node_version;
     int64_t node_made_zxid;
-    bool has_node;
+    bool has_node, is_numbered;
     size_t alive, at;  // at: the version that is being read
     bool has_lost;     // versions with lost ledgers were removed from the locator
     bool compares;     // no version has the same hash, so definitions are compared
@@ -108,6 +108,10 @@ void broker_schema_test(const struct broker_schemas *registry, struct broker_sch
 void broker_schema_put(const struct broker_schemas *registry, struct broker_schema_op *op,
                        struct rt_bytes id, const struct broker_schema *schema,
                        struct broker_schema_rule rule, broker_schema_done_fn *done);
+// Like broker_schema_put without rules. A new version gets the number in `schema` if that is free.
+void broker_schema_restore(const struct broker_schemas *registry, struct broker_schema_op *op,
+                           struct rt_bytes id, const struct broker_schema *schema,
+                           broker_schema_done_fn *done);
 void broker_schema_delete(const struct broker_schemas *registry, struct broker_schema_op *op,
                           struct rt_bytes id, broker_schema_done_fn *done);
 

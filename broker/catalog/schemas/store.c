@@ -130,6 +130,8 @@ void schema_store(struct broker_schema_op *op) {
     size_t hash_size = op->kind == SCHEMA_DELETE ? 0 : sizeof(op->hash);
     op->next = (struct proto_schema_version){.version = op->locator.latest.version + 1,
                                              .hash = RT_BYTES(op->hash, hash_size)};
+    if (op->is_numbered && op->wanted.version > op->next.version)
+        op->next.version = op->wanted.version;
     managed_origin_create(op->registry.context->ledgers, &op->open, *op->registry.recipe, custom,
                           sizeof(custom) / sizeof(custom[0]), origin, on_created);
 }

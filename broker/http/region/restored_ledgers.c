@@ -244,9 +244,10 @@ static void ids_take(struct copy_call *self, const json_t *ids) {
 
 static void post_ledger(struct admin_call *call) {
     struct copy_call *self = copy_of(call);
-    const struct broker_config *config = call->site->config;
-    const struct backup_login login = {config->backup.url, config->backup.key_id,
-                                       config->backup.key_secret};
+    const struct broker_config_backup *config = &call->site->config->backup;
+    const struct broker_config_backup *files = &call->site->files->backup;
+    const struct backup_login newer = {config->url, config->key_id, config->key_secret, NULL};
+    const struct backup_login login = {files->url, files->key_id, files->key_secret, &newer};
     if (!admin_restored_begin(call, &self->name) ||
         !admin_restored_bytes(call, "note", &self->note))
         return;

@@ -461,6 +461,7 @@ static void compaction_opened(struct broker_subscription *subscription) {
 static void compaction_closes(struct broker_subscription *subscription, bool deletes) {
     struct broker_compaction *self = broker_compaction_of(subscription->topic);
     if (!self || self->cursor != subscription) return;
+    deletes &= !subscription->topic->keeping;  // the compacted ledger may have the only copy
     self->cursor = NULL;
     self->is_deleted = deletes;
     if (self->run && !self->is_external) broker_compaction_run_cancel(self->run);

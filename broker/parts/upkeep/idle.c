@@ -116,7 +116,7 @@ static void topic_delete(struct broker_topic *topic) {
     topic->topics->upkeep_count++;
     broker_topics_hold(topic->topics);
     rt_log_info("broker", "deleted, since nobody uses it topic=%s", topic->full);
-    broker_topic_end(topic, &deletion->ending, true);
+    broker_topic_discard(topic, &deletion->ending);
 }
 
 // Returns true once `is_so` has been true for this time. `since_ns` is when that began; NULL: it

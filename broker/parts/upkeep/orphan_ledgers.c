@@ -85,9 +85,10 @@ static void on_root(struct meta_record_op *op, rt_err err) {
                        sweep->locator_version, on_locator_deleted);
 }
 
-static void orphan_found(struct broker_orphans *self) {
+static void on_guard(struct broker_kept_guard *guard, bool spares) {
+    struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
     struct broker_orphan_ledgers *sweep = &self->ledgers;
-    if (!broker_suspects_add(&sweep->suspects, sweep->id)) return ledger_next(self);
+    if (spares || !broker_suspects_add(&sweep->suspects, sweep->id)) return ledger_next(self);
     if (!self->are_remote || self->deletes_remote)
         return meta_record_stat(self->context->records, &self->record,
                                 rt_bytes_of(BROKER_TOPICS_ROOT), on_root);
@@ -96,6 +97,10 @@ static void orphan_found(struct broker_orphans *self) {
                 "ledger=%" PRId64 " record=%s",
                 sweep->id, sweep->origin.path);
     ledger_next(self);
+}
+
+static void orphan_found(struct broker_orphans *self) {
+    broker_kept_guard_ask(&self->guard, self->ledgers.origin.path, false, on_guard);
 }
 
 // THE RECORD: rules 2 and 3. Each of these functions returns true if it cannot tell.

@@ -115,6 +115,11 @@ static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_in
     }
 }
 
+static void on_guard(struct broker_kept_guard *guard, bool spares) {
+    struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
+    (spares ? self->objects.go_on : erase_next)(self);
+}
+
 static void on_topic(struct broker_ledger_walk *walk, rt_err err) {
     struct broker_orphans *self = orphans_of_walk(walk);
     struct broker_orphan_objects *sweep = &self->objects;
@@ -126,7 +131,7 @@ static void on_topic(struct broker_ledger_walk *walk, rt_err err) {
     sweep->is_pending &= *version && walk->version == strtol(version, NULL, 10);
     sweep->has_failed = false;
     sweep->next = 0;
-    erase_next(self);
+    broker_kept_guard_ask(&self->guard, sweep->topic_path, true, on_guard);
 }
 
 // Returns "tenant/namespace" of a topic's record; empty: it is no such path.

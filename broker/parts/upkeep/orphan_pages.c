@@ -91,6 +91,12 @@ static void on_page(struct meta_record_op *op, rt_err err) {
 
 // ONE FOLDER. Its topic's record is read after its children.
 
+static void on_guard(struct broker_kept_guard *guard, bool spares) {
+    struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
+    if (spares) self->pages.children.count = 0;
+    page_next(self);
+}
+
 static void on_topic(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_pages *sweep = &self->pages;
@@ -101,7 +107,8 @@ static void on_topic(struct meta_record_op *op, rt_err err) {
     if (!err) err = broker_record_decode(op->data, &sweep->folder_arena, &record);
     if (err && err != RT_ENOTFOUND) sweep->children.count = 0;
     sweep->directory = record.directory;
-    page_next(self);
+    if (self->closed) return page_next(self);
+    broker_kept_guard_ask(&self->guard, sweep->topic_path, true, on_guard);
 }
 
 static void on_children(struct meta_record_op *op, rt_err err) {

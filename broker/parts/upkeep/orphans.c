@@ -16,6 +16,7 @@ static bool closing_ends(struct broker_orphans *self) {
     rt_arena_fini(&self->arena);
     if (!self->closed) return false;
     suspects_forget(self);
+    broker_kept_guard_fini(&self->guard);
     rt_defer(self->context->loop, self->closed);
     return true;
 }
@@ -50,13 +51,21 @@ static void spaces_swept(struct broker_orphans *self) {
     broker_orphan_side_logs_sweep(self);
 }
 
+static void on_guard_begun(struct broker_kept_guard *guard, bool spares) {
+    struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
+    (void)spares;
+    if (closing_ends(self)) return;
+    self->swept = spaces_swept;
+    broker_orphan_spaces_sweep(self);
+}
+
 static void sweep_begin(struct broker_orphans *self) {
     if (!self->leads(self)) {
         suspects_forget(self);
         return pages_swept(self);
     }
-    self->swept = spaces_swept;
-    broker_orphan_spaces_sweep(self);
+    self->awaits = BROKER_ORPHANS_AT_RECORD;
+    broker_kept_guard_begin(&self->guard, self->context->records, on_guard_begun);
 }
 
 // THE IDENTITY OF THE STORE
@@ -115,6 +124,7 @@ void broker_orphans_close(struct broker_orphans *self, struct rt_loop *loop,
     if (!self->context) return rt_defer(loop, closed);
     self->closed = closed;
     rt_timer_cancel(&self->pause);
+    broker_kept_guard_cancel(&self->guard);
     if (self->objects.erasure) return broker_orphan_objects_abandon(self);
     if (self->awaits == BROKER_ORPHANS_AT_RECORD) return meta_record_cancel(&self->record);
     if (self->awaits == BROKER_ORPHANS_AT_LEDGER) return ledger_store_cancel(&self->op);

@@ -19,6 +19,9 @@
 // OBJECTS are deleted only if a broker has stored the intent to do so
 // (broker/storage/log/intent.h), and the topic's record, read after a sync, does not name them.
 //
+// While the log of a deleted topic is kept, no ledger, object or page of that name is deleted
+// (broker/storage/log/kept/guard.h).
+//
 // A record names what its pages name. A page that cannot be read keeps the ledger or the objects.
 //
 // A PAGE is deleted if two sweeps in a row find that the topic's record does not name it and never
@@ -42,6 +45,7 @@
 #define GEMINGA_BROKER_PARTS_UPKEEP_ORPHANS_H
 
 #include "broker/parts/upkeep/suspects.h"
+#include "broker/storage/log/kept/guard.h"
 #include "broker/storage/log/managed.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
@@ -74,6 +78,7 @@ struct broker_orphans {
     struct ledger_store_op op;
     struct rt_arena arena;  // for one ledger or intent
     struct broker_ledger_walk walk;
+    struct broker_kept_guard guard;
     enum {
         BROKER_ORPHANS_IDLE,
         BROKER_ORPHANS_AT_RECORD,

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "broker/auth/origin_notes.h"
 #include "broker/config/log_configs.h"
 #include "broker/parts/queues/priorities/priorities.h"
 #include "broker/parts/queues/shared/queue_settings.h"
@@ -190,6 +191,9 @@ static void subscription_delete(struct backlog_placing *self) {
 
 static void on_topic_deleted(struct broker_ending *ending, rt_err err) {
     struct backlog_placing *self = rt_container_of(ending, struct backlog_placing, ending);
+    struct broker_name name;
+    if (!err && !broker_name_parse(rt_buf_bytes(&self->full), &name))
+        broker_origins_forget(self->service->auth, &name);
     if (err || !self->queue_id) return placing_end(self, err);
     backlog_placing_start(self);
 }

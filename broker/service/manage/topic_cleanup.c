@@ -69,7 +69,9 @@ void topic_cleanup_run(struct manage_job *job) {
     if (job->name.partition >= 0) return manage_finish(job);
     struct cleanup *cleanup = RT_NEW(struct cleanup);
     cleanup->job = job;
-    broker_origins_forget(job->service->auth, &job->name);
+    // A queue's topic still has its messages, and takes note of its origins if it is kept.
+    if (job->request->action != BROKER_MANAGE_DELETE_RECORDS)
+        broker_origins_forget(job->service->auth, &job->name);
     job->then = manage_finish;
     broker_schema_erase_of(&job->service->topics->storage->context, &cleanup->op, &job->name,
                            on_schema);

@@ -31,6 +31,44 @@ bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_com
            (act != BROKER_MIRROR_COMMITS || commit->offset >= 0);
 }
 
+// Takes the topic and the partition from `topic`.
+static void commit_send(struct broker_service *service, struct broker_remote_call *call,
+                        const struct broker_name *topic, const char *mirror,
+                        const struct broker_mirror_commit *commit) {
+    const struct broker_mirror_traits *traits = broker_mirror_traits_of(rt_bytes_of(mirror));
+    const bool is_of_kafka = traits == broker_mirror_traits(BROKER_MIRRORS_OF_KAFKA);
+    const struct rt_bytes local = broker_partitions_local(topic);
+    struct rt_arena arena = {0};
+    struct rt_buf key = {0}, bytes = {0};
+    struct rt_writer writer = rt_writer_into(&bytes);
+    rt_buf_append(&key, broker_name_namespace(topic));
+    rt_buf_print(&key, " %s", mirror + strlen(traits->prefix));
+    rt_write_u8(&writer, (uint8_t)commit->act);
+    rt_write_u8(&writer, 0);
+    rt_write_be64(&writer, (uint64_t)commit->shown);
+    rt_write_be64(&writer, (uint64_t)commit->offset);
+    rt_write_be64(&writer, (uint64_t)commit->born_min_ms);
+    rt_write_be32(&writer, topic->partition < 0 ? 0 : (uint32_t)topic->partition);
+    rt_write_bytes(&writer, is_of_kafka ? broker_kafka_name_of(local, &arena) : local);
+    call->handler = traits->commit_handler;
+    call->key = rt_buf_bytes(&key);
+    call->bytes = rt_buf_bytes(&bytes);
+    broker_remote_call_start(service, call);
+    rt_buf_fini(&key);
+    rt_buf_fini(&bytes);
+    rt_arena_fini(&arena);
+}
+
+bool broker_mirror_offer(struct broker_service *service, struct broker_remote_call *call,
+                         const struct broker_name *topic, const char *mirror, int64_t offset) {
+    const struct broker_mirror_traits *traits = broker_mirror_traits_of(rt_bytes_of(mirror));
+    const struct broker_mirror_commit commit = {
+        .act = BROKER_MIRROR_COMMITS, .shown = -1, .offset = offset};
+    if (!traits || !broker_remote_has_handler(service, traits->commit_handler)) return false;
+    commit_send(service, call, topic, mirror, &commit);
+    return true;
+}
+
 // The topic is not held while the coordinator is asked, so the mirror is looked up by name.
 struct committing {
     struct broker_service *service;
@@ -100,33 +138,15 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
 }
 
 static void coordinator_ask(struct committing *self, const struct broker_subscription *mirror) {
-    const struct broker_name *topic = &mirror->topic->name;
-    const struct broker_mirror_traits *traits = broker_mirror_traits_of(self->name);
-    const bool is_of_kafka = traits == broker_mirror_traits(BROKER_MIRRORS_OF_KAFKA);
-    const struct rt_bytes local = broker_partitions_local(topic);
-    const bool is_tentative = replication_group_is_tentative(mirror);
-    struct rt_buf key = {0}, bytes = {0};
-    struct rt_writer writer = rt_writer_into(&bytes);
-    rt_buf_append(&key, broker_name_namespace(topic));
-    rt_buf_print(&key, " %s", mirror->name + strlen(traits->prefix));
-    rt_write_u8(&writer, (uint8_t)self->commit.act);
-    rt_write_u8(&writer, 0);
-    rt_write_be64(&writer, (uint64_t)broker_mirror_state(mirror).offset);
-    rt_write_be64(&writer, (uint64_t)self->commit.offset);
-    rt_write_be64(
-        &writer,
-        is_tentative
-            ? (uint64_t)broker_namespace_sharing(&mirror->topic->topics->spaces, topic).began_ms
-            : 0);
-    rt_write_be32(&writer, topic->partition < 0 ? 0 : (uint32_t)topic->partition);
-    rt_write_bytes(&writer, is_of_kafka ? broker_kafka_name_of(local, &self->arena) : local);
-    self->call = (struct broker_remote_call){.handler = traits->commit_handler,
-                                             .key = rt_buf_bytes(&key),
-                                             .bytes = rt_buf_bytes(&bytes),
-                                             .done = on_verdict};
-    broker_remote_call_start(self->service, &self->call);
-    rt_buf_fini(&key);
-    rt_buf_fini(&bytes);
+    const struct broker_topic *topic = mirror->topic;
+    struct broker_mirror_commit commit = self->commit;
+    commit.shown = broker_mirror_state(mirror).offset;
+    commit.born_min_ms =
+        replication_group_is_tentative(mirror)
+            ? broker_namespace_sharing(&topic->topics->spaces, &topic->name).began_ms
+            : 0;
+    self->call = (struct broker_remote_call){.done = on_verdict};
+    commit_send(self->service, &self->call, &topic->name, mirror->name, &commit);
 }
 
 // In front of the log there may be compacted records, of which nothing is known to be consumed.

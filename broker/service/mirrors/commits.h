@@ -37,6 +37,12 @@ struct broker_mirror_commit {
 // The result borrows the bytes.
 bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_commit *commit);
 
+struct broker_remote_call;
+// Has the coordinator of a mirror's group commit an offset, unless the group has one for the topic.
+// The caller has set `done`. Returns false if the name is no group's, or its listener is off.
+bool broker_mirror_offer(struct broker_service *service, struct broker_remote_call *call,
+                         const struct broker_name *topic, const char *mirror, int64_t offset);
+
 // A handler at the owner of a topic. A call has the name of a mirror. The answer is a be64: where a
 // group without an offset goes on, if a position from another cluster awaits its commit; else -1.
 // The commit waits while the topic is not loaded, the group has members, or there is no listener.

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/restored_names.h"
+#include "broker/topic_identity.h"
 #include "runtime/account.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/machine.h"
@@ -89,7 +90,11 @@ void broker_topic_cache_close(struct broker_topic_cache *cache) {
 void broker_topic_record_id(const struct broker_topic_record *record,
                             uint8_t id[BROKER_RECORD_ID_SIZE]) {
     const struct rt_bytes nonce = broker_log_json_property(record->properties, BROKER_LOG_NONCE);
-    const uint64_t made_ms = RT_BIG_ENDIAN(64, (uint64_t)record->made_ms);
+    int64_t first_ms = 0;
+    if (!broker_log_integer_parse(
+            broker_log_json_property(record->properties, BROKER_TOPIC_FIRST_MADE), &first_ms))
+        first_ms = record->made_ms;
+    const uint64_t made_ms = RT_BIG_ENDIAN(64, (uint64_t)first_ms);
     uint8_t digest[RT_SHA256_SIZE];
     rt_sha256_of(nonce.size ? nonce : RT_BYTES(&made_ms, sizeof(made_ms)), digest);
     memcpy(id, digest, BROKER_RECORD_ID_SIZE);

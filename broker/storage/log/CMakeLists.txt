@@ -4,5 +4,6 @@ gem_library(gem_broker_managed
         managed_close.c managed_delete.c managed_handles.c managed_info.c managed_jobs.c managed_mirror.c managed_open.c
         managed_probe.c managed_properties.c managed_read.c managed_release.c managed_rollover.c managed_shadow.c shadow_record.c managed_read_cache.c managed_stats.c managed_tail.c
         managed_tenant.c managed_tiers.c managed_trim.c window.c thinning.c source.c intent.c origin.c ledger_dates.c ledger_list.c record_codec.c record_room.c
+        kept/guard.c kept/kept.c
         pages/disposal.c pages/pages.c pages/paging.c pages/rows.c pages/spans.c pages/summary.c pages/table.c pages/walk.c
-    DEPENDS gem_broker_base gem_ledger gem_bookie_client gem_meta_client gem_proto gem_runtime)
+    DEPENDS gem_broker_base gem_ledger gem_bookie_client gem_meta_client gem_proto gem_runtime gem::jansson)

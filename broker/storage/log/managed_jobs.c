@@ -2,6 +2,7 @@
 // Appends continue meanwhile.
 #include "broker/storage/log/managed_proof.h"
 #include "broker/storage/log/pages/internal.h"
+#include "broker/storage/log/seal.h"
 
 static struct managed_op *op_of(struct rt_list *node) {
     return rt_container_of(node, struct managed_op, link);
@@ -52,9 +53,7 @@ static void on_record_deleted(struct meta_record_op *record, rt_err err) {
 static void record_delete(struct managed_ledger *ledger) {
     struct meta_record_op *record = &managed_job_state(ledger)->record;
     if (ledger->is_non_persistent) return on_record_deleted(record, RT_OK);
-    const struct meta_record_arguments deletion = {META_RECORD_DELETE, rt_bytes_of(ledger->path),
-                                                   .version = ledger->version,
-                                                   .made_zxid = ledger->made_zxid};
+    const struct meta_record_arguments deletion = managed_ledger_removal(ledger);
     meta_record_change(ledger->context->records, record, &deletion, on_record_deleted);
 }
 
@@ -222,6 +221,17 @@ static bool record_keep(struct managed_op *op, struct managed_draft *draft) {
 void managed_ledger_rewrite(struct managed_ledger *ledger, struct managed_op *op,
                             managed_op_done_fn *done) {
     managed_ledger_change(ledger, op, record_keep, done);
+}
+
+void managed_ledger_seal(struct managed_ledger *ledger, struct managed_op *op,
+                         managed_op_done_fn *done) {
+    end_topic(ledger, op, record_keep, done);
+}
+
+struct meta_record_arguments managed_ledger_removal(const struct managed_ledger *ledger) {
+    return (struct meta_record_arguments){META_RECORD_DELETE, rt_bytes_of(ledger->path),
+                                          .version = ledger->version,
+                                          .made_zxid = ledger->made_zxid};
 }
 
 static void on_proof_written(struct managed_op *write, rt_err err) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/storage/log/kept/guard.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/pin.h"
 #include "broker/storage/offload/routes.h"
@@ -24,6 +25,7 @@ struct lane {
     bool is_needed;    // the topic has the ledger, and no complete attempt for it
     struct object_get get;
     struct broker_ledger_walk walk;
+    struct broker_kept_guard guard;
     struct offload_permit permit;
     struct object_delete delete;
 };
@@ -97,14 +99,12 @@ static void rows_compare(struct broker_ledger_walk *walk, const struct proto_ml_
     }
 }
 
-static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
-    struct lane *lane = rt_container_of(walk, struct lane, walk);
+static void on_guard(struct broker_kept_guard *guard, bool spares) {
+    struct lane *lane = rt_container_of(guard, struct lane, guard);
     struct offload_scan *scan = lane->scan;
-    if (err == RT_ECORRUPT || (!err && walk->is_blank))
-        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the topic's record is damaged");
-    if (err && err != RT_ENOTFOUND)
-        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the topic's record cannot be read");
-    if (!scan->deletes || !offload_scan_is_orphan(lane->object) || !is_old(scan, lane->object))
+    if (spares)
+        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "a deleted topic that is kept may need it");
+    if (!scan->deletes || !is_old(scan, lane->object))
         return object_end(lane, lane->object->status, "");
     if (lane->is_needed)  // metadata that were put back may not know that it left the bookies
         return object_end(lane, lane->object->status,
@@ -118,6 +118,22 @@ static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
     orphan_delete(lane);
 }
 
+static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
+    struct lane *lane = rt_container_of(walk, struct lane, walk);
+    if (err == RT_ECORRUPT || (!err && walk->is_blank))
+        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the topic's record is damaged");
+    if (err && err != RT_ENOTFOUND)
+        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the topic's record cannot be read");
+    if (!offload_scan_is_orphan(lane->object)) return object_end(lane, lane->object->status, "");
+    broker_kept_guard_ask(&lane->guard, walk->path, true, on_guard);
+}
+
+static void on_guard_begun(struct broker_kept_guard *guard, bool spares) {
+    struct lane *lane = rt_container_of(guard, struct lane, guard);
+    if (spares) return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the metadata cannot be read");
+    broker_ledger_walk_start(&lane->walk);
+}
+
 static void topic_walk(struct lane *lane, const char *path) {
     lane->object->status = OFFLOAD_SCAN_NO_LEDGER;
     lane->is_needed = false;
@@ -126,7 +142,8 @@ static void topic_walk(struct lane *lane, const char *path) {
                                              .wants = page_is_wanted,
                                              .visit = rows_compare,
                                              .done = on_walked};
-    broker_ledger_walk_start(&lane->walk);
+    if (lane->guard.records) return broker_ledger_walk_start(&lane->walk);
+    broker_kept_guard_begin(&lane->guard, lane->walk.records, on_guard_begun);
 }
 
 // The names come from the metadata of the object, so they may be any text.
@@ -185,6 +202,7 @@ static void lane_next(struct lane *lane) {
         lane->get = (struct object_get){.key = lane->object->key, .done = on_metadata};
         return object_get(scan->store, &lane->get);
     }
+    broker_kept_guard_fini(&lane->guard);
     rt_free(lane);
     lanes_drop(scan);
 }

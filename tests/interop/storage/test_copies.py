@@ -21,7 +21,8 @@ from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
 TOPICS = "persistent/public/default"
 CUSTODY = "/admin/custody"
 KEEPS_ALL = ("defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1")
-SWEEPS = ("retentionCheckIntervalInSeconds=1", "geminga.orphanSweepIntervalSeconds=1")
+SWEEPS = ("retentionCheckIntervalInSeconds=1", "geminga.orphanSweepIntervalSeconds=1",
+          "geminga.deletedTopicRetentionSeconds=0")
 DEFERRED = 'brk_ledgeroffloader_delete_offload_ops_total{cluster="east",status="deferred'
 
 

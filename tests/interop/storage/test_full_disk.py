@@ -132,7 +132,7 @@ class FullDisk(unittest.TestCase):
         self.kept_check(self.topics_fill())
 
     def test_one_compaction_takes_the_current_file_of_direct_writes(self):
-        self.start()
+        self.start("geminga.deletedTopicRetentionSeconds=0")
         kept = self.topics_fill(kept_each=3)
         self.server.ask("DELETE", f"{LARGE}?force=true")
         subprocess.run([program(), "bookie", "compact", "--url", self.server.http], check=True, capture_output=True)

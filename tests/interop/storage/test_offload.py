@@ -42,7 +42,8 @@ class OffloadCase(AdminCase):
         cls.server = Standalone((
             "retentionCheckIntervalInSeconds=1", f"managedLedgerMaxEntriesPerLedger={per_ledger}",
             "managedLedgerMinLedgerRolloverTimeMinutes=0", "defaultRetentionTimeInMinutes=-1",
-            "defaultRetentionSizeInMB=-1", "managedLedgerOffloadDeletionLagMs=0", *config))
+            "defaultRetentionSizeInMB=-1", "managedLedgerOffloadDeletionLagMs=0",
+            "geminga.deletedTopicRetentionSeconds=0", *config))
         cls.server.start()
         cls.addClassCleanup(cls.server.folder.cleanup)
         cls.client = pulsar.Client(cls.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))

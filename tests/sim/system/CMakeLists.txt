@@ -5,7 +5,7 @@ gem_sim_test(system
         listener.c machines.c metadata.c nng_clients.c nng_one_way.c nng_wire.c oracle.c plan.c proxies.c
         queue_changes.c queue_rules.c queue_setup.c queue_trace.c replica_faults.c rest.c run.c servers.c
         shrink.c store.c test_excuses.c test_last_values.c test_system.c tools.c transactions.c ../ledger/nodes.c
-        backups.c ../../../cli/backup/restore_dir.c
+        undeletion/undeletion.c backups.c ../../../cli/backup/restore_dir.c
         kafka/acts.c kafka/consumers.c kafka/members.c kafka/offsets.c kafka/process.c kafka/producers.c
         kafka/sharers.c ../kafka/link.c ../kafka/requests.c
         mqtt/acts.c mqtt/bugs.c mqtt/delivery_rules.c mqtt/ending.c mqtt/fleet.c mqtt/history.c mqtt/pulsar_clients.c

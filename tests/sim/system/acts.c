@@ -17,6 +17,7 @@
 #include "tests/sim/system/nng_one_way.h"
 #include "tests/sim/system/oracle.h"
 #include "tests/sim/system/together/together.h"
+#include "tests/sim/system/undeletion/undeletion.h"
 
 enum { OUTAGE_NOTICED_S = 25, ACK_TRAVEL_MS = 200, RECOVERY_S = 10 };
 
@@ -489,6 +490,7 @@ const struct act act_rows[] = {
      .weight = 3},
     {"offload", offload, WITH(OFFLOAD), .weight = 2},
     {"delete the topic and create it again", topic_recreate, .weight = 1},
+    {"delete the topic and bring it back", topic_undelete, .weight = 2},
     {"add a partition", partitions_add, WITH(PARTITIONS), .weight = 1},
     {"set a time to live", ttl_set, WITH(TIME_TO_LIVE), .weight = 2, .is_usual = true},
     {"set a backlog quota", quota_set, WITH(QUOTAS), .weight = 2, .is_usual = true},

@@ -216,6 +216,9 @@ void everything_delete(void) {
     for (unsigned r = 0; r < run.regions; r++) {
         for (unsigned t = 0; t < TOPICS; t++) clients_stop(r, t);
         if (uses(REPLICATION)) replication_end(r);
+        rest_insist(r, "POST", NULL,
+                    "/admin/v2/brokers/configuration/geminga.deletedTopicRetentionSeconds/%d",
+                    run.plan->seed % 4 == 0);
         if (uses(OFFLOAD)) intents_await(r);
     }
     for (unsigned r = 0; r < run.regions; r++)

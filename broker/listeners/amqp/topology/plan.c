@@ -220,7 +220,10 @@ static bool is_candidate(const struct amqp_end *end) {
 static enum proto_amqp_code queue_delete(const struct planner *self) {
     const struct amqp_queue_item *current = amqp_model_queue(self->model, self->request->name);
     if (!current || current->end->id != self->request->queue_id) return PROTO_AMQP_OK;
+    const uint8_t flags = (current->queue.is_durable ? AMQP_RECORD_DURABLE : 0) |
+                          (current->queue.is_auto_delete ? AMQP_RECORD_AUTO_DELETE : 0);
     const struct amqp_record tombstone = {.kind = AMQP_RECORD_TOMBSTONE,
+                                          .flags = flags,
                                           .name = self->request->name,
                                           .arguments = current->queue.arguments,
                                           .id = current->end->id};

@@ -1,0 +1,228 @@
+// Whether a deleted topic may return. Nothing is changed here.
+#include <inttypes.h>
+#include <string.h>
+
+#include "broker/half_names.h"
+#include "broker/http/deleted/deleted.h"
+#include "broker/partitions.h"
+#include "broker/storage/log/origin.h"
+
+#define NAME_TEXT(name) (int)(name).full.size, (const char *)(name).full.data
+
+static void refuse_taken(struct deleted_call *self) {
+    admin_refuse(&self->call, 409,
+                 "%.*s exists, and is never overwritten. Delete it first, or use --as NAME",
+                 NAME_TEXT(self->target));
+}
+
+// THE DATA, which a broker of 0.4 may have taken for orphans
+
+static void data_check(struct deleted_call *self);
+
+static void data_judge(struct deleted_call *self, rt_err err) {
+    if (err == RT_ENOTFOUND)
+        return admin_refuse(&self->call, 410, "Messages of %.*s are gone, so it is not restored",
+                            NAME_TEXT(self->logs[self->at].former));
+    if (err) return admin_refuse_err(&self->call, err, NULL);
+    data_check(self);
+}
+
+static void on_ledger(struct ledger_store_op *op, rt_err err) {
+    data_judge(rt_container_of(op, struct deleted_call, ledger), err);
+}
+
+static void on_page(struct meta_record_op *op, rt_err err) {
+    data_judge(rt_container_of(op, struct deleted_call, commit), err);
+}
+
+static void page_check(struct deleted_call *self, const struct deleted_log *log, size_t index) {
+    struct rt_buf path = {0};
+    broker_page_path(rt_bytes_of(broker_json_text_of(log->kept, "name")), BROKER_PAGE_ROWS,
+                     log->content.record.directory.pages[index].id, &path);
+    meta_record_stat(self->call.site->topics->storage->context.records, &self->commit,
+                     rt_buf_bytes(&path), on_page);
+    rt_buf_fini(&path);
+}
+
+static void data_check(struct deleted_call *self) {
+    struct admin_call *call = &self->call;
+    if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
+    for (; self->at < self->count; self->at++, self->inner = 0) {
+        const struct deleted_log *log = &self->logs[self->at];
+        const struct broker_kept_log *content = &log->content;
+        while (self->inner < content->ledger_count) {
+            const struct broker_kept_ledger ledger = content->ledgers[self->inner++];
+            if (ledger.is_needed)
+                return ledger_store_read(call->site->topics->storage->context.store, &self->ledger,
+                                         ledger.id, call->arena, NULL, on_ledger);
+        }
+        if (self->inner < content->ledger_count + content->record.directory.count)
+            return page_check(self, log, self->inner++ - content->ledger_count);
+    }
+    self->at = 0;
+    deleted_return_start(self);
+}
+
+// THE NAME. One belongs either to a partitioned topic, or to a topic without partitions.
+
+static void on_log(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (!err) return refuse_taken(self);
+    if (err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    while (self->at < self->count && self->logs[self->at].has_returned) self->at++;
+    if (self->at == self->count) {
+        self->at = self->inner = 0;
+        return data_check(self);
+    }
+    if (admin_path(call, "%s", deleted_log_path(self, &self->logs[self->at++].target)))
+        admin_read(call, on_log);
+}
+
+static size_t returned_count(const struct deleted_call *self) {
+    size_t count = 0;
+    for (size_t i = 0; i < self->count; i++) count += self->logs[i].has_returned;
+    return count;
+}
+
+static void on_whole(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    json_t *whole = err ? NULL : deleted_hold(self, admin_record(call));
+    if (!err && !whole) return;
+    if (whole && !json_equal(json_object_get(whole, DELETED_WHOLE_RETURNING),
+                             json_object_get(deleted_whole_record(self), DELETED_WHOLE_RETURNING)))
+        return refuse_taken(self);
+    self->has_whole = whole != NULL;
+    if (!whole && returned_count(self))
+        return admin_refuse(call, 410, "%.*s was deleted again before all partitions were back",
+                            NAME_TEXT(self->target));
+    if (admin_path(call, "%s", deleted_log_path(self, &self->target))) admin_read(call, on_log);
+}
+
+// THE NAMESPACE
+
+static void on_space(struct broker_steps *steps, rt_err err) {
+    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
+    struct deleted_call *self = deleted_call_of(call);
+    const bool is_former =
+        rt_bytes_equal(broker_name_namespace(&self->target), broker_name_namespace(&self->former));
+    self->creates_space =
+        err == RT_ENOTFOUND && is_former && deleted_is_at_home(self, self->logs->kept);
+    if (err && !self->creates_space)
+        return admin_refuse_err(call, err, "The namespace to restore the topic in does not exist");
+    const json_t *space =
+        self->creates_space ? deleted_space_record(self) : deleted_hold(self, admin_record(call));
+    if (!space) return;
+    if (json_is_true(json_object_get(space, "deleted")))
+        return admin_refuse(call, 409,
+                            "The namespace is being deleted. Repeat that deletion first");
+    if (json_array_size(json_object_get(space, "replication_clusters")) > 1)
+        return admin_refuse(call, 412,
+                            "The namespace is replicated, and the other clusters would not get "
+                            "the topic as it was. Use --as with a namespace of this cluster alone");
+    if (returned_count(self) == self->count) return deleted_return_start(self);
+    if (admin_path(call, "%s", deleted_whole_path(self))) admin_read(call, on_whole);
+}
+
+// The deletion of a namespace marks it and then writes this root (broker/storage/topic_creation.h).
+static void on_root(struct broker_steps *steps, rt_err err) {
+    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
+    struct deleted_call *self = deleted_call_of(call);
+    const struct rt_bytes space = broker_name_namespace(&self->target);
+    if (err) return admin_refuse_err(call, err, "The cluster has no topics");
+    self->root_version = steps->record.version;
+    if (admin_path(call, "/admin/policies/%.*s", (int)space.size, (const char *)space.data))
+        broker_steps_read_current(steps, on_space);
+}
+
+// THE REQUEST. These functions return false after refusing the call.
+
+#define REFUSE(self, ...) (admin_refuse(&(self)->call, __VA_ARGS__), false)
+
+static bool target_take(struct deleted_call *self, const char *as) {
+    struct admin_call *call = &self->call;
+    struct broker_name *target = &self->target;
+    struct rt_buf full = {0};
+    broker_name_complete(as ? rt_bytes_of(as) : self->former.full, &full);
+    const rt_err err = broker_name_parse(rt_arena_copy(call->arena, rt_buf_bytes(&full)), target);
+    rt_buf_fini(&full);
+    self->is_renamed = err || !rt_bytes_equal(target->full, self->former.full);
+    if (self->is_renamed &&
+        (err || !target->is_persistent || target->partition >= 0 ||
+         broker_topic_is_internal(target) || broker_namespace_cluster(target->space).size ||
+         broker_half_role_of(target, NULL) != BROKER_HALF_NONE))
+        return REFUSE(self, 412, "--as needs the name of an ordinary persistent topic");
+    if (!admin_is_superuser(call) && (!rt_bytes_equal(target->tenant, self->former.tenant) ||
+                                      admin_is_denied(call, BROKER_CONSUME, self->former.full) ||
+                                      admin_is_denied(call, BROKER_PRODUCE, target->full)))
+        return REFUSE(self, 403, "The role may not move these messages to %.*s",
+                      NAME_TEXT(*target));
+    if (!as && !deleted_is_at_home(self, self->logs->kept))
+        return REFUSE(self, 409,
+                      "Its tenant was deleted, or its namespace was created anew, perhaps by "
+                      "others. Name the place for it with --as");
+    return true;
+}
+
+static bool log_prepare(struct deleted_call *self, struct deleted_log *log) {
+    struct rt_arena *arena = self->call.arena;
+    const struct rt_bytes suffix = rt_bytes_skip(log->former.full, self->former.full.size);
+    const char *full = rt_arena_print(arena, "%.*s%.*s", NAME_TEXT(self->target), (int)suffix.size,
+                                      (const char *)suffix.data);
+    if (broker_name_parse(rt_bytes_of(full), &log->target))
+        return REFUSE(self, 412, "The name is too long");
+    if (log->has_returned) {
+        const struct rt_bytes as =
+            broker_kept_decode(json_object_get(log->kept, "returnedAs"), arena);
+        return rt_bytes_equal(as, self->target.full) ||
+               REFUSE(self, 409, "Its restore as %.*s has begun. Repeat that one", (int)as.size,
+                      (const char *)as.data);
+    }
+    if (broker_kept_log_read(log->kept, arena, &log->content))
+        return REFUSE(self, 500, "The record %s is damaged", log->path);
+    const struct broker_log_record *record = &log->content.record;
+    if (self->is_renamed && broker_kept_has_objects(&record->info, record->directory.count > 0))
+        return REFUSE(self, 412, "It has offloaded ledgers, so it can only get its former name");
+    return true;
+}
+
+// A partition that was deleted alone, and again with its topic, has two logs. The later one counts.
+static bool partitions_take(struct deleted_call *self, bool accepts_gaps) {
+    const json_t *whole = json_object_get(self->logs->kept, "whole");
+    const json_int_t partitions = json_integer_value(json_object_get(whole, "partitions"));
+    self->keeps_id = !self->is_renamed;
+    if (!whole) return true;
+    if (partitions < 0 || partitions > BROKER_PARTITIONS_MAX)
+        return REFUSE(self, 500, "The record %s is damaged", self->logs->path);
+    bool *is_present = rt_arena_zero(self->call.arena, (size_t)partitions + 1, sizeof(bool));
+    size_t count = 0, returned = 0;
+    for (size_t i = 0; i < self->count; i++) {
+        const int32_t partition = self->logs[i].former.partition;
+        if (partition < 0 || partition >= partitions || is_present[partition]) continue;
+        is_present[partition] = true;
+        returned += self->logs[i].has_returned;
+        self->logs[count++] = self->logs[i];
+    }
+    self->count = count;
+    if (!count) return REFUSE(self, 410, "No partition of it is kept");
+    if (count == (size_t)partitions || returned == count) return true;
+    // A missing partition begins at offset 0, so the offsets of groups must not count for it.
+    self->keeps_id = false;
+    const char *lack =
+        rt_arena_print(self->call.arena, "Only %zu of its %" PRId64 " partitions are kept", count,
+                       (int64_t)partitions);
+    deleted_note(self, lack);
+    return accepts_gaps || REFUSE(self, 409, "%s. --as NAME restores those", lack);
+}
+
+void deleted_return_check(struct deleted_call *self) {
+    struct admin_call *call = &self->call;
+    const char *as = admin_query(call, "as");
+    if (call->site->topics->storage->context.avoids_mirrors)
+        return admin_refuse(call, 409, "The brokers' releases differ. Complete the upgrade first");
+    if (!target_take(self, as) || !partitions_take(self, as != NULL)) return;
+    for (size_t i = 0; i < self->count; i++) {
+        if (!log_prepare(self, &self->logs[i])) return;
+    }
+    if (admin_path(call, BROKER_TOPICS_ROOT)) broker_steps_read_current(&call->steps, on_root);
+}

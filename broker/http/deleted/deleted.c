@@ -1,0 +1,238 @@
+#include "broker/http/deleted/deleted.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/auth/tables/tables.h"
+#include "broker/partitions.h"
+#include "broker/topic/deleted/keeping.h"
+
+// WHO SEES A TOPIC
+
+static const char *space_of_path(struct admin_call *call) {
+    return rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
+                          admin_param(call, "namespace"));
+}
+
+static bool is_of_all(const struct admin_call *call) {
+    return call->route->need == ADMIN_SUPERUSER;
+}
+
+// Takes the record that was read. Returns false if it is damaged, or not for this client.
+static bool log_take(struct deleted_call *self, json_t *kept, struct deleted_log *log) {
+    struct admin_call *call = &self->call;
+    struct rt_buf full = {0};
+    log->path = call->steps.path;
+    log->version = call->steps.record.version;
+    log->kept = kept;
+    log->has_returned = json_object_get(kept, "returnedAs") != NULL;
+    rt_err err = broker_name_of_managed(rt_bytes_of(broker_json_text_of(kept, "name")), &full);
+    if (!err)
+        err = broker_name_parse(rt_arena_copy(call->arena, rt_buf_bytes(&full)), &log->former);
+    rt_buf_fini(&full);
+    if (err) return false;
+    struct rt_bytes whole = log->former.full;
+    if (json_object_get(kept, "whole"))
+        whole.size -= log->former.local.size - broker_partitions_local(&log->former).size;
+    if (broker_name_parse(whole, &self->former)) return false;
+    if (is_of_all(call)) return true;
+    if (!rt_bytes_equal(broker_name_namespace(&log->former), rt_bytes_of(space_of_path(call))))
+        return false;
+    return admin_is_superuser(call) ||
+           (deleted_is_at_home(self, kept) && !admin_is_denied(call, BROKER_LOOKUP, whole));
+}
+
+static void kept_read(struct deleted_call *self, admin_step *next) {
+    struct admin_call *call = &self->call;
+    if (admin_path(call, "%s", broker_kept_path(&self->names.items[self->at], call->arena)))
+        admin_read(call, next);
+}
+
+// LISTING reads one record of each topic.
+
+static void row_next(struct deleted_call *self);
+
+static json_t *row_of(struct deleted_call *self, const json_t *kept) {
+    const struct broker_kept_name *name = &self->names.items[self->at];
+    const uint64_t until_ms = name->deleted_ms + broker_keeping_ms(self->call.site->topics);
+    return json_pack(
+        "{so so sI sI sb sI sI}", "id", json_sprintf("%016" PRIx64, name->id), "topic",
+        broker_json_text(self->former.full), "partitions",
+        json_integer_value(json_object_get(json_object_get(kept, "whole"), "partitions")), "bytes",
+        (json_int_t)broker_kept_topic_at(self->names, self->at).bytes, "isQueue",
+        json_object_get(kept, "queue") != NULL, "deletedMs", (json_int_t)name->deleted_ms,
+        "keptUntilMs", (json_int_t)until_ms);
+}
+
+static void on_row(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    struct deleted_log log;
+    json_t *kept = NULL;
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    if (!err && !broker_json_parse(call->steps.record.data, &kept, NULL) &&
+        log_take(self, kept, &log))
+        json_array_append_new(json_object_get(call->result, "topics"), row_of(self, kept));
+    json_decref(kept);
+    self->at += broker_kept_topic_at(self->names, self->at).logs;
+    row_next(self);
+}
+
+static void row_next(struct deleted_call *self) {
+    while (self->at < self->names.count) {
+        const struct broker_kept_topic topic = broker_kept_topic_at(self->names, self->at);
+        if (!topic.is_empty) return kept_read(self, on_row);
+        self->at += topic.logs;
+    }
+    admin_reply_json(&self->call, json_incref(json_object_get(self->call.result, "topics")));
+}
+
+static void rows_list(struct admin_call *call) {
+    row_next(deleted_call_of(call));
+}
+
+// ONE TOPIC
+
+static void refuse_missing(struct admin_call *call) {
+    admin_refuse(call, 404, "No deleted topic with this id is kept");
+}
+
+static void on_log(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    json_t *kept = err ? NULL : deleted_hold(self, admin_record(call));
+    if (!err && !kept) return;
+    if (kept && !log_take(self, kept, &self->logs[self->count++])) return refuse_missing(call);
+    if (++self->at < self->names.count) return kept_read(self, on_log);
+    if (!self->count) return refuse_missing(call);
+    self->at = 0;
+    call->audit_detail = rt_arena_text(call->arena, self->former.full);
+    self->then(call);
+}
+
+static void logs_read(struct deleted_call *self, admin_handler *then) {
+    if (!self->names.count) return refuse_missing(&self->call);
+    self->logs = rt_arena_zero(self->call.arena, self->names.count, sizeof(*self->logs));
+    self->then = then;
+    kept_read(self, on_log);
+}
+
+static void purge_next(struct admin_call *call);
+
+static void on_purged(struct broker_purge *purge, rt_err err) {
+    struct deleted_call *self = rt_container_of(purge, struct deleted_call, purge);
+    if (err == RT_EAGAIN) return admin_refuse(&self->call, 409, "The topic is being restored");
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(&self->call, err, NULL);
+    purge_next(&self->call);
+}
+
+static void purge_next(struct admin_call *call) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (self->at == self->count) return admin_reply_empty(call);
+    if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
+    self->purge = (struct broker_purge){.context = &call->site->topics->storage->context,
+                                        .path = self->logs[self->at++].path,
+                                        .done = on_purged};
+    broker_purge_start(&self->purge);
+}
+
+static void purge_begin(struct admin_call *call) {
+    logs_read(deleted_call_of(call), purge_next);
+}
+
+static void return_check(struct admin_call *call) {
+    deleted_return_check(deleted_call_of(call));
+}
+
+static void return_begin(struct admin_call *call) {
+    logs_read(deleted_call_of(call), return_check);
+}
+
+// STARTING: the tenant, the namespace, and the names that the path selects
+
+static void on_names(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    self->names = broker_kept_names_parse(call->steps.record.names,
+                                          err ? 0 : call->steps.record.name_count, call->arena);
+    if (is_of_all(call)) return self->then(call);
+    const uint64_t space = broker_kept_hash(rt_bytes_of(space_of_path(call)));
+    const bool is_of_one = self->then != rows_list;
+    const uint64_t id = is_of_one ? strtoull(admin_param(call, "id"), NULL, 16) : 0;
+    size_t count = 0;
+    for (size_t i = 0; i < self->names.count; i++) {
+        const struct broker_kept_name name = self->names.items[i];
+        if (name.space == space && (!is_of_one || name.id == id)) self->names.items[count++] = name;
+    }
+    self->names.count = count;
+    self->then(call);
+}
+
+static void on_synced(struct broker_steps *steps, rt_err err) {
+    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
+    if (err) return on_names(call, err);
+    admin_list(call, on_names);
+}
+
+static void names_list(struct admin_call *call) {
+    if (admin_path(call, BROKER_KEPT_ROOT)) broker_steps_read_current(&call->steps, on_synced);
+}
+
+static void on_space(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    char id[BROKER_NAMESPACE_ID_SIZE];
+    if (err == RT_ENOTFOUND) return names_list(call);
+    if (err) return admin_refuse_err(call, err, NULL);
+    self->space = deleted_hold(self, admin_record(call));
+    if (!self->space) return;
+    broker_namespace_id(&call->steps.record, self->space, id);
+    self->space_id = rt_arena_text(call->arena, rt_bytes_of(id));
+    names_list(call);
+}
+
+static void on_tenant(struct broker_steps *steps, rt_err err) {
+    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    deleted_call_of(call)->tenant_ms = err ? 0 : steps->record.made_ms;
+    if (admin_space_path(call)) admin_read(call, on_space);
+}
+
+static void call_cancel(struct admin_call *call) {
+    struct deleted_call *self = deleted_call_of(call);
+    broker_purge_cancel(&self->purge);
+    meta_record_cancel(&self->commit);
+    ledger_store_cancel(&self->ledger);
+}
+
+static void call_start(struct admin_call *call, admin_handler *then) {
+    call->result = json_pack("{s[] s[] s[]}", "held", "notes", "topics");
+    call->cancel = call_cancel;
+    deleted_call_of(call)->then = then;
+    if (is_of_all(call)) return names_list(call);
+    if (admin_path(call, "/admin/policies/%s", admin_param(call, "tenant")))
+        broker_steps_read_current(&call->steps, on_tenant);
+}
+
+static void get_topics(struct admin_call *call) {
+    call_start(call, rows_list);
+}
+
+static void post_topic(struct admin_call *call) {
+    call_start(call, return_begin);
+}
+
+static void delete_topic(struct admin_call *call) {
+    call_start(call, purge_begin);
+}
+
+static const struct admin_route routes[] = {
+    {"GET", "/admin/v2/deletedTopics", ADMIN_SUPERUSER, get_topics, sizeof(struct deleted_call),
+     "List the deleted topics that can be restored"},
+    {"GET", "/admin/v2/deletedTopics/:tenant/:namespace", ADMIN_OF_TENANT, get_topics,
+     sizeof(struct deleted_call), "List the deleted topics of a namespace"},
+    {"POST", "/admin/v2/deletedTopics/:tenant/:namespace/:id", ADMIN_OF_TENANT, post_topic,
+     sizeof(struct deleted_call), "Restore a deleted topic, under the name `as` if that is given"},
+    {"DELETE", "/admin/v2/deletedTopics/:tenant/:namespace/:id", ADMIN_OF_TENANT, delete_topic,
+     sizeof(struct deleted_call), "Destroy the messages of a deleted topic"},
+};
+const struct admin_table admin_deleted_topics = ADMIN_TABLE(routes);

@@ -1,0 +1,80 @@
+// A call about deleted topics. Private to broker/http.
+//
+// Loop: the first.
+#ifndef GEMINGA_BROKER_HTTP_DELETED_DELETED_H
+#define GEMINGA_BROKER_HTTP_DELETED_DELETED_H
+
+#include "broker/catalog/schemas/schemas.h"
+#include "broker/http/call/call.h"
+#include "broker/parts/upkeep/purge.h"
+#include "broker/service/rpc/remote.h"
+
+// In the record of a namespace that a return has created: the id of the deleted one.
+#define DELETED_SPACE_FORMER "geminga_formerId"
+// In the record of a partitioned topic while its partitions return: the id of the deleted topic.
+#define DELETED_WHOLE_RETURNING "geminga_returning"
+
+extern const struct admin_table admin_deleted_topics;
+
+struct deleted_log {
+    const char *path;  // of its record
+    int32_t version;
+    json_t *kept;  // borrowed from `held`
+    struct broker_name former, target;
+    struct broker_kept_log content;
+    bool has_returned;
+};
+
+struct deleted_call {
+    struct admin_call call;  // its `result` is {"held": records, "notes": texts, "topics": rows}
+    struct broker_kept_names names;
+    struct deleted_log *logs;  // of the topic, one for each partition
+    size_t count, at, inner;
+    admin_handler *then;
+    // The tenant and the namespace in the path, as they are now.
+    int64_t tenant_ms;  // 0: it does not exist
+    json_t *space;      // NULL: it does not exist; borrowed from `held`
+    const char *space_id;
+
+    struct broker_name former, target;  // of the whole topic
+    bool is_renamed, keeps_id, creates_space;
+    bool has_whole;  // an earlier request has created the partitioned topic
+    const struct meta_record_arguments *changes;
+    size_t change_count;
+    int32_t root_version;  // of the root of all topics, from before the namespace was checked
+    unsigned tries;
+    rt_err err;
+
+    struct broker_purge purge;
+    struct meta_record_op commit;
+    struct ledger_store_op ledger;
+    struct broker_schema_op schema;
+    struct broker_remote_call remote;
+    struct rt_timer pause;
+};
+
+static inline struct deleted_call *deleted_call_of(struct admin_call *call) {
+    return rt_container_of(call, struct deleted_call, call);
+}
+
+// checks.c: continues with deleted_return_start unless it refuses the call.
+void deleted_return_check(struct deleted_call *self);
+void deleted_return_start(struct deleted_call *self);  // return.c
+
+// records.c. Results live in the call's arena, or are held.
+json_t *deleted_hold(struct deleted_call *self, json_t *value);  // until the call ends
+void deleted_note(struct deleted_call *self, const char *text);  // for the answer
+// Whether the tenant, and the namespace if it exists, are those that the topic was deleted from.
+bool deleted_is_at_home(const struct deleted_call *self, const json_t *kept);
+const char *deleted_log_path(struct deleted_call *self, const struct broker_name *name);
+const char *deleted_whole_path(struct deleted_call *self);
+json_t *deleted_space_record(struct deleted_call *self);
+json_t *deleted_whole_record(struct deleted_call *self);
+json_t *deleted_policies_record(struct deleted_call *self);  // NULL: it had none
+struct broker_schema deleted_schema(struct deleted_call *self, const json_t *kept);
+// Returns the transaction that brings a log back. `folder` is that of its queue, or NULL.
+struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
+                                                  const struct deleted_log *log, size_t *count,
+                                                  const char **folder);
+
+#endif

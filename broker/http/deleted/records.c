@@ -1,0 +1,238 @@
+// The records of a topic that returns, made of those that were kept.
+#include <inttypes.h>
+#include <string.h>
+
+#include "broker/auth/tables/tables.h"
+#include "broker/config/log_configs.h"
+#include "broker/http/deleted/deleted.h"
+#include "broker/partitions.h"
+#include "broker/parts/queues/shared/side_log_state.h"
+#include "broker/storage/log/origin.h"
+#include "broker/topic/deleted/keeping.h"
+#include "broker/topic/queue_topic.h"
+#include "broker/topic_identity.h"
+#include "proto/zookeeper/zookeeper_path.h"
+
+json_t *deleted_hold(struct deleted_call *self, json_t *value) {
+    if (value) json_array_append_new(json_object_get(self->call.result, "held"), value);
+    return value;
+}
+
+void deleted_note(struct deleted_call *self, const char *text) {
+    json_t *notes = json_object_get(self->call.result, "notes");
+    if (!broker_json_has_text(notes, text))
+        json_array_append_new(notes, broker_json_text(rt_bytes_of(text)));
+}
+
+bool deleted_is_at_home(const struct deleted_call *self, const json_t *kept) {
+    const char *id = broker_json_text_of(kept, "spaceId");
+    if (json_integer_value(json_object_get(kept, "tenantMs")) != self->tenant_ms) return false;
+    return !self->space || strcmp(id, self->space_id) == 0 ||
+           strcmp(id, broker_json_text_of(self->space, DELETED_SPACE_FORMER)) == 0;
+}
+
+static const char *text_take(struct deleted_call *self, struct rt_buf *text) {
+    const char *kept = rt_arena_text(self->call.arena, rt_buf_bytes(text));
+    rt_buf_fini(text);
+    return kept;
+}
+
+const char *deleted_log_path(struct deleted_call *self, const struct broker_name *name) {
+    struct rt_buf path = {0};
+    rt_buf_print(&path, BROKER_TOPICS_ROOT "/");
+    broker_name_managed(name, &path);
+    return text_take(self, &path);
+}
+
+const char *deleted_whole_path(struct deleted_call *self) {
+    struct rt_buf path = {0};
+    broker_partitions_path(&self->target, &path);
+    return text_take(self, &path);
+}
+
+static json_t *member_copy(struct deleted_call *self, const char *key) {
+    return deleted_hold(self, json_deep_copy(json_object_get(self->logs->kept, key)));
+}
+
+// The rules that deny have ended with the namespace, so its grants do not return either.
+json_t *deleted_space_record(struct deleted_call *self) {
+    json_t *space = member_copy(self, "space"), *grants;
+    const char *kind;
+    json_object_set_new(space, "deleted", json_false());
+    json_object_set(space, DELETED_SPACE_FORMER, json_object_get(self->logs->kept, "spaceId"));
+    json_object_del(space, BROKER_NAMESPACE_ID);
+    json_object_foreach(json_object_get(space, "auth_policies"), kind, grants)
+        json_object_clear(grants);
+    return space;
+}
+
+json_t *deleted_policies_record(struct deleted_call *self) {
+    static const char *const dropped[] = {"isGlobal", "replicationClusters", "shadowTopics",
+                                          "movedAtVersion", "movingPolicies"};
+    json_t *policies = member_copy(self, "policies");
+    for (size_t i = 0; i < sizeof(dropped) / sizeof(dropped[0]); i++)
+        json_object_del(policies, dropped[i]);
+    return policies;
+}
+
+struct broker_schema deleted_schema(struct deleted_call *self, const json_t *kept) {
+    struct rt_arena *arena = self->call.arena;
+    const json_t *texts = json_object_get(kept, "properties");
+    const size_t count = json_array_size(texts) / 2;
+    struct proto_ml_property *properties = rt_arena_zero(arena, count + 1, sizeof(*properties));
+    for (size_t i = 0; i < count; i++)
+        properties[i] =
+            (struct proto_ml_property){broker_kept_decode(json_array_get(texts, 2 * i), arena),
+                                       broker_kept_decode(json_array_get(texts, 2 * i + 1), arena)};
+    return (struct broker_schema){
+        .version = json_integer_value(json_object_get(kept, "version")),
+        .type = broker_schema_type_of(rt_bytes_of(broker_json_text_of(kept, "type"))),
+        .definition = broker_kept_decode(json_object_get(kept, "definition"), arena),
+        .properties = properties,
+        .property_count = count};
+}
+
+// THE ID of the topic comes from its nonce, or else from the creation of its first record.
+
+static uint64_t random_id(struct deleted_call *self) {
+    uint64_t id = 0;
+    rt_machine_entropy(rt_loop_machine(self->call.site->topics->loop), &id, sizeof(id));
+    return id >> 1 | UINT64_C(1) << 32;
+}
+
+// A letter in front of the 16 digits of a nonce selects defaults.
+static const char *nonce_renew(struct deleted_call *self, struct rt_bytes nonce) {
+    enum { DIGITS = 16 };
+    return rt_arena_print(self->call.arena, "%.*s%016" PRIx64,
+                          nonce.size > DIGITS ? (int)(nonce.size - DIGITS) : 0,
+                          (const char *)nonce.data, random_id(self));
+}
+
+static const char *made_text(struct deleted_call *self) {
+    return rt_arena_print(self->call.arena, "%" PRId64,
+                          (int64_t)json_integer_value(json_object_get(self->logs->kept, "madeMs")));
+}
+
+json_t *deleted_whole_record(struct deleted_call *self) {
+    json_t *whole = member_copy(self, "whole");
+    if (!whole) return NULL;
+    if (!json_is_object(json_object_get(whole, "properties")))
+        json_object_set_new(whole, "properties", json_object());
+    json_t *properties = json_object_get(whole, "properties");
+    const struct rt_bytes nonce = rt_bytes_of(broker_json_text_of(properties, BROKER_LOG_NONCE));
+    if (!self->keeps_id) json_object_del(properties, BROKER_TOPIC_FIRST_MADE);
+    if (!self->keeps_id && nonce.size)
+        json_object_set_new(properties, BROKER_LOG_NONCE, json_string(nonce_renew(self, nonce)));
+    if (self->keeps_id && !nonce.size && !json_object_get(properties, BROKER_TOPIC_FIRST_MADE))
+        json_object_set_new(properties, BROKER_TOPIC_FIRST_MADE, json_string(made_text(self)));
+    json_object_del(whole, BROKER_PARTITIONS_PREPARED);
+    json_object_set_new(whole, "deleted", json_true());
+    json_object_set_new(whole, DELETED_WHOLE_RETURNING,
+                        json_sprintf("%016" PRIx64, self->names.items->id));
+    return whole;
+}
+
+// A LOG
+
+static bool has_key(struct proto_ml_property property, const char *key) {
+    return rt_bytes_equal(property.key, rt_bytes_of(key));
+}
+
+// `queue_id` 0: the topic has no queue any more.
+static struct rt_bytes log_record(struct deleted_call *self, const struct deleted_log *log,
+                                  uint64_t queue_id) {
+    struct rt_arena *arena = self->call.arena;
+    struct broker_log_record record = log->content.record;
+    struct proto_ml_property *all =
+        rt_arena_zero(arena, record.info.property_count + 1, sizeof(*all));
+    bool needs_time = self->keeps_id && !json_object_get(log->kept, "whole");
+    size_t count = 0;
+    for (size_t i = 0; i < record.info.property_count; i++) {
+        struct proto_ml_property property = record.info.properties[i];
+        const bool is_nonce = has_key(property, BROKER_LOG_NONCE);
+        const bool is_time = has_key(property, BROKER_TOPIC_FIRST_MADE);
+        const bool is_queue_id = has_key(property, BROKER_QUEUE_ID_PROPERTY);
+        if (rt_bytes_starts_with(property.key, RT_BYTES_LITERAL(BROKER_SIDE_LOG_PREFIX)) ||
+            (is_time && !self->keeps_id) || (is_queue_id && !queue_id))
+            continue;
+        if (is_nonce && !self->keeps_id)
+            property.value = rt_bytes_of(nonce_renew(self, property.value));
+        if (is_queue_id) property.value = rt_bytes_of(rt_arena_print(arena, "%" PRIu64, queue_id));
+        needs_time &= !is_nonce && !is_time;
+        all[count++] = property;
+    }
+    if (needs_time)
+        all[count++] = (struct proto_ml_property){RT_BYTES_LITERAL(BROKER_TOPIC_FIRST_MADE),
+                                                  rt_bytes_of(made_text(self))};
+    record.info.properties = all;
+    record.info.property_count = count;
+    struct rt_buf stored = {0};
+    broker_record_encode(&record, &(struct broker_record_codec){0}, &stored);
+    const struct rt_bytes kept = rt_arena_copy(arena, rt_buf_bytes(&stored));
+    rt_buf_fini(&stored);
+    return kept;
+}
+
+static struct rt_bytes returned_record(struct deleted_call *self, const struct deleted_log *log) {
+    struct rt_buf text = {0};
+    json_t *kept = json_copy(log->kept);
+    json_object_del(kept, "log");
+    json_object_del(kept, "cursors");
+    json_object_set_new(kept, "returnedAs", broker_kept_encode(self->target.full));
+    broker_json_print(kept, &text);
+    json_decref(kept);
+    return rt_bytes_of(text_take(self, &text));
+}
+
+// The queue gets a new id, since the deletion of the former one may still be under way.
+static uint64_t queue_renew(struct deleted_call *self, const struct deleted_log *log,
+                            struct broker_queue_record made[BROKER_QUEUE_RECORDS]) {
+    const struct broker_queue_records *queues = broker_keeping_queues(self->call.site->topics);
+    const struct rt_bytes declaration =
+        broker_kept_decode(json_object_get(log->kept, "queue"), self->call.arena);
+    const uint64_t id = random_id(self);
+    if (!declaration.size) return 0;
+    const bool is_queue =
+        queues && queues->renew(declaration, &log->target, id, self->call.arena, made);
+    deleted_note(self, is_queue ? "The queue has no bindings"
+                                : "No queue can have this name, so it is an ordinary topic");
+    return is_queue ? id : 0;
+}
+
+static struct meta_record_arguments creation(const char *path, struct rt_bytes data) {
+    return (struct meta_record_arguments){
+        .verb = META_RECORD_CREATE, .path = rt_bytes_of(path), .data = data};
+}
+
+struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
+                                                  const struct deleted_log *log, size_t *count,
+                                                  const char **folder) {
+    struct rt_arena *arena = self->call.arena;
+    struct broker_queue_record queue[BROKER_QUEUE_RECORDS];
+    json_t *cursors = json_object_get(log->kept, "cursors"), *cursor;
+    const char *path = deleted_log_path(self, &log->target), *name;
+    const uint64_t queue_id = queue_renew(self, log, queue);
+    struct meta_record_arguments *changes = rt_arena_zero(
+        arena, 4 + json_object_size(cursors) + BROKER_QUEUE_RECORDS, sizeof(*changes));
+    size_t at = 0;
+    changes[at++] = (struct meta_record_arguments){.verb = META_RECORD_WRITE,
+                                                   .path = rt_bytes_of(log->path),
+                                                   .data = returned_record(self, log),
+                                                   .version = log->version};
+    changes[at++] = (struct meta_record_arguments){
+        .verb = META_RECORD_WRITE, .path = RT_BYTES_LITERAL(BROKER_KEPT_ROOT), .version = -1};
+    changes[at++] = (struct meta_record_arguments){.verb = META_RECORD_CHECK,
+                                                   .path = RT_BYTES_LITERAL(BROKER_TOPICS_ROOT),
+                                                   .version = self->root_version};
+    changes[at++] = creation(path, log_record(self, log, queue_id));
+    json_object_foreach(cursors, name, cursor) {
+        changes[at++] =
+            creation(rt_arena_print(arena, "%s/%s", path, name), broker_kept_decode(cursor, arena));
+    }
+    for (size_t i = 0; queue_id && i < BROKER_QUEUE_RECORDS; i++)
+        changes[at++] = creation(queue[i].path, queue[i].data);
+    *folder =
+        queue_id ? rt_arena_text(arena, proto_zk_path_parent(rt_bytes_of(queue->path))) : NULL;
+    *count = at;
+    return changes;
+}

@@ -1,0 +1,327 @@
+// The steps by which a deleted topic returns, from the last to the first. Each can be repeated.
+#include <string.h>
+
+#include "broker/auth/origin_notes.h"
+#include "broker/catalog/policies/policies.h"
+#include "broker/http/deleted/deleted.h"
+#include "broker/parts/replication/shadow_access.h"
+#include "broker/service/mirrors/commits.h"
+#include "broker/storage/log/origin.h"
+#include "proto/zookeeper/zookeeper_path.h"
+
+enum { ORIGINS_PAUSE_MS = 10, ORIGINS_TRIES = 2000, GROUP_PAUSE_MS = 250, GROUP_TRIES = 40 };
+
+static const struct managed_context *context_of(const struct deleted_call *self) {
+    return &self->call.site->topics->storage->context;
+}
+
+// Returns false after refusing the call.
+static bool goes_on(struct deleted_call *self, rt_err err) {
+    if (!err && admin_is_closing(self->call.admin)) err = RT_ECANCELED;
+    if (err) admin_refuse_err(&self->call, err, "A record is gone. Repeat the restore");
+    return !err;
+}
+
+static void pause_begin(struct deleted_call *self, void (*fire)(struct rt_timer *), uint64_t ms) {
+    rt_timer_init(&self->pause, self->call.site->topics->loop, fire, "admin.undelete");
+    rt_timer_after(&self->pause, ms * RT_NS_PER_MS);
+}
+
+// THE KEPT RECORDS
+
+static void kept_delete(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    if (self->at == self->count)
+        return admin_reply_json(call,
+                                json_pack("{so sO}", "topic", broker_json_text(self->target.full),
+                                          "notes", json_object_get(call->result, "notes")));
+    if (admin_path(call, "%s", self->logs[self->at++].path)) admin_delete(call, kept_delete);
+}
+
+// GROUPS. A coordinator that has an offset for this id of the topic keeps it. Otherwise it commits
+// the one that the group's mirror showed.
+
+static void group_next(struct rt_timer *timer);
+
+static json_t *groups_of(const struct deleted_call *self) {
+    return json_object_get(self->logs[self->at].kept, "groups");
+}
+
+static void on_group(struct broker_remote_call *remote, const struct broker_refusal *refusal,
+                     struct rt_bytes answer) {
+    struct deleted_call *self = rt_container_of(remote, struct deleted_call, remote);
+    const bool has_offset =
+        !refusal && answer.size == 1 &&
+        (answer.data[0] == BROKER_MIRROR_CHANGED || answer.data[0] == BROKER_MIRROR_OUTDATED);
+    // The coordinator may not have seen the topic yet.
+    if (!has_offset && ++self->tries < GROUP_TRIES)
+        return pause_begin(self, group_next, GROUP_PAUSE_MS);
+    if (refusal)
+        return admin_refuse(&self->call, 503,
+                            "The topic is back, but its groups may lack their offsets: %s. Repeat "
+                            "the restore",
+                            refusal->why);
+    void *first = json_object_iter(groups_of(self));
+    const char *mirror = rt_arena_text(self->call.arena, rt_bytes_of(json_object_iter_key(first)));
+    const struct broker_name *log = &self->logs[self->at].target;
+    if (has_offset)
+        self->tries = 0;
+    else
+        deleted_note(self, rt_arena_print(self->call.arena,
+                                          "The group %s has members, so its offset %lld of %.*s "
+                                          "was not set",
+                                          mirror, json_integer_value(json_object_iter_value(first)),
+                                          (int)log->local.size, (const char *)log->local.data));
+    json_object_del(groups_of(self), mirror);
+    group_next(&self->pause);
+}
+
+static void group_next(struct rt_timer *timer) {
+    struct deleted_call *self = rt_container_of(timer, struct deleted_call, pause);
+    struct broker_service *service = self->call.steps.service;
+    if (!goes_on(self, RT_OK)) return;
+    while (self->at < self->count) {
+        void *first = json_object_iter(groups_of(self));
+        if (!first) {
+            self->at++;
+            continue;
+        }
+        const char *mirror =
+            rt_arena_text(self->call.arena, rt_bytes_of(json_object_iter_key(first)));
+        self->remote = (struct broker_remote_call){.done = on_group};
+        if (broker_mirror_offer(service, &self->remote, &self->logs[self->at].target, mirror,
+                                json_integer_value(json_object_iter_value(first))))
+            return;
+        json_object_del(groups_of(self), mirror);
+    }
+    self->at = 0;
+    kept_delete(&self->call, RT_OK);
+}
+
+static void groups_commit(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    self->at = self->tries = 0;
+    if (goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) group_next(&self->pause);
+}
+
+// THE MARK of a partitioned topic
+
+static bool unmark(struct admin_call *call, json_t *record) {
+    const json_t *own = deleted_whole_record(deleted_call_of(call));
+    if (!json_equal(json_object_get(record, DELETED_WHOLE_RETURNING),
+                    json_object_get(own, DELETED_WHOLE_RETURNING)))
+        return true;
+    json_object_del(record, DELETED_WHOLE_RETURNING);
+    json_object_set_new(record, "deleted", json_false());
+    return true;
+}
+
+static void whole_open(struct deleted_call *self) {
+    struct admin_call *call = &self->call;
+    if (!json_object_get(self->logs->kept, "whole")) return groups_commit(call, RT_OK);
+    if (admin_path(call, "%s", deleted_whole_path(self))) admin_update(call, unmark, groups_commit);
+}
+
+// THE LOGS
+
+static void log_next(struct deleted_call *self);
+
+// The commit may have failed as the repetition of one that has succeeded.
+static void on_witness(struct broker_steps *steps, rt_err err) {
+    struct deleted_call *self = rt_container_of(steps, struct deleted_call, call.steps);
+    struct admin_call *call = &self->call;
+    if (err) return admin_refuse_err(call, err, "The deleted topic was purged or restored");
+    const json_t *kept = deleted_hold(self, admin_record(call));
+    if (!kept) return;
+    if (rt_bytes_equal(broker_kept_decode(json_object_get(kept, "returnedAs"), call->arena),
+                       self->target.full)) {
+        self->logs[self->at].has_returned = true;
+        return log_next(self);
+    }
+    if (self->err == RT_EEXIST)
+        return admin_refuse(call, 409,
+                            "A topic or queue of this name was just created. Delete it first, or "
+                            "use --as NAME");
+    admin_refuse(call, 503, "The topic was not restored: %s. Repeat the restore",
+                 rt_err_text(self->err));
+}
+
+static void on_committed(struct meta_record_op *op, rt_err err) {
+    struct deleted_call *self = rt_container_of(op, struct deleted_call, commit);
+    self->err = err;
+    self->logs[self->at].has_returned = !err;
+    if (!err) return log_next(self);
+    if (admin_path(&self->call, "%s", self->logs[self->at].path))
+        broker_steps_read_current(&self->call.steps, on_witness);
+}
+
+static void log_commit(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (goes_on(self, err == RT_EEXIST ? RT_OK : err))
+        meta_records_commit(context_of(self)->records, &self->commit, self->changes,
+                            self->change_count, on_committed);
+}
+
+static void origin_next(struct deleted_call *self);
+
+static void on_origin_removed(struct ledger_store_op *op, rt_err err) {
+    struct deleted_call *self = rt_container_of(op, struct deleted_call, ledger);
+    if (!err || err == RT_ENOTFOUND) self->inner++;
+    if (goes_on(self, err == RT_EAGAIN || err == RT_ENOTFOUND ? RT_OK : err)) origin_next(self);
+}
+
+// The collector of orphans would look for the ledger in the record of the former name.
+static void origin_remove(struct ledger_store_op *op, rt_err err) {
+    struct deleted_call *self = rt_container_of(op, struct deleted_call, ledger);
+    const struct broker_kept_ledger ledger = self->logs[self->at].content.ledgers[self->inner];
+    if (err || !managed_custom_value(op->metadata, MANAGED_ORIGIN_KEY).size)
+        return on_origin_removed(op, err);
+    struct proto_ledger_metadata *next = rt_arena_alloc(self->call.arena, sizeof(*next));
+    struct proto_ledger_custom *custom =
+        rt_arena_zero(self->call.arena, op->metadata->custom_count, sizeof(*custom));
+    *next = *op->metadata;
+    next->custom = custom;
+    next->custom_count = 0;
+    for (size_t i = 0; i < op->metadata->custom_count; i++) {
+        if (!rt_bytes_equal(op->metadata->custom[i].key, RT_BYTES_LITERAL(MANAGED_ORIGIN_KEY)))
+            custom[next->custom_count++] = op->metadata->custom[i];
+    }
+    if (goes_on(self, RT_OK))
+        ledger_store_write(context_of(self)->store, op, ledger.id, next, op->version,
+                           on_origin_removed);
+}
+
+static void origin_next(struct deleted_call *self) {
+    struct admin_call *call = &self->call;
+    const struct deleted_log *log = &self->logs[self->at];
+    const char *folder = NULL;
+    if (self->is_renamed && self->inner < log->content.ledger_count)
+        return ledger_store_read(context_of(self)->store, &self->ledger,
+                                 log->content.ledgers[self->inner].id, call->arena, NULL,
+                                 origin_remove);
+    self->changes = deleted_log_changes(self, log, &self->change_count, &folder);
+    if (!folder) return log_commit(call, RT_OK);
+    if (admin_path(call, "%s", folder)) admin_create(call, NULL, log_commit);
+}
+
+static void log_next(struct deleted_call *self) {
+    while (self->at < self->count && self->logs[self->at].has_returned) self->at++;
+    self->inner = 0;
+    if (!goes_on(self, RT_OK)) return;
+    if (self->at == self->count) return whole_open(self);
+    origin_next(self);
+}
+
+static void on_folder(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    self->at = 0;
+    if (goes_on(self, err == RT_EEXIST ? RT_OK : err)) log_next(self);
+}
+
+// WHAT A LOG NEEDS BEFORE IT IS LOADED: policies, the partitioned topic, schemas and origins
+
+static void folder_create(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    const struct rt_bytes folder =
+        proto_zk_path_parent(rt_bytes_of(deleted_log_path(self, &self->target)));
+    if (goes_on(self, err) && admin_path(call, "%.*s", (int)folder.size, (const char *)folder.data))
+        admin_create(call, NULL, on_folder);
+}
+
+// Unlike __change_events, this record is in force at once, and without a topic.
+static void policies_store(struct deleted_call *self) {
+    struct admin_call *call = &self->call;
+    json_t *policies = deleted_policies_record(self);
+    struct rt_buf path = {0};
+    if (!policies) return folder_create(call, RT_OK);
+    broker_topic_policies_path(&self->target, &path);
+    const bool is_valid = admin_path(call, "%.*s", (int)path.size, (const char *)path.data);
+    rt_buf_fini(&path);
+    if (is_valid) admin_put(call, json_incref(policies), folder_create);
+}
+
+static void on_whole(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (err == RT_EEXIST) return admin_refuse(call, 409, "A topic of this name was just created");
+    if (goes_on(self, err)) policies_store(self);
+}
+
+static void whole_create(struct deleted_call *self) {
+    struct admin_call *call = &self->call;
+    const json_t *whole = deleted_whole_record(self);
+    if (!whole || self->has_whole) return on_whole(call, RT_OK);
+    if (admin_path(call, "%s", deleted_whole_path(self))) admin_create(call, whole, on_whole);
+}
+
+static void schema_next(struct deleted_call *self);
+
+static void on_schema(struct broker_schema_op *op, rt_err err) {
+    struct deleted_call *self = rt_container_of(op, struct deleted_call, schema);
+    const bool is_misplaced = !err && op->schemas->version != op->wanted.version;
+    broker_schema_op_fini(op);
+    if (is_misplaced)
+        return admin_refuse(&self->call, 409,
+                            "The name has other schemas now. Delete them with `geminga admin "
+                            "schemas delete --force`, or use --as NAME");
+    if (goes_on(self, err)) schema_next(self);
+}
+
+static void schema_next(struct deleted_call *self) {
+    const struct broker_topics *topics = self->call.site->topics;
+    const json_t *schemas = json_object_get(self->logs->kept, "schemas");
+    if (!json_is_array(schemas))
+        deleted_note(self, "Its schemas could not be read at the deletion, and are lost");
+    if (self->at == json_array_size(schemas)) return whole_create(self);
+    const struct broker_schemas registry = {context_of(self), &topics->options.recipe};
+    const struct broker_schema schema = deleted_schema(self, json_array_get(schemas, self->at++));
+    struct rt_buf id = {0};
+    broker_schema_id(&self->target, &id);
+    broker_schema_restore(&registry, &self->schema, rt_buf_bytes(&id), &schema, on_schema);
+    rt_buf_fini(&id);
+}
+
+// Rules that deny the former name, or the sources of its dead letters, hold for it again. Those
+// sources were deleted with the topic, so they count as unknown (broker/auth/origins.h).
+static bool origins_note(struct deleted_call *self, const struct broker_auth *auth) {
+    bool has_origins = false;
+    for (size_t i = 0; i < self->count; i++)
+        has_origins |= json_is_true(json_object_get(self->logs[i].kept, "hasOrigins"));
+    if (has_origins) {
+        deleted_note(self,
+                     "It may hold dead letters, so a role with a Deny of Read in its tenant "
+                     "needs an ACL that allows Read on it by name");
+        if (!broker_unknown_origin_note(auth, &self->target, false)) return false;
+    }
+    return !self->is_renamed ||
+           broker_origin_note(auth, self->former.full, self->target.full, false);
+}
+
+static void origins_await(struct rt_timer *timer) {
+    struct deleted_call *self = rt_container_of(timer, struct deleted_call, pause);
+    const struct broker_auth *auth = broker_topics_auth(self->call.site->topics);
+    if (!goes_on(self, RT_OK)) return;
+    if (!auth || origins_note(self, auth)) return schema_next(self);
+    if (++self->tries < ORIGINS_TRIES) return pause_begin(self, origins_await, ORIGINS_PAUSE_MS);
+    admin_refuse(&self->call, 503,
+                 "The origins of the topic were not stored; see the broker's log");
+}
+
+static void on_space(struct admin_call *call, rt_err err) {
+    if (goes_on(deleted_call_of(call), err)) origins_await(&deleted_call_of(call)->pause);
+}
+
+void deleted_return_start(struct deleted_call *self) {
+    struct admin_call *call = &self->call;
+    size_t returned = 0;
+    for (size_t i = 0; i < self->count; i++) returned += self->logs[i].has_returned;
+    const json_t *grants = json_object_get(
+        json_object_get(json_object_get(self->logs->kept, "space"), "auth_policies"),
+        "destination_auth");
+    if (json_object_size(json_object_get(grants, rt_arena_text(call->arena, self->former.full))))
+        deleted_note(self, "The permissions on the topic did not return. Grant them again");
+    if (returned == self->count) return whole_open(self);
+    if (!self->creates_space) return on_space(call, RT_OK);
+    deleted_note(self, "The namespace was created again, without permissions and rules");
+    if (admin_space_path(call)) admin_create(call, deleted_space_record(self), on_space);
+}

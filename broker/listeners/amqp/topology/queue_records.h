@@ -1,0 +1,9 @@
+// Lets a deleted queue return with its topic.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_QUEUE_RECORDS_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_QUEUE_RECORDS_H
+
+#include "broker/queue_records.h"
+
+extern const struct broker_queue_records amqp_queue_records;
+
+#endif

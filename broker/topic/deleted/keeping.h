@@ -1,0 +1,29 @@
+// Keeps the log of a topic that is being deleted (broker/storage/log/kept/kept.h).
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_TOPIC_DELETED_KEEPING_H
+#define GEMINGA_BROKER_TOPIC_DELETED_KEEPING_H
+
+#include "broker/queue_records.h"
+#include "broker/topic/topic.h"
+
+struct broker_auth;
+struct broker_keeping_rules {
+    uint64_t keep_ms;
+    const struct broker_queue_records *queues;                                 // static
+    const struct broker_auth *(*auth_of)(const struct broker_topics *topics);  // may return NULL
+};
+// Until this is called nothing is kept.
+void broker_keeping_configure(struct broker_topics *topics, struct broker_keeping_rules rules);
+uint64_t broker_keeping_ms(const struct broker_topics *topics);  // 0: nothing is kept
+const struct broker_queue_records *broker_keeping_queues(const struct broker_topics *topics);
+
+// Before the topic closes: sets topic->keeping if the topic is worth keeping. Its cursors are then
+// stored instead of deleted.
+void broker_keeping_begin(struct broker_topic *topic);
+// After the cursors have closed. RT_OK: the topic's records are gone. RT_EUNSUPPORTED: it is not
+// kept after all, so the caller deletes its cursors and its log. RT_ELOCKED: another broker has it.
+void broker_keeping_finish(struct broker_topic *topic, struct managed_op *op,
+                           managed_op_done_fn *done);
+
+#endif

@@ -1,0 +1,190 @@
+#include "cli/backup/deleted_topics.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/names.h"
+#include "cli/shared/pulsar_run.h"
+#include "cli/users/users.h"
+#include "runtime/terminal.h"
+#include "runtime/text/time_text.h"
+
+struct run {
+    struct admin_session *session;
+    const struct deleted_request *request;
+    struct rt_arena arena;
+    json_t *chosen;  // rows of the admin API
+};
+
+static void line_print(FILE *out, const char *text) {
+    rt_terminal_print_inline(out, rt_bytes_of(text));
+    fputc('\n', out);
+}
+
+// LISTING
+
+static const char *time_text(struct run *self, const json_t *row, const char *key) {
+    char text[RT_TIME_TEXT_SIZE];
+    rt_time_print((uint64_t)json_integer_value(json_object_get(row, key)), text);
+    return rt_arena_text(&self->arena, rt_bytes_of(text));
+}
+
+static int row_compare(const void *one, const void *other) {
+    const json_t *a = *(const json_t *const *)one, *b = *(const json_t *const *)other;
+    const json_int_t x = json_integer_value(json_object_get(a, "deletedMs"));
+    const json_int_t y = json_integer_value(json_object_get(b, "deletedMs"));
+    return (x > y) - (x < y);
+}
+
+static void rows_print(struct run *self, const json_t *rows) {
+    const size_t count = json_array_size(rows);
+    const json_t **sorted = (const json_t **)rt_arena_zero(&self->arena, count + 1, sizeof(void *));
+    if (!count) return (void)puts("No deleted topic is kept.");
+    for (size_t i = 0; i < count; i++) sorted[i] = json_array_get(rows, i);
+    qsort((void *)sorted, count, sizeof(void *), row_compare);
+    printf("%-16s  %-24s  %-24s  %12s  %10s  TOPIC\n", "ID", "DELETED", "KEPT UNTIL", "BYTES",
+           "PARTITIONS");
+    for (size_t i = 0; i < count; i++) {
+        const json_t *row = sorted[i];
+        line_print(stdout,
+                   rt_arena_print(&self->arena, "%-16s  %-24s  %-24s  %12lld  %10lld  %s",
+                                  broker_json_text_of(row, "id"), time_text(self, row, "deletedMs"),
+                                  time_text(self, row, "keptUntilMs"),
+                                  json_integer_value(json_object_get(row, "bytes")),
+                                  json_integer_value(json_object_get(row, "partitions")),
+                                  broker_json_text_of(row, "topic")));
+    }
+}
+
+// CHOOSING
+
+static const char *full_of(struct run *self, const char *given) {
+    struct rt_buf full = {0};
+    broker_name_complete(rt_bytes_of(given), &full);
+    const char *text = rt_arena_text(&self->arena, rt_buf_bytes(&full));
+    rt_buf_fini(&full);
+    return text;
+}
+
+// Returns the route of a topic's namespace; NULL: the name is invalid.
+static const char *route_of(struct run *self, const char *full) {
+    struct broker_name name;
+    if (broker_name_parse(rt_bytes_of(full), &name)) return NULL;
+    return rt_arena_print(&self->arena, "deletedTopics/%s/%s",
+                          users_encode(&self->arena, rt_arena_text(&self->arena, name.tenant)),
+                          users_encode(&self->arena, rt_arena_text(&self->arena, name.space)));
+}
+
+static size_t count_of(const json_t *rows, const json_t *row, const char *key) {
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        if (json_equal(json_object_get(json_array_get(rows, i), key), json_object_get(row, key)))
+            count++;
+    return count;
+}
+
+// Returns false after printing an error.
+static bool name_choose(struct run *self, const char *given) {
+    const char *slash = strchr(given, '/'), *id = self->request->id;
+    const bool is_space = slash && !strchr(slash + 1, '/');
+    const char *full =
+        full_of(self, is_space ? rt_arena_print(&self->arena, "%s/t", given) : given);
+    const char *route = route_of(self, full);
+    json_t *rows = route ? admin_get(self->session, route, true) : NULL;
+    bool is_found = false;
+    if (route && !rows) return false;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        if ((!is_space && strcmp(broker_json_text_of(row, "topic"), full) != 0) ||
+            (*id && strcmp(broker_json_text_of(row, "id"), id) != 0))
+            continue;
+        is_found = true;
+        if (!count_of(self->chosen, row, "id")) json_array_append(self->chosen, row);
+    }
+    json_decref(rows);
+    if (!is_found)
+        line_print(stderr,
+                   rt_arena_print(&self->arena, "%s: no such deleted topic is kept", given));
+    return is_found;
+}
+
+// RESTORING AND PURGING
+
+static bool row_change(struct run *self, const json_t *row) {
+    const struct deleted_request *request = self->request;
+    struct admin_session *session = self->session;
+    struct rt_arena *arena = &self->arena;
+    const char *topic = broker_json_text_of(row, "topic"), *route = route_of(self, topic);
+    const char *why = route ? NULL : "its name is invalid";
+    json_t *answer = NULL;
+    if (!request->purges && count_of(self->chosen, row, "topic") > 1)
+        why =
+            rt_arena_print(arena, "the name was deleted several times. For that of %s, add --id %s",
+                           time_text(self, row, "deletedMs"), broker_json_text_of(row, "id"));
+    if (!why) {
+        const char *path =
+            rt_arena_print(arena, "%s/%s%s%s", route, broker_json_text_of(row, "id"),
+                           *request->as ? "?as=" : "", users_encode(arena, request->as));
+        if (!admin_ask(session, request->purges ? "DELETE" : "POST", path, RT_BYTES(NULL, 0)))
+            return false;
+        if (broker_json_parse(RT_BYTES(session->body, session->body_size), &answer, NULL))
+            answer = NULL;
+        if (session->status / 100 != 2)
+            why = rt_arena_print(arena, "%s (HTTP %d)", broker_json_text_of(answer, "reason"),
+                                 session->status);
+    }
+    const char *verb = request->purges ? "purged" : "restored";
+    if (why)
+        line_print(stderr, rt_arena_print(arena, "%s: NOT %s: %s", topic, verb, why));
+    else
+        line_print(stdout,
+                   rt_arena_print(arena, "%s: %s%s%s", topic, verb, *request->as ? " as " : "",
+                                  *request->as ? broker_json_text_of(answer, "topic") : ""));
+    const json_t *notes = json_object_get(answer, "notes");
+    for (size_t i = 0; i < json_array_size(notes); i++)
+        line_print(stdout,
+                   rt_arena_print(arena, "  %s.", json_string_value(json_array_get(notes, i))));
+    json_decref(answer);
+    return !why;
+}
+
+static int chosen_run(struct run *self) {
+    const struct deleted_request *request = self->request;
+    bool is_done = true;
+    for (size_t i = 0; i < request->name_count; i++)
+        is_done &= name_choose(self, request->names[i]);
+    const size_t count = json_array_size(self->chosen);
+    if (*request->as && count > 1 &&
+        count_of(self->chosen, json_array_get(self->chosen, 0), "topic") < count) {
+        pulsar_complain(self->session->command, "--as needs a single topic");
+        return CLI_USAGE;
+    }
+    if (request->is_dry_run && count) rows_print(self, self->chosen);
+    for (size_t i = 0; i < count && !request->is_dry_run; i++)
+        is_done &= row_change(self, json_array_get(self->chosen, i));
+    return is_done ? CLI_OK : CLI_FAILED;
+}
+
+int deleted_topics_run(struct admin_session *session, const struct deleted_request *request) {
+    struct run self = {.session = session, .request = request};
+    int status = CLI_OK;
+    if (request->purges && *request->as) {
+        pulsar_complain(session->command, "--purge and --as exclude each other");
+        return CLI_USAGE;
+    }
+    if (!request->name_count && (request->purges || *request->as || *request->id)) {
+        pulsar_complain(session->command, "name a topic or a namespace");
+        return CLI_USAGE;
+    }
+    self.chosen = request->name_count ? json_array() : admin_get(session, "deletedTopics", true);
+    if (request->name_count)
+        status = chosen_run(&self);
+    else if (self.chosen)
+        rows_print(&self, self.chosen);
+    else
+        status = CLI_FAILED;
+    json_decref(self.chosen);
+    rt_arena_fini(&self.arena);
+    return status;
+}

@@ -1,0 +1,323 @@
+"""Deleted topics, queues and namespaces come back with their consumers' positions, until they are purged."""
+
+import contextlib
+import json
+import signal
+import time
+import unittest
+
+import pika
+import pulsar
+from confluent_kafka import Consumer, Producer, TopicCollection, TopicPartition, admin
+from pulsar.schema import AvroSchema, Record, String
+
+from tests.interop.storage import test_standby_objects
+from tests.interop.storage.test_copies import (KEEPS_ALL, TOPICS, client_of, geminga, metadata_of, offload, publish,
+                                               texts_of)
+from tests.interop.support import teams
+from tests.interop.support.all_listeners import AllListeners
+from tests.interop.support.rocketmq_wire import Wire
+from tests.interop.support.servers import START_TIMEOUT_S, wait_until
+
+KEPT = "/deleted-topics"
+KEEPS_DELETED = "geminga.deletedTopicRetentionSeconds=86400"
+TIME_KEY = "brokers/configuration/geminga.deletedTopicRetentionSeconds"
+
+
+class First(Record):
+    name = String()
+
+
+class Second(Record):
+    name = String()
+    town = String()
+
+
+def deleted(server, *words, status=0):
+    return geminga(server, "restore", "topics", "--deleted", *words, status=status)
+
+
+def rows_of(server, topic):
+    return [row for row in server.ask("GET", "deletedTopics") if row["topic"].endswith(f"/{topic}")]
+
+
+def ledger_path(ledger):
+    return f"/ledgers/00/0000/L{ledger:04}"
+
+
+def ledger_of(server, topic):
+    return ledger_path(server.ask("GET", f"{TOPICS}/{topic}/internalStats")["ledgers"][0]["ledgerId"])
+
+
+def await_sweeps(server):
+    """Leaves an orphan with a later id than all ledgers so far, and waits for its deletion."""
+    topic = f"orphan{time.monotonic_ns()}"
+    publish(server, topic, ["0"])
+    ledger = ledger_of(server, topic)
+    server.ask("PUT", f"{TOPICS}/{topic}/unload")
+    with metadata_of(server) as meta:
+        meta.delete(f"/managed-ledgers/public/default/persistent/{topic}", recursive=True)
+        wait_until("the orphan is deleted", lambda: not meta.exists(ledger))
+
+
+def backlog_make(server, topic):
+    """Of the messages 0 to 4, the subscription `s` has acknowledged 0, 1 and 3."""
+    with client_of(server) as client:
+        consumer = client.subscribe(topic, "s", consumer_type=pulsar.ConsumerType.Shared)
+        publish(server, topic, map(str, range(5)))
+        for message in [consumer.receive(START_TIMEOUT_S * 1000) for _ in range(5)]:
+            if message.data() in b"013":
+                consumer.acknowledge(message)
+        consumer.close()
+
+
+def backlog_of(server, topic):
+    with client_of(server) as client:
+        consumer = client.subscribe(topic, "s", consumer_type=pulsar.ConsumerType.Shared)
+        publish(server, topic, ["end"])
+        return list(iter(lambda: consumer.receive(START_TIMEOUT_S * 1000).data().decode(), "end"))
+
+
+class Protocols(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(AllListeners(["geminga.orphanSweepIntervalSeconds=1",
+                                                         "forceDeleteNamespaceAllowed=true"]))
+        cls.kafka = {"bootstrap.servers": f"127.0.0.1:{cls.server.kafka_port}"}
+
+    def test_a_subscription_goes_on_where_it_was_with_policies_and_schemas(self):
+        server, retention = self.server, {"retentionTimeInMinutes": 77, "retentionSizeInMB": 5}
+        backlog_make(server, "orders")
+        server.ask("POST", f"{TOPICS}/orders/retention", retention)
+        for record in First, Second:
+            server.ask("POST", "schemas/public/default/orders/schema",
+                       {"type": "AVRO", "schema": AvroSchema(record).schema_info().schema()})
+            if record is First:
+                server.ask("DELETE", "schemas/public/default/orders/schema")
+        schema = server.ask("GET", "schemas/public/default/orders/schema")
+        self.assertEqual(schema["version"], 2)
+        server.ask("DELETE", f"{TOPICS}/orders")
+        self.assertNotIn("persistent://public/default/orders", server.ask("GET", TOPICS))
+        self.assertIn("persistent://public/default/orders\n", deleted(server))
+        await_sweeps(server)
+        server.restart()
+        self.assertIn("orders: restored", deleted(server, "orders"))
+        self.assertEqual(server.ask("GET", f"{TOPICS}/orders/retention"), retention)
+        self.assertEqual(server.ask("GET", "schemas/public/default/orders/schema") | {"timestamp": 0},
+                         schema | {"timestamp": 0})
+        self.assertEqual(backlog_of(server, "orders"), ["2", "4"])
+        self.assertIn("no such deleted topic", deleted(server, "orders", status=1))
+
+    def test_a_successor_is_not_overwritten_and_another_name_outlasts_the_sweeps(self):
+        server = self.server
+        backlog_make(server, "taken")
+        server.ask("DELETE", f"{TOPICS}/taken")
+        publish(server, "taken", ["successor"])
+        self.assertIn("never overwritten", deleted(server, "taken", status=1))
+        server.ask("DELETE", f"{TOPICS}/taken")
+        self.assertIn("add --id", deleted(server, "taken", status=1))
+        first = min(rows_of(server, "taken"), key=lambda row: row["deletedMs"])
+        deleted(server, "taken", "--id", first["id"], "--as", "former")
+        deleted(server, "taken")
+        await_sweeps(server)
+        server.ask("PUT", f"{TOPICS}/former/unload")
+        self.assertEqual(backlog_of(server, "former"), ["2", "4"])
+        self.assertEqual(texts_of(server, "taken", 1), ["successor"])
+
+    def kafka_fill(self, topic):
+        """Partition 0 gets five records, of which the group `g` commits three. Partition 1 stays empty."""
+        producer = Producer(self.kafka)
+        for number in range(5):
+            producer.produce(topic, str(number), partition=0)
+        self.assertEqual(producer.flush(START_TIMEOUT_S), 0)
+        with contextlib.closing(Consumer(self.kafka | {"group.id": "g"})) as consumer:
+            consumer.commit(offsets=[TopicPartition(topic, 0, 3)], asynchronous=False)
+        stats = f"{TOPICS}/{topic}-partition-0/stats"
+        wait_until("the group has its mirror", lambda: "kafka.g" in self.server.ask("GET", stats)["subscriptions"])
+
+    def kafka_next(self, topic):
+        with contextlib.closing(Consumer(self.kafka | {"group.id": "g"})) as consumer:
+            consumer.assign([TopicPartition(topic, 0)])
+            record = consumer.poll(START_TIMEOUT_S)
+            return record.offset(), record.value()
+
+    def test_a_group_of_kafka_goes_on_where_it_was_also_under_another_name(self):
+        client = admin.AdminClient(self.kafka)
+
+        def id_of(topic):
+            return str(client.describe_topics(TopicCollection([topic]))[topic].result().topic_id)
+
+        client.create_topics([admin.NewTopic("log", 2, config={"retention.ms": "7777777"})])["log"].result()
+        self.kafka_fill("log")
+        first_id = id_of("log")
+        for name in "log", "renamed":
+            client.delete_topics(["log"])["log"].result()
+            deleted(self.server, "log", "--as", name)
+            self.assertEqual(self.kafka_next(name), (3, b"3"))
+            self.assertEqual(id_of(name) == first_id, name == "log")
+            resource = admin.ConfigResource("topic", name)
+            self.assertEqual(client.describe_configs([resource])[resource].result()["retention.ms"].value, "7777777")
+
+    def test_a_group_of_rocketmq_goes_on_where_it_was(self):
+        with Wire(self.server.rocketmq_ports["public/default"]) as wire:
+            wire.create("parcels").ok()
+            for number in range(3):
+                wire.send("parcels", b"%d" % number).ok()
+            wire.commit("carriers", "parcels", 2).ok()
+            wire.ask(215, {"topic": "parcels"}).ok()
+            deleted(self.server, "parcels")
+            wait_until("the topic is known", lambda: wire.committed("carriers", "parcels").code == 0)
+            self.assertEqual(wire.committed("carriers", "parcels").number("offset"), 2)
+            self.assertEqual([message.body for message in wire.pull("carriers", "parcels", 2).messages()], [b"2"])
+
+    def test_a_queue_returns_with_its_backlog_and_arguments_unless_it_is_temporary(self):
+        arguments = {"x-max-priority": 5, "x-max-length": 100}
+        with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", self.server.amqp_port)) as connection:
+            channel = connection.channel()
+            channel.confirm_delivery()
+            for queue, own, count in ("expiring", {"x-expires": 900000}, 1), ("drained", {}, 1), ("jobs", arguments, 4):
+                channel.queue_declare(queue, durable=True, arguments=own)
+                for number in range(count):
+                    channel.basic_publish("", queue, str(number), pika.BasicProperties(priority=number))
+                if queue != "expiring":
+                    channel.basic_ack(channel.basic_get(queue)[0].delivery_tag)
+                channel.queue_delete(queue)
+            wait_until("the queue is kept", lambda: rows_of(self.server, "amqp.jobs"))
+            deleted(self.server, "amqp.jobs", "--as", "amqp.tasks")
+            self.assertEqual(channel.queue_declare("tasks", passive=True).method.message_count, 3)
+            channel.queue_declare("tasks", durable=True, arguments=arguments)
+            self.assertEqual([channel.basic_get("tasks", True)[2] for _ in range(3)], [b"2", b"1", b"0"])
+        self.assertEqual(rows_of(self.server, "amqp.expiring") + rows_of(self.server, "amqp.drained"), [])
+
+    def test_a_compacted_topic_keeps_the_values_that_only_its_compacted_ledger_has(self):
+        server = self.server
+        with client_of(server) as client:
+            producer = client.create_producer("table", batching_enabled=False)
+            for text in "old", "new":
+                producer.send(text.encode(), partition_key="key")
+        server.ask("PUT", f"{TOPICS}/table/compaction")
+        wait_until("it is compacted", lambda: server.ask("GET", f"{TOPICS}/table/compaction")["status"] == "SUCCESS")
+        server.ask("DELETE", f"{TOPICS}/table")
+        await_sweeps(server)
+        deleted(server, "table")
+        with client_of(server) as client:
+            reader = client.create_reader("table", pulsar.MessageId.earliest, is_read_compacted=True)
+            self.assertEqual(reader.read_next(START_TIMEOUT_S * 1000).data(), b"new")
+
+    def test_a_namespace_returns_with_its_policies_and_its_topics(self):
+        server = self.server
+        server.ask("PUT", "namespaces/public/shop")
+        server.ask("POST", "namespaces/public/shop/messageTTL", 7777)
+        server.ask("PUT", "persistent/public/shop/parted/partitions", 1)
+        server.ask("PUT", "persistent/public/shop/empty")
+        for topic in "plain", "parted":
+            backlog_make(server, f"public/shop/{topic}")
+        server.ask("DELETE", "namespaces/public/shop?force=true")
+        self.assertEqual(deleted(server, "public/shop").count(": restored"), 2)
+        self.assertEqual(server.ask("GET", "namespaces/public/shop/messageTTL"), 7777)
+        for topic in "plain", "parted":
+            self.assertEqual(backlog_of(server, f"public/shop/{topic}"), ["2", "4"])
+
+    def test_a_topic_with_a_hole_does_not_return(self):
+        server = self.server
+        publish(server, "holed", ["0"])
+        server.ask("PUT", f"{TOPICS}/holed/unload")
+        ledger = ledger_of(server, "holed")
+        server.ask("DELETE", f"{TOPICS}/holed")
+        with metadata_of(server) as meta:
+            meta.delete(ledger)  # as a collector without the guard would
+        self.assertIn("are gone", deleted(server, "holed", status=1))
+        self.assertNotIn("persistent://public/default/holed", server.ask("GET", TOPICS))
+
+    def test_a_purge_and_the_end_of_the_time_delete_the_ledgers(self):
+        server, ledgers = self.server, []
+        for topic in "purged", "expired":
+            publish(server, topic, ["0"])
+            ledgers.append(ledger_of(server, topic))
+            server.ask("DELETE", f"{TOPICS}/{topic}")
+        deleted(server, "--purge", status=2)
+        deleted(server, "purged", "--purge", "--dry-run")
+        with metadata_of(server) as meta:
+            self.assertTrue(all(map(meta.exists, ledgers)))
+            deleted(server, "purged", "--purge")
+            self.assertEqual([bool(meta.exists(ledger)) for ledger in ledgers], [False, True])
+            server.ask("POST", f"{TIME_KEY}/1")
+            wait_until("all is purged", lambda: not meta.exists(ledgers[1]) and not meta.get_children(KEPT))
+        server.ask("POST", f"{TIME_KEY}/86400")
+        wait_until("the time is back", lambda: server.ask(
+            "GET", "brokers/configuration/runtime")["geminga.deletedTopicRetentionSeconds"] == "86400")
+
+
+class Objects(test_standby_objects.PairCase):
+    def test_objects_and_pages_outlast_sweeps_and_scans_and_go_with_a_purge(self):
+        server = self.enterContext(self.server(*KEEPS_ALL, KEEPS_DELETED, "managedLedgerPageLedgers=2"))
+        texts = list(map(str, range(7)))
+        for text in texts:
+            publish(server, "archive", [text])
+            offload(server, "archive")
+        record = "/managed-ledgers/public/default/persistent/archive"
+        with metadata_of(server) as meta:
+            wait_until("it has pages", lambda: meta.get(record)[0][:2] == b"GP")
+        objects = self.objects()
+        server.ask("DELETE", f"{TOPICS}/archive")
+        await_sweeps(server)
+        await_sweeps(server)
+        self.assertIn("a deleted topic that is kept may need it",
+                      geminga(server, *test_standby_objects.SCAN, "--all", status=None))
+        self.assertLessEqual(set(objects), set(self.objects()))
+        self.assertIn("former name", deleted(server, "archive", "--as", "other", status=1))
+        deleted(server, "archive")
+        self.assertEqual(texts_of(server, "archive", len(texts)), texts)
+        server.ask("DELETE", f"{TOPICS}/archive?force=true")
+        deleted(server, "archive", "--purge")
+        wait_until("the objects are deleted", lambda: not set(objects) & set(self.objects()))
+
+    def test_a_promoted_standby_brings_back_what_the_primary_has_deleted(self):
+        east, west = self.pair(KEEPS_DELETED)
+        backlog_make(east, "orders")
+        offload(east, "orders")
+        east.ask("DELETE", f"{TOPICS}/orders")
+        test_standby_objects.await_cut(west)
+        self.switch(east, west)
+        await_sweeps(west)
+        deleted(west, "orders")
+        self.assertEqual(backlog_of(west, "orders"), ["2", "4"])
+
+
+class Tenants(unittest.TestCase):
+    def test_only_those_who_managed_the_namespace_get_at_its_deleted_topics(self):
+        server = teams.Teams(["forceDeleteNamespaceAllowed=true"])
+        self.addCleanup(server.folder.cleanup)
+        server.start()
+        self.addCleanup(server.end, signal.SIGTERM)
+        server.found_tenants()
+
+        def ask(role, method, path):
+            status, text = teams.request(server.http_port, method, f"/admin/v2/deletedTopics{path}", None, role)
+            return json.loads(text) if status == 200 else status
+
+        server.call("PUT", "/admin/v2/persistent/red/space/secret")
+        server.call("POST", "/topics/persistent/red/space/secret", {"messages": [{"payload": "0"}]})
+        server.call("DELETE", "/admin/v2/persistent/red/space/secret?force=true")
+        row, = ask("red-admin", "GET", "/red/space")
+        path = f"/red/space/{row['id']}"
+        self.assertIn(ask("red-admin", "GET", ""), (401, 403))
+        self.assertEqual(ask("red-admin", "POST", f"{path}?as=blue/space/secret"), 403)
+        self.assertEqual(ask("blue-admin", "POST", f"/blue/space/{row['id']}"), 404)
+        for role in "red-consume", "blue-admin":
+            for method, target in ("GET", "/red/space"), ("POST", path), ("DELETE", path):
+                self.assertIn(ask(role, method, target), (401, 403))
+
+        server.call("DELETE", "/admin/v2/namespaces/red/space?force=true")
+        self.assertEqual(ask("red-admin", "GET", "/red/space"), [row])
+        server.call("DELETE", "/admin/v2/tenants/red")
+        server.call("PUT", "/admin/v2/tenants/red", {"adminRoles": ["heir"], "allowedClusters": ["standalone"]})
+        for _ in "without the namespace", "with it":
+            self.assertEqual([ask("heir", "GET", "/red/space"), ask("heir", "POST", f"{path}?as=red/space/t"),
+                              ask("heir", "DELETE", path), ask("root", "POST", path)], [[], 404, 404, 409])
+            teams.request(server.http_port, "PUT", "/admin/v2/namespaces/red/space", None, "heir")
+        self.assertEqual(ask("root", "POST", f"{path}?as=blue/space/t")["topic"], "persistent://blue/space/t")
+
+
+if __name__ == "__main__":
+    unittest.main()
