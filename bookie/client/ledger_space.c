@@ -92,19 +92,46 @@ void ledger_client_ask_space(struct ledger_client *client) {
     spaces_ask(client, false);
 }
 
+static void fullest_note(const struct ledger_space *space, struct rt_bytes id,
+                         struct ledger_disk *fullest) {
+    if (!space || !space->total_bytes || space->free_bytes > space->total_bytes) return;
+    double used = (double)(space->total_bytes - space->free_bytes);
+    unsigned percent = (unsigned)(100 * used / (double)space->total_bytes);
+    if (percent >= fullest->used_percent)
+        *fullest = (struct ledger_disk){id, space->total_bytes, percent};
+}
+
 struct ledger_disk ledger_client_fullest(struct ledger_client *client) {
     const struct bookie_registry *registry = client->options.registry;
     struct ledger_disk fullest = {0};
     for (size_t i = 0; i < bookie_registry_count(registry); i++) {
         struct rt_bytes id = bookie_registry_at(registry, i)->id;
-        const struct ledger_space *space = space_find(client, id);
-        if (!space || !space->total_bytes || space->free_bytes > space->total_bytes) continue;
-        double used = (double)(space->total_bytes - space->free_bytes);
-        unsigned percent = (unsigned)(100 * used / (double)space->total_bytes);
-        if (percent >= fullest.used_percent)
-            fullest = (struct ledger_disk){id, space->total_bytes, percent};
+        fullest_note(space_find(client, id), id, &fullest);
     }
     return fullest;
+}
+
+static const struct rt_bytes *ensemble_of(const struct ledger *ledger) {
+    return ledger->metadata->segments[ledger->metadata->segment_count - 1].bookies;
+}
+
+void ledger_ask_space(struct ledger *ledger) {
+    for (unsigned slot = 0; slot < ledger->shape.ensemble_size; slot++) {
+        const struct rt_bytes id = ensemble_of(ledger)[slot];
+        struct ledger_space *space = space_find(ledger->client, id);
+        space_ask(space ? space : space_add(ledger->client, id));
+    }
+}
+
+bool ledger_fullest(const struct ledger *ledger, struct ledger_disk *fullest) {
+    *fullest = (struct ledger_disk){0};
+    for (unsigned slot = 0; slot < ledger->shape.ensemble_size; slot++) {
+        const struct rt_bytes id = ensemble_of(ledger)[slot];
+        const struct ledger_space *space = space_find(ledger->client, id);
+        if (space && space->is_asked) return false;
+        if (space && space->is_known) fullest_note(space, id, fullest);
+    }
+    return true;
 }
 
 struct ledger_disks ledger_client_disks(struct ledger_client *client) {

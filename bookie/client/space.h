@@ -17,6 +17,11 @@ struct ledger_disk {
 // Returns the registered bookie whose disks were the fullest in the last answers.
 struct ledger_disk ledger_client_fullest(struct ledger_client *client);
 
+// The same two for the bookies to which a ledger is written now. A bookie that has failed to answer
+// does not count. The second returns false while an answer is awaited.
+void ledger_ask_space(struct ledger *ledger);
+bool ledger_fullest(const struct ledger *ledger, struct ledger_disk *fullest);
+
 struct ledger_disks {
     uint64_t total_bytes, free_bytes;
     bool is_awaited;  // a bookie has been asked, and has not answered yet

@@ -235,19 +235,25 @@ static bool number_is_dropped(struct rt_bytes name) {
     return false;
 }
 
+int64_t backup_mirror_offset(const struct proto_ml_acks *state) {
+    for (size_t i = 0; i < state->property_count; i++) {
+        if (rt_bytes_equal(state->properties[i].name, RT_BYTES_LITERAL(BROKER_MIRROR_OFFSET)))
+            return state->properties[i].value;
+    }
+    return -1;
+}
+
 static void numbers_rewrite(const struct backup_renumbering *ids, const struct proto_ml_acks *state,
                             int64_t compacted, struct proto_ml_cursor *cursor,
                             struct rt_arena *arena) {
     struct proto_ml_number *all = rt_arena_zero(arena, state->property_count + 1, sizeof(*all));
     size_t count = 0;
-    bool is_mirror = false;
     for (size_t i = 0; i < state->property_count; i++) {
         if (!number_is_dropped(state->properties[i].name)) all[count++] = state->properties[i];
     }
     for (struct proto_ml_number *number = all; number < all + count; number++) {
         const char *name = rt_arena_text(arena, number->name);
         struct proto_ml_number *entry = entry_number_of(all, count, name, arena);
-        is_mirror |= is_same(name, BROKER_MIRROR_OFFSET) && number->value >= 0;
         if (is_same(name, BROKER_COMPACTION_NUMBER)) number->value = compacted;
         if (!entry) continue;
         const struct proto_ml_position position =
@@ -255,7 +261,8 @@ static void numbers_rewrite(const struct backup_renumbering *ids, const struct p
         number->value = position.ledger;
         entry->value = position.entry;
     }
-    if (is_mirror) all[count++] = (struct proto_ml_number){rt_bytes_of(BROKER_RESTORED_MIRROR), 1};
+    if (backup_mirror_offset(state) >= 0)
+        all[count++] = (struct proto_ml_number){rt_bytes_of(BROKER_RESTORED_MIRROR), 1};
     cursor->properties = all;
     cursor->property_count = count;
 }

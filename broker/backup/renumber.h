@@ -38,6 +38,8 @@ const char *backup_renumber_setting(const char *key, const char *value, uint64_t
 // `info` has a row for each of `ids`, and no pages. `mark` is the value of BROKER_RESTORED_MARK.
 void backup_renumber_topic(const struct backup_renumbering *ids, struct proto_ml_info *info,
                            const char *mark, uint64_t nonce, struct rt_arena *arena);
+// Returns the offset that a group's mirror shows; -1: none, or the cursor is no mirror.
+int64_t backup_mirror_offset(const struct proto_ml_acks *state);
 // Moves the latest state of a cursor into its record. `compacted` is the new id of the compacted
 // ledger, if the cursor names one.
 void backup_renumber_cursor(const struct backup_renumbering *ids, const struct proto_ml_acks *state,

@@ -23,7 +23,8 @@
             "Rate at which a restored cluster copies its backup to the bookies. 0 is no limit."),
     INT("geminga.restoreDiskUsagePercent", backup.restore_disk_percent, "85", 1, 100, FIXED,
         "A restored cluster copies no ledger that would fill a bookie's disks beyond this, and "
-        "reads it from the backup instead. Keep it below the bookies' diskUsageWarnThreshold."),
+        "reads it from the backup instead. A restore of single topics stops there. Keep it below "
+        "the bookies' diskUsageWarnThreshold."),
     TIME_IN(S, "geminga.claimIntervalSeconds", backup.claim_interval_s, "60", 1, 3600, FIXED,
             "Interval at which the cluster renews its claim in object storage. After a start it "
             "deletes no object for 2.5 intervals, in which a running original can object."),

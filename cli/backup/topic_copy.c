@@ -125,7 +125,7 @@ static rt_err part_read(struct run *run, size_t index) {
                        users_encode(arena, rt_arena_text(arena, run->target.local)), suffix);
     rt_err err = node ? opened_backup_topic(run->backup, node, arena, &part->info) : RT_OK;
     if (err) return err;
-    if (*backup_property(&part->info, BROKER_CLAIM_MARK, arena) ||
+    if (broker_record_is_claim(&part->info) ||
         *backup_property(&part->info, MANAGED_UNFINISHED_MARK, arena))
         return refuse(run, "it was being restored during this backup; choose another with --at");
     if (*backup_property(&part->info, BROKER_SHADOW_SOURCE, arena))
@@ -395,6 +395,22 @@ static rt_err part_copy(struct run *run, struct part *part) {
     return err ? err : record_build(run, part);
 }
 
+// The broker ignores a cursor that is no group's mirror.
+static rt_err offsets_commit(struct run *run, const struct part *part) {
+    rt_err err = RT_OK;
+    for (size_t i = 0; !err && i < part->cursor_count; i++) {
+        const int64_t offset = backup_mirror_offset(&part->cursors[i].state);
+        struct rt_buf name = {0};
+        if (offset >= 0 && !broker_name_decode(rt_bytes_of(part->cursors[i].name), &name))
+            err = ask(run, part, "restoreOffset",
+                      json_pack("{s:o, s:I}", "mirror", broker_json_text(rt_buf_bytes(&name)),
+                                "offset", (json_int_t)offset),
+                      NULL);
+        rt_buf_fini(&name);
+    }
+    return err;
+}
+
 // THE STEPS
 
 static struct part *first_with(const struct run *run, const char *state) {
@@ -424,6 +440,10 @@ static rt_err parts_copy(struct run *run) {
         if (has_state(part, "claimed")) err = record_put(run, part, "log", "", part->record);
     }
     run->copy->is_unfinished = err != RT_OK;
+    for (struct part *part = run->parts; !err && part < run->parts + run->count; part++) {
+        if (has_state(part, "claimed") && !run->copy->lacks_commits)
+            run->copy->lacks_commits = offsets_commit(run, part) != RT_OK;
+    }
     return err;
 }
 

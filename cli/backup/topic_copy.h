@@ -19,6 +19,7 @@ struct topic_copy {
     uint64_t entries, bytes;
     bool is_queue;
     bool is_unfinished;  // it has failed, and left the name claimed
+    bool lacks_commits;  // it is restored, but a coordinator of its groups has not answered
     struct rt_why why;   // of a failure
 };
 enum topic_copy_result topic_copy_run(struct topic_copy *copy);

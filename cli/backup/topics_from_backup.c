@@ -171,6 +171,9 @@ static void result_print(struct restoring *self, const struct topic_copy *copy,
                                   size_text(self, copy->bytes)));
     if (copy->is_unfinished)
         puts("  It serves no client until you repeat the command, or delete it with --force.");
+    if (copy->lacks_commits)
+        puts(
+            "  Its groups go on at their offsets, but may be listed only after their next commit.");
     if (copy->is_queue && result == TOPIC_COPY_RESTORED)
         puts("  Declare its AMQP queue and bindings again. The queue then has these messages.");
 }

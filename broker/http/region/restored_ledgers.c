@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "bookie/client/space.h"
 #include "broker/backup/renumber.h"
 #include "broker/http/region/region.h"
 #include "broker/parts/compaction/messages.h"
@@ -15,6 +16,8 @@
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/objects/control.h"
 #include "broker/topic/topic.h"
+
+enum { SPACE_WAIT_MS = 1 };
 
 struct copy_add {
     struct ledger_add add;
@@ -42,7 +45,7 @@ struct copy_call {
     struct rt_timer pause;
     uint64_t due_ns;
     struct rt_task store_closed;
-    bool is_reading;
+    bool is_reading, has_asked_space;
     rt_err err;
     struct rt_why why;
 };
@@ -167,12 +170,30 @@ static void on_piece(struct object_get *get, rt_err err) {
     entries_append(self);
 }
 
+// A bookie that the restore has filled would refuse the messages of all topics. RT_EAGAIN: an
+// answer is awaited.
+static rt_err space_check(struct copy_call *self) {
+    const int64_t limit = self->call.site->config->backup.restore_disk_percent;
+    struct ledger_disk disk;
+    if (!self->has_asked_space) ledger_ask_space(self->open.ledger);
+    self->has_asked_space = !ledger_fullest(self->open.ledger, &disk);
+    if (self->has_asked_space) return RT_EAGAIN;
+    if (disk.used_percent < limit) return RT_OK;
+    return rt_why_set(&self->why, RT_ENOSPACE,
+                      "the disks of bookie %.*s are %u %% full; add disks or bookies, or raise "
+                      "geminga.restoreDiskUsagePercent",
+                      (int)disk.bookie.size, (const char *)disk.bookie.data, disk.used_percent);
+}
+
 static void piece_next(struct rt_timer *timer) {
     struct copy_call *self = rt_container_of(timer, struct copy_call, pause);
     const uint64_t rate = (uint64_t)self->call.site->config->backup.restore_bytes_per_s;
     if (self->err) return copy_end(self, self->err);
     if (self->reader.entry == self->entries)
         return ledger_close(self->open.ledger, &self->close, on_closed);
+    const rt_err err = space_check(self);
+    if (err == RT_EAGAIN) return rt_timer_after(timer, SPACE_WAIT_MS * RT_NS_PER_MS);
+    if (err) return copy_end(self, err);
     if (!backup_note_find(self->note, self->reader.entry, &self->piece) ||
         self->piece.size > BACKUP_PIECE_BYTES_MAX)
         return copy_end(self, rt_why_set(&self->why, RT_ECORRUPT, "its pieces are invalid"));

@@ -1,6 +1,6 @@
 // The records of a topic or partition that `geminga restore topics` reads from a backup.
 //
-// A CLAIM is a record of the topic with only the property BROKER_CLAIM_MARK, which no broker
+// A CLAIM is a record of the topic with BROKER_CLAIM_MARK and without ledgers, which no broker
 // opens. Its creation and its version identify one attempt. A repeated restore writes the record
 // again, which ends the earlier attempt. The attempt then stores ledgers (restored_ledgers.c),
 // policies, schema, pages and cursors. Its last write replaces the claim by the topic's record.
@@ -14,6 +14,8 @@
 #include "broker/partitions.h"
 #include "broker/parts/replication/shadow_access.h"
 #include "broker/restored_names.h"
+#include "broker/service/mirrors/commits.h"
+#include "broker/service/rpc/remote.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/topic/topic.h"
 #include "meta/client/records_mount.h"
@@ -21,7 +23,7 @@
 #include "proto/pulsar/schema_records.h"
 #include "runtime/text/base64.h"
 
-enum { ORIGINS_WAIT_MS = 10, ORIGINS_WAITS_MAX = 2000 };
+enum { ORIGINS_WAIT_MS = 10, ORIGINS_WAITS_MAX = 2000, OFFER_PAUSE_MS = 200, OFFERS_MAX = 10 };
 
 struct claim_call {
     struct admin_call call;
@@ -92,6 +94,12 @@ static const char *property_read(struct admin_call *call, const char *key) {
     return backup_property(&record.info, key, call->arena);
 }
 
+static bool has_read_claim(struct admin_call *call) {
+    struct broker_log_record record;
+    return !broker_record_decode(call->steps.record.data, call->arena, &record) &&
+           broker_record_is_claim(&record.info);
+}
+
 // CLAIMING
 
 static void answer(struct claim_call *self, const char *state, const char *mark) {
@@ -154,7 +162,7 @@ static void on_log(struct broker_steps *steps, rt_err err) {
     struct claim_call *self = rt_container_of(steps, struct claim_call, call.steps);
     struct admin_call *call = &self->call;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!err && !*property_read(call, BROKER_CLAIM_MARK)) {
+    if (!err && !has_read_claim(call)) {
         const char *mark = property_read(call, BROKER_RESTORED_MARK);
         return answer(self, strcmp(mark, self->mark) == 0 ? "present" : "exists", mark);
     }
@@ -314,8 +322,7 @@ static void on_claim_read(struct broker_steps *steps, rt_err err) {
     const char *kind = broker_json_text_of(call->body, "kind");
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err || steps->record.version != admin_restored_number(call, "version") ||
-        steps->record.made_zxid != admin_restored_number(call, "zxid") ||
-        !*property_read(call, BROKER_CLAIM_MARK))
+        steps->record.made_zxid != admin_restored_number(call, "zxid") || !has_read_claim(call))
         return admin_refuse(call, 409, "The topic was deleted, or another restore has taken it");
     if (strcmp(kind, "log") == 0) {
         claim_change(self, META_RECORD_WRITE, self->data, on_changed);
@@ -344,7 +351,57 @@ static void post_record(struct admin_call *call) {
     log_read(self, on_claim_read);
 }
 
+// THE OFFSET OF A GROUP. Once its coordinator has it, it is listed, expires and can be deleted.
+
+struct offset_call {
+    struct admin_call call;
+    struct broker_name name;
+    struct broker_remote_call remote;
+    struct rt_timer pause;
+    unsigned tries;
+};
+
+static void on_offered(struct broker_remote_call *remote, const struct broker_refusal *refusal,
+                       struct rt_bytes verdict) {
+    struct offset_call *self = rt_container_of(remote, struct offset_call, remote);
+    (void)verdict;  // a group with members asks the mirror, and then commits by itself
+    if (!refusal) return admin_reply_json(&self->call, json_object());
+    rt_timer_after(&self->pause, OFFER_PAUSE_MS * RT_NS_PER_MS);
+}
+
+static void offset_offer(struct rt_timer *timer) {
+    struct offset_call *self = rt_container_of(timer, struct offset_call, pause);
+    struct admin_call *call = &self->call;
+    if (self->tries++ == OFFERS_MAX)
+        return admin_refuse(call, 503, "The coordinator of the group does not answer");
+    self->remote = (struct broker_remote_call){.done = on_offered};
+    if (!broker_mirror_offer(call->steps.service, &self->remote, &self->name,
+                             broker_json_text_of(call->body, "mirror"),
+                             admin_restored_number(call, "offset")))
+        admin_reply_json(call, json_object());
+}
+
+static void offset_cancel(struct admin_call *call) {
+    struct offset_call *self = rt_container_of(call, struct offset_call, call);
+    broker_remote_call_abandon(&self->remote);
+    self->tries = OFFERS_MAX;
+    rt_timer_after(&self->pause, 0);
+}
+
+static void post_offset(struct admin_call *call) {
+    struct offset_call *self = rt_container_of(call, struct offset_call, call);
+    if (!admin_restored_begin(call, &self->name)) return;
+    if (admin_restored_number(call, "offset") < 0)
+        return admin_refuse(call, 400, "`offset` is negative");
+    rt_timer_init(&self->pause, call->site->topics->loop, offset_offer, "admin.restore");
+    call->cancel = offset_cancel;
+    offset_offer(&self->pause);
+}
+
 static const struct admin_route routes[] = {
+    {"POST", "/admin/v2/:domain/:tenant/:namespace/:topic/restoreOffset", ADMIN_SUPERUSER,
+     post_offset, sizeof(struct offset_call),
+     "Commit the offset of a restored topic's group, unless the group has one or has members"},
     {"POST", "/admin/v2/:domain/:tenant/:namespace/:topic/restoreClaim", ADMIN_SUPERUSER,
      post_claim, sizeof(struct claim_call),
      "Reserve the name of a topic or partition for a restore from a backup"},

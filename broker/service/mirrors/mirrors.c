@@ -58,11 +58,11 @@ static void move_end(struct move *move, rt_err err) {
 // A commit for another cluster may have waited for this move, or for the members to leave.
 static void state_set(struct move *move, struct broker_subscription *mirror) {
     const int64_t shown = broker_mirror_state(mirror).offset;
+    const bool was_restored = broker_mirror_is_restored(mirror);
     broker_mirror_set_state(mirror, move->state);
-    if (broker_mirror_is_restored(mirror))
-        managed_cursor_set_number(mirror->cursor, BROKER_RESTORED_MIRROR, NULL);
+    if (was_restored) managed_cursor_set_number(mirror->cursor, BROKER_RESTORED_MIRROR, NULL);
     // A restore takes the stored offset for the group's. That may lag, but not be missing or ahead.
-    if (shown < 0 || move->state.offset < shown) {
+    if (was_restored || shown < 0 || move->state.offset < shown) {
         managed_cursor_pin_numbers(mirror->cursor);
         replication_cursor_flush(mirror->cursor);
     }

@@ -230,11 +230,6 @@ static bool is_unfinished(const struct proto_ml_info *info, int32_t version) {
            rt_bytes_equal(info->properties[0].key, RT_BYTES_LITERAL(MANAGED_UNFINISHED_MARK));
 }
 
-static bool is_claimed(const struct proto_ml_info *info) {
-    return info->property_count == 1 &&
-           rt_bytes_equal(info->properties[0].key, RT_BYTES_LITERAL(BROKER_CLAIM_MARK));
-}
-
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(op, struct managed_job_state, record)->owner;
     if (err == RT_ENOTFOUND && ledger->options.creates) {
@@ -251,7 +246,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     ledger->made_zxid = op->made_zxid;
     err = managed_info_load(ledger, op->data, &ledger->opening->why);
     if (err) return unreadable_open(ledger, err);
-    if (is_claimed(&ledger->info->info))
+    if (broker_record_is_claim(&ledger->info->info))
         return unreadable_open(ledger, rt_why_set(&ledger->opening->why, RT_EBUSY,
                                                   "it is being restored from a backup; let that "
                                                   "end, repeat it, or delete the topic by force"));

@@ -5,6 +5,7 @@ import http.server
 import math
 import os
 import re
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -16,13 +17,13 @@ from unittest import mock
 
 import confluent_kafka
 import pulsar
-from confluent_kafka import TopicPartition
+from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from kazoo.exceptions import NoNodeError
 from pulsar.schema import JsonSchema
 
 from tests.interop.restore_drill import (PATIENCE_S, SMALL_LEDGERS, SPACE, Order, Place, Server, amqp_channel,
-                                         kafka_settings, pulsar_client)
+                                         kafka_settings, pulsar_client, restored_standalone)
 from tests.interop.rocketmq.test_rocketmq_groups import commit, stored
 from tests.interop.storage.test_copies import metadata_of
 from tests.interop.support.rocketmq_wire import Wire
@@ -134,9 +135,9 @@ class RestoreTopics(unittest.TestCase):
             found = [int(consumer.receive(PATIENCE_MS).data().split()[0]) for _ in numbers]
         self.assertEqual(sorted(found), list(numbers))
 
-    def expect_unserved(self, topic):
+    def expect_unserved(self, topic, server=None):
         with self.assertRaises(urllib.error.HTTPError) as refusal:
-            self.server.ask("GET", f"{SPACE}/{topic}/internalStats")
+            (server or self.server).ask("GET", f"{SPACE}/{topic}/internalStats")
         self.assertIn("being restored", refusal.exception.read().decode())
         refusal.exception.close()
 
@@ -219,6 +220,42 @@ class RestoreTopics(unittest.TestCase):
         consumer = self.kafka_consumer("g")
         consumer.commit(offsets=[TopicPartition("clicks", 0, 50)], asynchronous=False)
         self.assertEqual(consumer.committed([TopicPartition("clicks", 0)], PATIENCE_S)[0].offset, 50)
+
+    def test_a_restored_group_is_listed_and_stays_deleted(self):
+        delete, admin = self.kafka_topic("views"), AdminClient(kafka_settings(self.server))
+        self.kafka_topic("likes")
+        self.kafka_send("views", [b"view"] * 10)
+        consumer = self.kafka_consumer("gone")
+        consumer.commit(offsets=[TopicPartition("views", 0, 7), TopicPartition("likes", 0, 0)], asynchronous=False)
+        self.await_mirror("views-partition-0", "kafka.gone")
+        self.back_up()
+        delete()
+        self.restore("views")
+        (listing,) = admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions("gone")]).values()
+        self.assertEqual({each.topic: each.offset for each in listing.result(PATIENCE_S).topic_partitions},
+                         {"views": 7, "likes": 0})
+        admin.delete_consumer_groups(["gone"])["gone"].result(PATIENCE_S)
+        wait_until("the offset is gone",
+                   lambda: consumer.committed([TopicPartition("views", 0)], PATIENCE_S)[0].offset < 0)
+
+    def test_a_group_that_has_members_during_the_restore_goes_on(self):
+        self.kafka_topic("busy")
+        self.kafka_send("busy", [b"%d" % number for number in range(10)])
+        consumer = self.kafka_consumer("members")
+        consumer.commit(offsets=[TopicPartition("busy", 0, 7)], asynchronous=False)
+        self.await_mirror("busy-partition-0", "kafka.members")
+        self.back_up()
+        consumer.subscribe(["busy"])
+        self.assertEqual(consumer.poll(PATIENCE_S).value(), b"7")
+        self.restore("busy", "--as", "busy2")
+        self.assertEqual(consumer.committed([TopicPartition("busy2", 0)], PATIENCE_S)[0].offset, 7)
+
+    def test_a_restore_does_not_fill_the_bookies(self):
+        self.fill("large", 1)
+        self.back_up()
+        with Server(["geminga.restoreDiskUsagePercent=1"]) as full:
+            done = full.run(*self.words("large"), check=False)
+        self.assertRegex(done.stdout, "NOT restored.*geminga.restoreDiskUsagePercent")
 
     def test_open_and_aborted_transactions_stay_hidden(self):
         self.kafka_topic("bank")
@@ -375,13 +412,37 @@ class RestoreTopics(unittest.TestCase):
         self.expect("halves2", range(240))
 
     def test_an_unfinished_topic_can_be_deleted(self):
-        self.fill("spoiled", 20, 1000)
-        self.back_up()
-        self.bucket.on_piece = lambda piece: piece[:-1] if len(piece) > 10000 else piece
-        self.assertIn("serves no client", self.restore("spoiled", "--as", "spoiled2", status=1))
+        self.unfinished_make("spoiled", "spoiled2")
         self.server.ask("DELETE", f"{SPACE}/spoiled2?force=true")
         self.fill("spoiled2", 1)
         self.expect("spoiled2", range(1))
+
+    def unfinished_make(self, source, target):
+        self.fill(source, 20, 1000)
+        self.back_up()
+        self.bucket.on_piece = lambda piece: piece[::-1] if len(piece) > 10000 else piece
+        self.assertIn("serves no client", self.restore(source, "--as", target, status=1))
+        self.bucket.on_piece = lambda piece: piece
+
+    def test_an_unfinished_topic_stays_so_in_a_restored_cluster(self):
+        self.unfinished_make("torn", "torn2")
+        self.back_up()
+        place = Place(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(self.place.folder, place.folder, dirs_exist_ok=True)
+        place.key = self.place.key
+        with restored_standalone(place, []) as copy:
+            self.expect_unserved("torn2", copy)
+
+    def test_a_claim_that_an_older_broker_has_filled_is_left_alone(self):
+        self.fill("used", 3)
+        self.back_up()
+        self.server.ask("PUT", f"{SPACE}/used/unload")
+        path, key = "/managed-ledgers/public/default/persistent/used", b"geminga.claimedByRestore"
+        mark = b"\x0a%c%s\x12\x01x" % (len(key), key)
+        with metadata_of(self.server) as meta:
+            meta.set(path, meta.get(path)[0] + b"\x1a%c%s" % (len(mark), mark))
+        self.assertIn("exists, and is left alone", self.restore("used", status=1))
+        self.expect("used", range(3))
 
     def test_bad_arguments_change_nothing(self):
         self.fill("kept", 1)

@@ -245,6 +245,24 @@ Test(sim_kafka_groups, a_new_group_is_answered_while_the_metadata_service_is_awa
     end();
 }
 
+// The coordinator knows the policies of single topics, but has never looked this topic up.
+Test(sim_kafka_groups, a_new_group_needs_no_lookup_while_the_metadata_service_is_away) {
+    const struct sim_kafka_partition unknown = {"u", 0};
+    begin(1, NULL);
+    cr_assert_eq(commit("g", 0), 0);
+    for (unsigned round = 0; round < 2; round++) {
+        const struct proto_kafka_offset_fetch_response *response = SIM_KAFKA_CALL(
+            &client, offset_fetch, 7, sim_kafka_offset_fetch(&client.arena, "g", unknown));
+        cr_assert_eq(response->error_code, 0, "round %u: error %d", round, response->error_code);
+        cr_assert_eq(response->topics->partitions->committed_offset, -1);
+        cluster_pass_ms(3000);
+        if (!round) rt_sim_crash(cluster.world.service.sim_node, RT_SIM_KILL);
+        if (round) rt_sim_start(cluster.world.service.sim_node);
+        cluster_pass_ms(20000);
+    }
+    end();
+}
+
 Test(sim_kafka_groups, offsets_expire_after_the_last_member_whoever_coordinates) {
     begin(3, "--offsetsRetentionMinutes=2");
     join();

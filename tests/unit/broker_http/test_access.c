@@ -43,6 +43,7 @@ static const char *const superuser_routes[] = {
     "PUT " T "/restoredLedgers",
     "POST " T "/restoreClaim",
     "POST " T "/restoreLedger",
+    "POST " T "/restoreOffset",
     "POST " T "/restoreRecord",
     "GET /admin/v2/backups",
     "POST /admin/v2/backups",

@@ -132,10 +132,20 @@ static void topic_find(struct filling *self) {
 
 // CHOOSING THE TOPIC
 
+// Without the metadata service a lookup would fail each new group. A restore has committed the
+// offsets of all groups but those with members, whose requests put the topic into the cache.
+static bool may_be_restored(const struct filling *self) {
+    struct kafka_server *server = self->request->server;
+    const struct kafka_topic *cached =
+        kafka_directory_peek(server, self->request->conn->space, self->topic->name);
+    return cached ? cached->is_restored : !broker_service_lacks_metadata(server->service);
+}
+
 static void on_region(struct broker_region_ask *ask, rt_err err) {
     struct filling *self = rt_container_of(ask, struct filling, region);
     self->lacks_policies = err != RT_OK;
-    if (is_given_up(self)) return topic_next(self);
+    if (!(err || ask->replicates || may_be_restored(self)) || is_given_up(self))
+        return topic_next(self);
     topic_find(self);
 }
 
