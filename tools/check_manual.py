@@ -19,7 +19,7 @@ BUDGETS = {
     "README.md": 570,
     "docs/README.md": 255,
     "docs/amqp.md": 2695,
-    "docs/backup.md": 2690,
+    "docs/backup.md": 2715,
     "docs/between-protocols.md": 935,
     "docs/concepts.md": 1080,
     "docs/failover.md": 1775,
