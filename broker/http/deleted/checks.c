@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "broker/catalog/policies/topic_claims.h"
 #include "broker/half_names.h"
 #include "broker/http/deleted/deleted.h"
 #include "broker/partitions.h"
@@ -13,6 +14,24 @@ static void refuse_taken(struct deleted_call *self) {
     admin_refuse(&self->call, 409,
                  "%.*s exists, and is never overwritten. Delete it first, or use --as NAME",
                  NAME_TEXT(self->target));
+}
+
+// THE TENANT'S LIMIT of topics. It counts a partitioned topic by its record.
+
+static void on_claimed(void *owner, rt_err err, const char *why) {
+    struct deleted_call *self = owner;
+    if (err) return admin_refuse(&self->call, err == RT_EACCESS ? 412 : 503, "%s", why);
+    deleted_return_start(self);
+}
+
+static void room_claim(struct deleted_call *self) {
+    struct rt_loop *loop = self->call.site->topics->loop;
+    const json_t *whole = json_object_get(self->logs->kept, "whole");
+    const json_int_t count = whole ? json_integer_value(json_object_get(whole, "partitions")) : 1;
+    if (self->has_whole || !broker_tenant_limits_topics(loop, &self->target))
+        return deleted_return_start(self);
+    broker_tenant_claim_topics(loop, self->target.tenant, (uint32_t)count,
+                               self->call.steps.is_stopping, self, on_claimed);
 }
 
 // THE DATA, which a broker of 0.4 may have taken for orphans
@@ -60,7 +79,7 @@ static void data_check(struct deleted_call *self) {
             return page_check(self, log, self->inner++ - content->ledger_count);
     }
     self->at = 0;
-    deleted_return_start(self);
+    room_claim(self);
 }
 
 // THE NAME. One belongs either to a partitioned topic, or to a topic without partitions.
@@ -99,6 +118,16 @@ static void on_whole(struct admin_call *call, rt_err err) {
     if (admin_path(call, "%s", deleted_log_path(self, &self->target))) admin_read(call, on_log);
 }
 
+// All logs are back. The steps that remain must not give the groups' offsets to a later topic.
+static void on_returned(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    if (err || call->steps.record.made_ms > self->logs->changed_ms)
+        return admin_refuse(call, 410, "%.*s was restored, and deleted again",
+                            NAME_TEXT(self->target));
+    deleted_return_start(self);
+}
+
 // THE NAMESPACE
 
 static void on_space(struct broker_steps *steps, rt_err err) {
@@ -120,8 +149,11 @@ static void on_space(struct broker_steps *steps, rt_err err) {
         return admin_refuse(call, 412,
                             "The namespace is replicated, and the other clusters would not get "
                             "the topic as it was. Use --as with a namespace of this cluster alone");
-    if (returned_count(self) == self->count) return deleted_return_start(self);
-    if (admin_path(call, "%s", deleted_whole_path(self))) admin_read(call, on_whole);
+    if (returned_count(self) < self->count) {
+        if (admin_path(call, "%s", deleted_whole_path(self))) admin_read(call, on_whole);
+    } else if (admin_path(call, "%s", deleted_log_path(self, &self->logs->target))) {
+        admin_read(call, on_returned);
+    }
 }
 
 // The deletion of a namespace marks it and then writes this root (broker/storage/topic_creation.h).
@@ -154,7 +186,8 @@ static bool target_take(struct deleted_call *self, const char *as) {
         return REFUSE(self, 412, "--as needs the name of an ordinary persistent topic");
     if (!admin_is_superuser(call) && (!rt_bytes_equal(target->tenant, self->former.tenant) ||
                                       admin_is_denied(call, BROKER_CONSUME, self->former.full) ||
-                                      admin_is_denied(call, BROKER_PRODUCE, target->full)))
+                                      admin_is_denied(call, BROKER_PRODUCE, target->full) ||
+                                      deleted_is_denied(self, BROKER_OP_CREATE, target)))
         return REFUSE(self, 403, "The role may not move these messages to %.*s",
                       NAME_TEXT(*target));
     if (!as && !deleted_is_at_home(self, self->logs->kept))

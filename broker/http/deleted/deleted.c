@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/auth/tables/tables.h"
+#include "broker/http/call/known_rules.h"
 #include "broker/partitions.h"
 #include "broker/topic/deleted/keeping.h"
 
@@ -19,12 +20,25 @@ static bool is_of_all(const struct admin_call *call) {
     return call->route->need == ADMIN_SUPERUSER;
 }
 
+bool deleted_is_denied(const struct deleted_call *self, enum broker_operation operation,
+                       const struct broker_name *topic) {
+    const struct admin_call *call = &self->call;
+    const struct broker_authority by = broker_auth_authority(call->site->auth);
+    const struct broker_access_request wish = {
+        .action = BROKER_MANAGE, .topic = topic, .question.operation = operation};
+    const struct broker_asking client = {
+        .roles = {call->role, call->proxy}, .lists = call->lists, .wish = &wish};
+    return !admin_is_superuser(call) &&
+           broker_decide_by_rules(&by, &client).verdict >= BROKER_RULES_DENY;
+}
+
 // Takes the record that was read. Returns false if it is damaged, or not for this client.
 static bool log_take(struct deleted_call *self, json_t *kept, struct deleted_log *log) {
     struct admin_call *call = &self->call;
     struct rt_buf full = {0};
     log->path = call->steps.path;
     log->version = call->steps.record.version;
+    log->changed_ms = call->steps.record.changed_ms;
     log->kept = kept;
     log->has_returned = json_object_get(kept, "returnedAs") != NULL;
     rt_err err = broker_name_of_managed(rt_bytes_of(broker_json_text_of(kept, "name")), &full);
@@ -136,8 +150,15 @@ static void purge_next(struct admin_call *call) {
     broker_purge_start(&self->purge);
 }
 
+static void purge_check(struct admin_call *call) {
+    const struct deleted_call *self = deleted_call_of(call);
+    if (deleted_is_denied(self, BROKER_OP_DELETE, &self->former))
+        return admin_refuse(call, 403, "A rule denies the role to delete this topic");
+    purge_next(call);
+}
+
 static void purge_begin(struct admin_call *call) {
-    logs_read(deleted_call_of(call), purge_next);
+    logs_read(deleted_call_of(call), purge_check);
 }
 
 static void return_check(struct admin_call *call) {
@@ -156,6 +177,9 @@ static void on_names(struct admin_call *call, rt_err err) {
     self->names = broker_kept_names_parse(call->steps.record.names,
                                           err ? 0 : call->steps.record.name_count, call->arena);
     if (is_of_all(call)) return self->then(call);
+    // Rules that cannot be read would hide every topic of the namespace.
+    const char *any = rt_arena_print(call->arena, "persistent://%s/t", space_of_path(call));
+    if (!admin_is_superuser(call) && !admin_rules_are_known(call, rt_bytes_of(any))) return;
     const uint64_t space = broker_kept_hash(rt_bytes_of(space_of_path(call)));
     const bool is_of_one = self->then != rows_list;
     const uint64_t id = is_of_one ? strtoull(admin_param(call, "id"), NULL, 16) : 0;

@@ -4,6 +4,7 @@
 #ifndef GEMINGA_BROKER_HTTP_DELETED_DELETED_H
 #define GEMINGA_BROKER_HTTP_DELETED_DELETED_H
 
+#include "broker/auth/decision.h"
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/http/call/call.h"
 #include "broker/parts/upkeep/purge.h"
@@ -19,7 +20,8 @@ extern const struct admin_table admin_deleted_topics;
 struct deleted_log {
     const char *path;  // of its record
     int32_t version;
-    json_t *kept;  // borrowed from `held`
+    int64_t changed_ms;  // of its record; its return is the only change
+    json_t *kept;        // borrowed from `held`
     struct broker_name former, target;
     struct broker_kept_log content;
     bool has_returned;
@@ -57,6 +59,9 @@ static inline struct deleted_call *deleted_call_of(struct admin_call *call) {
     return rt_container_of(call, struct deleted_call, call);
 }
 
+// deleted.c: whether a rule denies the client this operation on the topic, or may do so.
+bool deleted_is_denied(const struct deleted_call *self, enum broker_operation operation,
+                       const struct broker_name *topic);
 // checks.c: continues with deleted_return_start unless it refuses the call.
 void deleted_return_check(struct deleted_call *self);
 void deleted_return_start(struct deleted_call *self);  // return.c

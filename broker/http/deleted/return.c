@@ -7,6 +7,7 @@
 #include "broker/parts/replication/shadow_access.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/storage/log/origin.h"
+#include "broker/storage/log/pages/walk.h"
 #include "proto/zookeeper/zookeeper_path.h"
 
 enum { ORIGINS_PAUSE_MS = 10, ORIGINS_TRIES = 2000, GROUP_PAUSE_MS = 250, GROUP_TRIES = 40 };
@@ -171,7 +172,8 @@ static void on_origin_removed(struct ledger_store_op *op, rt_err err) {
     if (goes_on(self, err == RT_EAGAIN || err == RT_ENOTFOUND ? RT_OK : err)) origin_next(self);
 }
 
-// The collector of orphans would look for the ledger in the record of the former name.
+// The collector of orphans would look for the ledger in the record of the former name, and reports
+// of damage would name that topic.
 static void origin_remove(struct ledger_store_op *op, rt_err err) {
     struct deleted_call *self = rt_container_of(op, struct deleted_call, ledger);
     const struct broker_kept_ledger ledger = self->logs[self->at].content.ledgers[self->inner];
@@ -184,8 +186,12 @@ static void origin_remove(struct ledger_store_op *op, rt_err err) {
     next->custom = custom;
     next->custom_count = 0;
     for (size_t i = 0; i < op->metadata->custom_count; i++) {
-        if (!rt_bytes_equal(op->metadata->custom[i].key, RT_BYTES_LITERAL(MANAGED_ORIGIN_KEY)))
-            custom[next->custom_count++] = op->metadata->custom[i];
+        struct proto_ledger_custom item = op->metadata->custom[i];
+        if (rt_bytes_equal(item.key, RT_BYTES_LITERAL("pulsar/managed-ledger")))
+            item.value = broker_record_name(
+                rt_bytes_of(deleted_log_path(self, &self->logs[self->at].target)));
+        if (!rt_bytes_equal(item.key, RT_BYTES_LITERAL(MANAGED_ORIGIN_KEY)))
+            custom[next->custom_count++] = item;
     }
     if (goes_on(self, RT_OK))
         ledger_store_write(context_of(self)->store, op, ledger.id, next, op->version,

@@ -18,6 +18,7 @@
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/replication/shadow_access.h"
 #include "broker/parts/transactions/buffer.h"
+#include "broker/storage/log/kept/guard.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody.h"
 #include "meta/client/size_limit.h"
@@ -43,6 +44,7 @@ struct topic_call {
     size_t created;  // of its pages
     struct ledger_store_op id;
     struct meta_record_op fill;
+    struct broker_kept_guard guard;
     struct rt_timer origins_wait;
     unsigned origins_waits;
     bool is_begun;  // an earlier request has created the empty record
@@ -206,6 +208,7 @@ static void ledger_number(struct topic_call *self) {
 static void topic_cancel(struct admin_call *call) {
     ledger_store_cancel(&topic_call_of(call)->id);
     meta_record_cancel(&topic_call_of(call)->fill);
+    broker_kept_guard_cancel(&topic_call_of(call)->guard);
 }
 
 static bool borrow(struct admin_call *call, json_t *record) {
@@ -215,7 +218,6 @@ static bool borrow(struct admin_call *call, json_t *record) {
 
 static void on_borrowed(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, NULL);
-    call->cancel = topic_cancel;
     ledger_number(topic_call_of(call));
 }
 
@@ -322,10 +324,32 @@ static void on_whole(struct admin_call *call, rt_err err) {
     log_read(call);
 }
 
+// A DELETED TOPIC of the name may have the same objects, which its purge would delete.
+
+static void on_guard(struct broker_kept_guard *guard, bool spares) {
+    struct admin_call *call = &rt_container_of(guard, struct topic_call, guard)->call;
+    broker_kept_guard_fini(guard);
+    if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
+    if (spares)
+        return admin_refuse(call, 409,
+                            "A deleted topic of this name may still have these objects. Bring it "
+                            "back with `geminga restore topics --deleted`, or purge it");
+    if (whole_path(call)) admin_read(call, on_whole);
+}
+
+static void on_guard_begun(struct broker_kept_guard *guard, bool spares) {
+    struct topic_call *self = rt_container_of(guard, struct topic_call, guard);
+    if (spares || admin_is_closing(self->call.admin))
+        return admin_refuse(&self->call, 503, "The deleted topics cannot be read now");
+    broker_kept_guard_ask(guard, self->log_path, true, on_guard);
+}
+
 static void on_namespace(struct admin_call *call, rt_err err) {
     err = admin_space_err(call, err);
     if (err) return admin_finish_space(call, err);
-    if (whole_path(call)) admin_read(call, on_whole);
+    call->cancel = topic_cancel;
+    broker_kept_guard_begin(&topic_call_of(call)->guard,
+                            call->site->topics->storage->context.records, on_guard_begun);
 }
 
 // THE REQUEST

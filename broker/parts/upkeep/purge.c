@@ -35,8 +35,10 @@ static void ledger_next(struct ledger_store_op *op, rt_err err) {
                         ledger_next);
 }
 
-// It outlives the purge. If it fails, the intent is left for another attempt.
+// It outlives the purge. If it fails, it is repeated, since the sweep passes over the intent for as
+// long as another log of the name is kept.
 struct erasure {
+    const struct managed_source_kind *tiered;
     struct managed_source_erase erase;
     struct proto_ml_ledger ledger;
     struct rt_arena arena;
@@ -44,7 +46,8 @@ struct erasure {
 
 static void on_erased(struct managed_source_erase *erase, rt_err err) {
     struct erasure *erasure = rt_container_of(erase, struct erasure, erase);
-    (void)err;
+    if (err && err != RT_ENOTFOUND && err != RT_ELOCKED && erasure->tiered->erase_later)
+        erasure->tiered->erase_later(erase);
     rt_arena_fini(&erasure->arena);
     rt_free(erasure);
 }
@@ -60,6 +63,7 @@ static void objects_erase(struct broker_purge *self) {
         const struct managed_source_kind *tiered = managed_source_tiered(self->context, row);
         if (!tiered || !row->offload.has_uid_msb) continue;
         struct erasure *erasure = RT_NEW(struct erasure);
+        erasure->tiered = tiered;
         erasure->ledger = managed_source_copy(&erasure->arena, row);
         erasure->erase = (struct managed_source_erase){
             self->context, &erasure->ledger, offload_settings_of(self->context->offload, &layers),
@@ -135,7 +139,6 @@ void broker_purge_cancel(struct broker_purge *self) {
 enum {
     ROUND_MIN_MS = 1000,
     ROUND_MAX_MS = 10000,
-    LOGS_MAX = 100000,
     // The partitions of a topic are deleted one after the other, and a later one may have messages.
     EMPTY_MS = 10 * 60 * 1000,
     // Bookies refuse entries at 95 by default. They free space late, so all logs give way at once.
@@ -182,11 +185,6 @@ static void due_next(struct broker_purge *purge, rt_err err) {
     broker_topics_drop(topics);
 }
 
-static int time_compare(const void *one, const void *other) {
-    const uint64_t a = *(const uint64_t *)one, b = *(const uint64_t *)other;
-    return (a > b) - (a < b);
-}
-
 static bool disks_are_full(const struct managed_context *context) {
     const struct ledger_disk disk = ledger_client_fullest(context->ledgers);
     if (disk.used_percent < READ_ONLY_PERCENT) return false;
@@ -194,39 +192,78 @@ static bool disks_are_full(const struct managed_context *context) {
     return disk.used_percent >= FULL_PERCENT || (bookie && bookie->read_only);
 }
 
-// Returns the time up to which deleted topics give way; 0: none does.
-static uint64_t yielding_ms(struct rounds *self, struct broker_kept_names names) {
+// Earlier answers of the bookies may be from a time when the disks were full.
+static bool all_give_way(struct rounds *self, size_t logs) {
     const struct managed_context *context = &self->common.topics->storage->context;
-    // Earlier answers may be from a time when the disks were full.
-    const bool is_full = self->space_rounds && disks_are_full(context);
-    self->space_rounds = names.count ? self->space_rounds + 1 : 0;
-    size_t count = names.count > LOGS_MAX ? names.count - LOGS_MAX : 0;
-    if (names.count) ledger_client_ask_space(context->ledgers);
-    if (is_full) count = names.count;
-    if (!count) return 0;
-    uint64_t *times = rt_arena_zero(&self->arena, names.count, sizeof(*times));
-    for (size_t i = 0; i < names.count; i++) times[i] = names.items[i].deleted_ms;
-    qsort(times, names.count, sizeof(*times), time_compare);
-    rt_log_warn("broker", "deleted topics are purged early logs=%zu why=\"%s\"", count,
-                is_full ? "a bookie is nearly full" : "there are too many");
-    return times[count - 1];
+    const bool is_full = logs && self->space_rounds && disks_are_full(context);
+    self->space_rounds = logs ? self->space_rounds + 1 : 0;
+    if (logs) ledger_client_ask_space(context->ledgers);
+    return is_full;
+}
+
+// A topic whose time is not over.
+struct candidate {
+    const struct broker_kept_name *names;
+    struct broker_kept_topic topic;
+    uint64_t share;  // bytes of its records, and of those that its namespace keeps rather
+};
+
+// In each namespace: topics with messages before empty ones, and the latest first.
+static int worth_compare(const void *one, const void *other) {
+    const struct candidate *a = one, *b = other;
+    const struct broker_kept_name *x = a->names, *y = b->names;
+    if (x->space != y->space) return x->space < y->space ? -1 : 1;
+    if (a->topic.is_empty != b->topic.is_empty) return a->topic.is_empty ? 1 : -1;
+    return (x->deleted_ms < y->deleted_ms) - (x->deleted_ms > y->deleted_ms);
+}
+
+static int share_compare(const void *one, const void *other) {
+    const struct candidate *a = one, *b = other;
+    return (a->share > b->share) - (a->share < b->share);
+}
+
+// Orders the topics, and returns how many of the first ones fit the budget of records.
+static size_t fitting_count(struct candidate *all, size_t count) {
+    qsort(all, count, sizeof(*all), worth_compare);
+    for (size_t i = 0; i < count; i++) {
+        const bool follows = i && all[i].names->space == all[i - 1].names->space;
+        all[i].share = all[i].topic.record_bytes + (follows ? all[i - 1].share : 0);
+    }
+    qsort(all, count, sizeof(*all), share_compare);
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        bytes += all[i].topic.record_bytes;
+        if (bytes > BROKER_KEPT_RECORDS_BYTES_MAX) return i;
+    }
+    return count;
+}
+
+static void due_add(struct rounds *self, const struct broker_kept_name *names, size_t count) {
+    for (size_t i = 0; i < count; i++) self->due.items[self->due.count++] = names[i];
 }
 
 static void due_find(struct rounds *self, struct broker_kept_names names) {
     const struct broker_topics *topics = self->common.topics;
     const uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(topics->loop)) / RT_NS_PER_MS;
-    const uint64_t keep_ms = broker_keeping_ms(topics), early_ms = yielding_ms(self, names);
+    const uint64_t keep_ms = broker_keeping_ms(topics);
+    struct candidate *all = rt_arena_zero(&self->arena, names.count + 1, sizeof(*all));
+    size_t count = 0;
     self->due.items = rt_arena_zero(&self->arena, names.count + 1, sizeof(*names.items));
     for (size_t first = 0, end; first < names.count; first = end) {
-        const struct broker_kept_topic topic = broker_kept_topic_at(names, first);
-        const bool is_void = topic.is_empty && names.items[first].deleted_ms + EMPTY_MS <= now_ms;
+        const struct broker_kept_name *own = &names.items[first];
+        struct broker_kept_topic topic = broker_kept_topic_at(names, first);
+        const bool is_void = topic.is_empty && own->deleted_ms + EMPTY_MS <= now_ms;
         end = first + topic.logs;
-        for (size_t i = first; i < end; i++) {
-            const uint64_t deleted_ms = names.items[i].deleted_ms;
-            if (is_void || deleted_ms <= early_ms || deleted_ms + keep_ms <= now_ms)
-                self->due.items[self->due.count++] = names.items[i];
-        }
+        while (topic.logs && (is_void || own[topic.logs - 1].deleted_ms + keep_ms <= now_ms))
+            due_add(self, &own[--topic.logs], 1);
+        if (topic.logs) all[count++] = (struct candidate){.names = own, .topic = topic};
     }
+    const bool is_full = all_give_way(self, names.count);
+    const size_t fitting = is_full ? 0 : fitting_count(all, count);
+    if (fitting < count)
+        rt_log_warn("broker", "deleted topics are purged early topics=%zu why=\"%s\"",
+                    count - fitting, is_full ? "a bookie is nearly full" : "there are too many");
+    for (size_t i = fitting; i < count; i++) due_add(self, all[i].names, all[i].topic.logs);
 }
 
 static void on_listed(struct meta_record_op *op, rt_err err) {

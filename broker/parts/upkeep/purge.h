@@ -30,8 +30,9 @@ struct broker_purge {
 void broker_purge_start(struct broker_purge *self);
 void broker_purge_cancel(struct broker_purge *self);
 
-// Until the topics close, the cluster's leader purges the logs whose time is over, and all of
-// them while a bookie's disks are nearly full. Called on one loop.
+// Until the topics close, the cluster's leader purges the logs whose time is over or that
+// exceed the budget of records, and all of them while a bookie's disks are nearly full. Called on
+// one loop.
 void broker_purges_start(struct broker_topics *topics);
 void broker_purges_hurry(struct broker_topics *topics);  // the time may have changed
 

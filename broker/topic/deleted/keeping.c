@@ -190,8 +190,9 @@ static void records_move(struct meta_record_op *op, rt_err err) {
     struct rt_buf text = {0};
     if (err && err != RT_EEXIST) return keeping_end(self, err);
     self->name.deleted_ms = rt_machine_wall_ns(rt_loop_machine(self->topic->loop)) / RT_NS_PER_MS;
-    const struct rt_bytes path = rt_bytes_of(broker_kept_path(&self->name, &self->arena));
     broker_json_print(self->kept, &text);
+    self->name.record_bytes = text.size;
+    const struct rt_bytes path = rt_bytes_of(broker_kept_path(&self->name, &self->arena));
     const struct rt_bytes data = rt_arena_copy(&self->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     // The transaction of the return is larger than the record by the paths of the cursors.
@@ -203,6 +204,8 @@ static void records_move(struct meta_record_op *op, rt_err err) {
 }
 
 static void on_root(struct meta_record_op *op, rt_err err) {
+    if (!err && op->child_count >= BROKER_KEPT_LOGS_MAX)
+        return keeping_refuse(keeping_of(op), "too many are kept");
     if (err != RT_ENOTFOUND) return records_move(op, err);
     meta_record_create(keeping_of(op)->records, op, RT_BYTES_LITERAL(BROKER_KEPT_ROOT),
                        RT_BYTES(NULL, 0), records_move);

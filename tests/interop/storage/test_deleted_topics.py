@@ -1,14 +1,18 @@
 """Deleted topics, queues and namespaces come back with their consumers' positions, until they are purged."""
 
+import base64
 import contextlib
 import json
 import signal
+import subprocess
+import tempfile
 import time
 import unittest
+from pathlib import Path
 
 import pika
 import pulsar
-from confluent_kafka import Consumer, Producer, TopicCollection, TopicPartition, admin
+from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicCollection, TopicPartition, admin
 from pulsar.schema import AvroSchema, Record, String
 
 from tests.interop.storage import test_standby_objects
@@ -16,8 +20,10 @@ from tests.interop.storage.test_copies import (KEEPS_ALL, TOPICS, client_of, gem
                                                texts_of)
 from tests.interop.support import teams
 from tests.interop.support.all_listeners import AllListeners
+from tests.interop.support.kafka_servers import KafkaStandalone
+from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.rocketmq_wire import Wire
-from tests.interop.support.servers import START_TIMEOUT_S, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
 
 KEPT = "/deleted-topics"
 KEEPS_DELETED = "geminga.deletedTopicRetentionSeconds=86400"
@@ -121,8 +127,31 @@ class Protocols(unittest.TestCase):
         deleted(server, "taken")
         await_sweeps(server)
         server.ask("PUT", f"{TOPICS}/former/unload")
+        with metadata_of(server) as meta:  # reports of damage take the topic from there
+            self.assertIn(b"persistent/former", meta.get(ledger_of(server, "former"))[0])
         self.assertEqual(backlog_of(server, "former"), ["2", "4"])
         self.assertEqual(texts_of(server, "taken", 1), ["successor"])
+
+    def test_an_interrupted_restore_is_completed_but_not_for_a_successor(self):
+        server = self.server
+        publish(server, "resumed", ["0"])
+        server.ask("DELETE", f"{TOPICS}/resumed")
+        row, = rows_of(server, "resumed")
+        with metadata_of(server) as meta:
+            path, = (f"{KEPT}/{name}" for name in meta.get_children(KEPT) if f".{int(row['id'], 16):x}." in name)
+            record = {key: value for key, value in json.loads(meta.get(path)[0]).items()
+                      if key not in ("log", "cursors")}
+            record["returnedAs"] = base64.b64encode(row["topic"].encode()).decode()
+            deleted(server, "resumed")
+            meta.create(path, json.dumps(record).encode())  # as if the broker had died before its last step
+            self.assertIn("resumed: restored", deleted(server, "resumed"))
+            meta.create(path, json.dumps(record).encode())
+        server.ask("DELETE", f"{TOPICS}/resumed")
+        self.assertIn("deleted again", deleted(server, "resumed", "--id", row["id"], status=1))
+        publish(server, "resumed", ["successor"])
+        self.assertIn("deleted again", deleted(server, "resumed", "--id", row["id"], status=1))
+        deleted(server, "resumed", "--purge")
+        self.assertEqual(texts_of(server, "resumed", 1), ["successor"])
 
     def kafka_fill(self, topic):
         """Partition 0 gets five records, of which the group `g` commits three. Partition 1 stays empty."""
@@ -157,6 +186,49 @@ class Protocols(unittest.TestCase):
             self.assertEqual(id_of(name) == first_id, name == "log")
             resource = admin.ConfigResource("topic", name)
             self.assertEqual(client.describe_configs([resource])[resource].result()["retention.ms"].value, "7777777")
+
+    def test_aborted_and_open_transactions_stay_hidden_and_hold_up_no_reader(self):
+        client = admin.AdminClient(self.kafka)
+        client.create_topics([admin.NewTopic("paid", 1)])["paid"].result()
+        producer = Producer(self.kafka | {"transactional.id": "payer"})
+        producer.init_transactions(START_TIMEOUT_S)
+
+        def send(topic, value):
+            producer.begin_transaction()
+            producer.produce(topic, value)
+            self.assertEqual(producer.flush(START_TIMEOUT_S), 0)
+
+        send("paid", "committed")
+        producer.commit_transaction(START_TIMEOUT_S)
+        send("paid", "aborted")
+        producer.abort_transaction(START_TIMEOUT_S)
+        send("paid", "open")
+        client.delete_topics(["paid"])["paid"].result()
+        producer.abort_transaction(START_TIMEOUT_S)
+        deleted(self.server, "paid", "--as", "repaid")
+        send("repaid", "later")
+        producer.commit_transaction(START_TIMEOUT_S)
+        with contextlib.closing(Consumer(self.kafka | {"group.id": "auditors"})) as consumer:
+            consumer.assign([TopicPartition("repaid", 0, OFFSET_BEGINNING)])
+            self.assertEqual([consumer.poll(START_TIMEOUT_S).value() for _ in range(2)], [b"committed", b"later"])
+
+    def test_the_namespace_that_exceeds_the_budget_of_records_gives_way_alone(self):
+        server = self.server
+        publish(server, "oldest", ["0"])
+        server.ask("DELETE", f"{TOPICS}/oldest")
+        now_ms = time.time_ns() // 10 ** 6
+        # Time, id, path, namespace, bytes of the log, bytes of the record, and content. The latest has no messages.
+        names = [f"{KEPT}/{now_ms + number:x}.{number}.0.1.0.{50 << 20:x}.{content}"
+                 for number, content in enumerate("llle")]
+        with metadata_of(server) as meta:
+            creation = meta.transaction()
+            for name in names:
+                creation.create(name)
+            creation.commit()
+            server.ask("POST", f"{TIME_KEY}/86401")  # begins a round
+            wait_until("two are purged", lambda: sum(bool(meta.exists(name)) for name in names) <= 2)
+            self.assertEqual([name for name in names if meta.exists(name)], names[1:3])
+        self.assertIn("oldest: restored", deleted(server, "oldest"))
 
     def test_a_group_of_rocketmq_goes_on_where_it_was(self):
         with Wire(self.server.rocketmq_ports["public/default"]) as wire:
@@ -265,6 +337,8 @@ class Objects(test_standby_objects.PairCase):
         self.assertIn("a deleted topic that is kept may need it",
                       geminga(server, *test_standby_objects.SCAN, "--all", status=None))
         self.assertLessEqual(set(objects), set(self.objects()))
+        self.assertIn("may still have these objects",
+                      geminga(server, "restore", "topics", "--from", f"file://{self.store}", status=1))
         self.assertIn("former name", deleted(server, "archive", "--as", "other", status=1))
         deleted(server, "archive")
         self.assertEqual(texts_of(server, "archive", len(texts)), texts)
@@ -283,22 +357,109 @@ class Objects(test_standby_objects.PairCase):
         deleted(west, "orders")
         self.assertEqual(backlog_of(west, "orders"), ["2", "4"])
 
+    def test_a_standby_that_is_promoted_by_force_does_so_too_and_spares_what_has_returned(self):
+        east, west = self.pair(KEEPS_DELETED)
+        for topic in "kept", "returned":
+            backlog_make(east, topic)
+            offload(east, topic)
+            publish(east, topic, ["5"])
+            east.ask("DELETE", f"{TOPICS}/{topic}")
+        backlog_make(east, "named")
+        publish(east, "named", ["5"])
+        east.ask("DELETE", f"{TOPICS}/named")
+        test_standby_objects.await_cut(west)
+        deleted(east, "returned")
+        deleted(east, "named", "--as", "renamed")
+        test_standby_objects.await_cut(west)
+        east.end(signal.SIGKILL)
+        self.addCleanup(east.start)
+        test_standby_objects.order(west, "promote")
+        test_standby_objects.await_serving(west)
+        await_sweeps(west)
+        self.assertIn("no such deleted topic", deleted(west, "returned", "--purge", status=1))
+        deleted(west, "kept")
+        for topic in "kept", "returned", "renamed":
+            self.assertEqual(backlog_of(west, topic), ["2", "4", "5"])
+
+
+class Backups(unittest.TestCase):
+    def test_a_restored_cluster_has_the_topics_that_have_returned_and_no_kept_ones(self):
+        original = self.enterContext(KafkaStandalone([], "east"))
+        copy = KafkaStandalone(["geminga.restoreDiskUsagePercent=100"], "east")
+        place = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        key = Path(original.folder.name, "key")
+        key.write_text("k" * 64)
+        for topic in "kept", "named":
+            backlog_make(original, topic)
+            original.ask("DELETE", f"{TOPICS}/{topic}")
+        geminga(original, "backup", "--to", place, "--key-file", key)
+        deleted(original, "named", "--as", "renamed")
+        geminga(original, "backup", "--to", place, "--key-file", key)
+        subprocess.run([program(), "restore", "--from", place, "--key-file", key, "--data-dir",
+                        f"{copy.folder.name}/data"], capture_output=True, timeout=START_TIMEOUT_S, check=True)
+        self.enterContext(copy)
+        geminga(copy, "restore", "status", "--wait")
+        self.assertEqual(copy.ask("GET", "deletedTopics"), [])
+        self.assertEqual(backlog_of(copy, "renamed"), ["2", "4"])
+
+
+class Regions(unittest.TestCase):
+    def test_a_topic_of_a_replicated_namespace_returns_only_into_a_local_one(self):
+        east, west = (self.enterContext(KafkaStandalone([], name)) for name in ("east", "west"))
+        backlog_make(east, "orders")
+        east.ask("DELETE", f"{TOPICS}/orders")
+        east.ask("PUT", "namespaces/public/local")
+        introduce([east, west])
+        replicate([east, west])
+        self.assertIn("is replicated", deleted(east, "orders", status=1))
+        deleted(east, "orders", "--as", "public/local/orders")
+        self.assertEqual(backlog_of(east, "public/local/orders"), ["2", "4"])
+
 
 class Tenants(unittest.TestCase):
-    def test_only_those_who_managed_the_namespace_get_at_its_deleted_topics(self):
-        server = teams.Teams(["forceDeleteNamespaceAllowed=true"])
+    def setUp(self):
+        self.server = server = teams.Teams(["forceDeleteNamespaceAllowed=true"])
         self.addCleanup(server.folder.cleanup)
         server.start()
         self.addCleanup(server.end, signal.SIGTERM)
+        server.http = f"http://127.0.0.1:{server.http_port}"
         server.found_tenants()
+        self.fill_and_delete("secret")
 
-        def ask(role, method, path):
-            status, text = teams.request(server.http_port, method, f"/admin/v2/deletedTopics{path}", None, role)
-            return json.loads(text) if status == 200 else status
+    def fill_and_delete(self, topic):
+        self.server.call("PUT", f"/admin/v2/persistent/red/space/{topic}")
+        self.server.call("POST", f"/topics/persistent/red/space/{topic}", {"messages": [{"payload": "0"}]})
+        self.server.call("DELETE", f"/admin/v2/persistent/red/space/{topic}?force=true")
 
-        server.call("PUT", "/admin/v2/persistent/red/space/secret")
-        server.call("POST", "/topics/persistent/red/space/secret", {"messages": [{"payload": "0"}]})
+    def ask(self, role, method, path):
+        status, text = teams.request(self.server.http_port, method, f"/admin/v2/deletedTopics{path}", None, role)
+        return json.loads(text) if status == 200 else status
+
+    def test_a_deny_holds_for_an_administrator(self):
+        row, = self.ask("red-admin", "GET", "/red/space")
+        path = f"/red/space/{row['id']}"
+        for operation, topic in ("create", "closed"), ("delete", "secret"), ("read", "secret"):
+            geminga(self.server, "users", "add-rule", "red-admin", "kafka", "deny", operation, f"topic:{topic}",
+                    "--namespace", "red/space", "--token", teams.token({"sub": "root"}))
+            request = {"create": ("POST", f"{path}?as=red/space/closed"), "delete": ("DELETE", path),
+                       "read": ("POST", f"{path}?as=red/space/open")}[operation]
+            with self.subTest(operation):
+                self.assertEqual(self.ask("red-admin", *request), 403)
+
+    def test_the_limits_of_a_tenant_hold(self):
+        server = self.server
+        row, = self.ask("red-admin", "GET", "/red/space")
+        server.call("POST", "/admin/v2/tenants/red/limits", {"topics": 1, "storedBytes": 1 << 30})
+        wait_until("the limits hold", lambda: teams.request(
+            server.http_port, "PUT", f"/admin/v2/persistent/red/space/t{time.monotonic_ns()}", None, "root")[0] == 412)
+        self.assertEqual(self.ask("red-admin", "POST", f"/red/space/{row['id']}"), 412)
+        server.call("POST", "/admin/v2/tenants/red/limits", {"topics": 1000, "storedBytes": 1 << 30})
+        wait_until("it has room", lambda: self.ask("red-admin", "POST", f"/red/space/{row['id']}") != 412)
         server.call("DELETE", "/admin/v2/persistent/red/space/secret?force=true")
+        self.assertEqual(self.ask("red-admin", "GET", "/red/space"), [])
+
+    def test_only_those_who_managed_the_namespace_get_at_its_deleted_topics(self):
+        server, ask = self.server, self.ask
         row, = ask("red-admin", "GET", "/red/space")
         path = f"/red/space/{row['id']}"
         self.assertIn(ask("red-admin", "GET", ""), (401, 403))

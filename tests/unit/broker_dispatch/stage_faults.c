@@ -140,6 +140,7 @@ void __wrap_managed_ledger_trim(struct managed_ledger *ledger, struct managed_op
                                 uint64_t consumed, managed_op_done_fn *done);
 void __wrap_broker_topic_end(struct broker_topic *topic, struct broker_ending *ending,
                              bool deletes);
+void __wrap_broker_topic_discard(struct broker_topic *topic, struct broker_ending *ending);
 
 void __wrap_managed_cursor_changed(struct managed_cursor *cursor) {
     cursor->changes++;
@@ -213,4 +214,8 @@ void __wrap_broker_topic_end(struct broker_topic *topic, struct broker_ending *e
     rt_container_of(topic, struct stage, topic)->is_deleted = deletes;
     rt_task_init(&ending->task, ended, "test.ended");
     rt_defer(topic->loop, &ending->task);
+}
+
+void __wrap_broker_topic_discard(struct broker_topic *topic, struct broker_ending *ending) {
+    __wrap_broker_topic_end(topic, ending, true);
 }

@@ -67,8 +67,10 @@ static void on_root(struct meta_record_op *op, rt_err err) {
         return guard->done(guard, guard->is_canceled || err != RT_ENOTFOUND);
     const bool has_returned = op->version != guard->returns;
     guard->returns = op->version;
-    if (has_returned || guard->is_listed || op->children_zxid == guard->listed_zxid)
-        return guard->done(guard, has_returned || is_listed(guard));
+    // An outdated list is enough to spare, so deletions do not cause a listing for each ledger.
+    const bool spares = has_returned || is_listed(guard);
+    if (spares || guard->is_listed || op->children_zxid == guard->listed_zxid)
+        return guard->done(guard, spares);
     list_forget(guard);
     guard->listed_zxid = op->children_zxid;
     meta_record_list(guard->records, op, RT_BYTES_LITERAL(BROKER_KEPT_ROOT), &guard->arena, NULL,

@@ -9,20 +9,23 @@
 #include "runtime/digest/siphash.h"
 #include "runtime/text/base64.h"
 
-// NAMES: five hexadecimal numbers, each followed by a dot, and the letter of the content
+// NAMES: six hexadecimal numbers, each followed by a dot, and the letter of the content
 
 uint64_t broker_kept_hash(struct rt_bytes text) {
     return rt_siphash(0, 0, text);
 }
 
 const char *broker_kept_path(const struct broker_kept_name *name, struct rt_arena *arena) {
-    return rt_arena_print(
-        arena, BROKER_KEPT_ROOT "/%" PRIx64 ".%" PRIx64 ".%" PRIx64 ".%" PRIx64 ".%" PRIx64 ".%c",
-        name->deleted_ms, name->id, name->path, name->space, name->bytes, (char)name->content);
+    return rt_arena_print(arena,
+                          BROKER_KEPT_ROOT "/%" PRIx64 ".%" PRIx64 ".%" PRIx64 ".%" PRIx64
+                                           ".%" PRIx64 ".%" PRIx64 ".%c",
+                          name->deleted_ms, name->id, name->path, name->space, name->bytes,
+                          name->record_bytes, (char)name->content);
 }
 
 static bool name_parse(const char *text, struct broker_kept_name *name) {
-    uint64_t *numbers[] = {&name->deleted_ms, &name->id, &name->path, &name->space, &name->bytes};
+    uint64_t *numbers[] = {&name->deleted_ms, &name->id,    &name->path,
+                           &name->space,      &name->bytes, &name->record_bytes};
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         char *end = NULL;
         *numbers[i] = strtoull(text, &end, 16);
@@ -55,6 +58,9 @@ struct broker_kept_topic broker_kept_topic_at(struct broker_kept_names names, si
     for (size_t i = first; i < names.count && names.items[i].id == names.items[first].id; i++) {
         topic.logs++;
         topic.bytes += names.items[i].bytes;
+        topic.record_bytes += names.items[i].record_bytes > BROKER_KEPT_RECORD_BYTES_MIN
+                                  ? names.items[i].record_bytes
+                                  : BROKER_KEPT_RECORD_BYTES_MIN;
         topic.is_empty &= names.items[i].content == BROKER_KEPT_EMPTY;
     }
     return topic;

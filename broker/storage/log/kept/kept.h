@@ -25,6 +25,14 @@
 // Each return writes this record, so its version counts them.
 #define BROKER_KEPT_ROOT "/deleted-topics"
 
+// Beyond the bytes, topics are purged early. A record counts with at least the minimum, so that the
+// count is reached only if deletions outrun the purges. Then no further log is kept.
+enum {
+    BROKER_KEPT_RECORDS_BYTES_MAX = 128 << 20,
+    BROKER_KEPT_RECORD_BYTES_MIN = 2048,
+    BROKER_KEPT_LOGS_MAX = 100000
+};
+
 enum broker_kept_content {
     BROKER_KEPT_EMPTY = 'e',  // a partition, kept in case another one has messages
     BROKER_KEPT_LEDGERS = 'l',
@@ -36,7 +44,7 @@ struct broker_kept_name {
     uint64_t deleted_ms;
     uint64_t id;           // of the topic; its partitions share it
     uint64_t path, space;  // broker_kept_hash of the log's former path, and of "tenant/namespace"
-    uint64_t bytes;
+    uint64_t bytes, record_bytes;
     enum broker_kept_content content;
 };
 uint64_t broker_kept_hash(struct rt_bytes text);
@@ -52,7 +60,7 @@ struct broker_kept_names broker_kept_names_parse(const struct rt_bytes *children
 
 struct broker_kept_topic {
     size_t logs;
-    uint64_t bytes;
+    uint64_t bytes, record_bytes;
     bool is_empty;
 };
 // Sums up the topic whose names begin at `first`.
