@@ -34,7 +34,7 @@ BUDGETS = {
     "docs/install.md": 1226,
     "docs/kafka-topics.md": 1109,
     "docs/kafka.md": 1935,
-    "docs/known-issues.md": 615,
+    "docs/known-issues.md": 620,
     "docs/kubernetes.md": 2200,
     "docs/limits.md": 1710,
     "docs/monitoring.md": 1289,
