@@ -3,9 +3,9 @@
     PYTHONPATH=. build/venv/bin/python -m tests.interop.offload_kills [KILLS [SEED]]
 
 The kills are spread evenly over the time that the work takes: over the upload, the changes of the topic's record, the
-deletion from the bookies, and the runs of a compaction. At the end both topics are deleted: then no object may be left
-in tiered storage. Ledgers that were made just before a kill and are in no record stay, as with Pulsar; their number is
-printed."""
+deletion from the bookies, and the runs of a compaction. At the end both topics are deleted and purged: then no object
+may be left in tiered storage. Ledgers that were made just before a kill and are in no record stay, as with Pulsar;
+their number is printed."""
 
 import collections
 import contextlib
@@ -139,6 +139,8 @@ def clean_up(work, cluster, folder):
     print(f"{len(objects())} objects, {len(ledgers(meta))} ledgers before the end")
     for topic in (LOG, TABLE):
         work.ask("DELETE", f"{topic}?force=true")
+    for kept in work.address.ask("GET", "deletedTopics/public/default"):
+        work.address.ask("DELETE", f"deletedTopics/public/default/{kept['id']}")
     wait_until("no object is left", lambda: not objects(), END_S)
     time.sleep(SPAN_S)
     print(f"nothing lost, no objects left, ledgers left: {dict(collections.Counter(ledgers(meta)))}")
