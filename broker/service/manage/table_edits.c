@@ -387,7 +387,7 @@ static bool is_edited(const struct edit_job *self, struct rt_bytes name) {
 // edits do not count, since it may remove them too.
 static rt_err other_superuser_find(const struct edit_job *self) {
     const struct broker_table *users;
-    const struct broker_entry *entry;
+    const struct broker_entry *entry = NULL;
     const char *rest = self->job.service->config->superusers;
     for (struct rt_bytes role; (role = rt_comma_list_next(&rest)).size;) {
         if (!is_edited(self, role)) return RT_OK;
