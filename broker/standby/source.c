@@ -393,7 +393,9 @@ static void cut_answer(struct source *self, struct rt_http_request *request,
     self->acknowledged = standby->complete.number;
     rt_timer_after(&self->hold, HOLD_MS * RT_NS_PER_MS);
     if (is_handover_due(self)) return hand_over(self, &standby->complete);
-    if (role->state == self->pair->worker_state && role->complete.number != self->acknowledged) {
+    // A late request of an earlier epoch must not replace the cut of the promotion.
+    if (role->state == self->pair->worker_state && standby->epoch == role->epoch &&
+        role->complete.number != self->acknowledged) {
         role->complete = standby->complete;
         role->complete.local_ms = standby->complete.wall_ms;
         standby_role_store(self->pair, NULL);

@@ -185,9 +185,18 @@ static void fail_back_in_fault(const struct step *step) {
 
 // SWITCHING AND PROMOTING
 
+static unsigned promoted_site;
+
+// The leader may end between its answer and the watcher's next look.
+static bool is_promotion_seen(void) {
+    return pairing.roles[promoted_site].state != STANDBY_FOLLOWING;
+}
+
 static void promote(unsigned site, bool is_forced, const struct step *step) {
     pairing.may_promote = true;
-    pair_insist(site, "promote", is_forced ? "{\"force\":true}" : "{}");
+    promoted_site = site;
+    if (pair_insist(site, "promote", is_forced ? "{\"force\":true}" : "{}") == 200 && is_forced)
+        pair_await(is_promotion_seen, "a change of roles ends", "the promotion is forgotten");
     if (!pairing.is_promoted) return;
     clients_work(step);
     time_pass(MILLISECONDS(step->number % 4 ? step->number % 50 : step->number * 2));
