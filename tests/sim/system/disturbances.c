@@ -16,6 +16,7 @@ static struct move {
     unsigned region;
     uint64_t at_ns;
     char bundle[96];
+    bool was_refused;
 } moves[REGIONS * 8 * STEPS_MAX];
 static unsigned move_count;
 
@@ -68,7 +69,7 @@ static void move_note(unsigned region, const char *bundle) {
     *move = (struct move){.region = region, .at_ns = now_ns()};
     snprintf(move->bundle, sizeof(move->bundle), "%.*s", (int)strcspn(bundle, " "), bundle);
     for (const struct move *m = moves; m < move; m++) {
-        if (m->region == region && strcmp(m->bundle, move->bundle) == 0 &&
+        if (m->region == region && !m->was_refused && strcmp(m->bundle, move->bundle) == 0 &&
             now_ns() - m->at_ns < SECONDS(STAY_S) - MILLISECONDS(100) &&
             region_was_calm(region, m->at_ns, now_ns()))
             rule_broken("a moved bundle stays", "%s in %s moves again after %llu ms", move->bundle,
@@ -77,12 +78,25 @@ static void move_note(unsigned region, const char *bundle) {
     }
 }
 
+// The bundle has stayed where it was, so the load manager may try again.
+static void refusal_note(unsigned region, const char *bundle) {
+    const struct rt_bytes name = RT_BYTES(bundle, strcspn(bundle, " "));
+    for (unsigned i = move_count; i--;) {
+        if (moves[i].region != region || !rt_bytes_equal(rt_bytes_of(moves[i].bundle), name))
+            continue;
+        moves[i].was_refused = true;
+        return;
+    }
+}
+
 void disturbance_read_log(const char *line) {
     static const char evicted[] = "] broker: backlog evicted topic=persistent://" SPACE "/";
     static const char moved[] = "] broker: load manager: move bundle=";
+    static const char refused[] = "] broker: a bundle was not moved bundle=";
     if (awaited && strstr(line, awaited)) awaited = NULL;
     const char *eviction = strstr(line, evicted), *move = strstr(line, moved);
-    if (!eviction && !move) return;
+    const char *refusal = strstr(line, refused);
+    if (!eviction && !move && !refusal) return;
     for (unsigned region = 0; region < REGIONS; region++) {
         char node_suffix[16];
         snprintf(node_suffix, sizeof(node_suffix), ".%s] ", region_names[region]);
@@ -91,6 +105,8 @@ void disturbance_read_log(const char *line) {
             const char *name = eviction + strlen(evicted);
             oracle_eviction(site_of(region), RT_BYTES(name, strcspn(name, " ")),
                             last_evicted(name));
+        } else if (refusal) {
+            refusal_note(site_of(region), refusal + strlen(refused));
         } else {
             move_note(site_of(region), move + strlen(moved));
         }
