@@ -81,7 +81,8 @@ static void claim(struct standby_pair *pair, const char *path, struct meta_clien
 
 static void on_marker_deleted(struct meta_record_op *op, rt_err err) {
     struct standby_pair *pair = pair_of(op);
-    if (!err || err == RT_ENOTFOUND) pair->membership.has_marker = false;
+    if (!err || err == RT_ENOTFOUND)
+        pair->membership.has_marker = pair->membership.may_have_marker = false;
     step_end(pair, err == RT_ENOTFOUND ? RT_OK : err, STANDBY_SERVING_PATH);
 }
 
@@ -151,8 +152,9 @@ static bool step_begin(struct standby_pair *pair) {
         self->needs_leader = false;
         claim(pair, STANDBY_LEADER_PATH, &self->leader_watch);
     } else if (standby_wants_marker(pair) && !self->has_marker) {
+        self->may_have_marker = true;
         claim(pair, self->marker_path, NULL);
-    } else if (!standby_wants_marker(pair) && self->has_marker) {
+    } else if (!standby_wants_marker(pair) && self->may_have_marker) {
         self->is_read_since_marker = false;
         meta_record_delete(pair->access.records, &self->op, rt_bytes_of(self->marker_path), -1,
                            on_marker_deleted);
@@ -194,6 +196,7 @@ static void leader_fired(struct meta_client_watch *watch, const struct proto_zk_
 void standby_membership_reset(struct standby_pair *pair) {
     struct standby_membership *self = &pair->membership;
     self->has_leader_record = self->has_marker = self->is_read_since_marker = false;
+    self->may_have_marker = false;
     self->needs_leader = self->needs_role = true;
     self->claimed = NULL;
     if (self->is_busy) meta_record_cancel(&self->op);

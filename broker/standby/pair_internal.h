@@ -59,6 +59,7 @@ struct standby_membership {
     const char *claimed;       // the path that the operation is about
     bool is_busy, needs_leader, needs_role;
     bool has_leader_record, has_marker;
+    bool may_have_marker;  // a claim has begun, so the record may exist
     bool is_read_since_marker;
     bool is_founded;  // the cluster has data, or has had a role
     uint64_t paused_until_ns;

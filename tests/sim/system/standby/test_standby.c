@@ -232,10 +232,11 @@ Test(sim_system, standby_keeps_its_rules_in_small_clusters, .timeout = 100000,
 Test(sim_system, standby_keeps_its_rules_with_all_protocols, .timeout = 100000,
      .description = TEST_SEEDED) {
     static const uint64_t known[] = {
-        211,    // two promotions within seconds, and leader epochs
-        593,    // the objects of one intent are permitted in different sweeps
-        505,    // both clusters adopt the objects at the cut of a handover
-        600320  // a broker begins a switch before the leader does
+        211,          // two promotions within seconds, and leader epochs
+        593,          // the objects of one intent are permitted in different sweeps
+        505,          // both clusters adopt the objects at the cut of a handover
+        600320,       // a broker begins a switch before the leader does
+        977021155992  // a switch begins while the leader creates its marker
     };
     seeds_judge(protocols_plan_draw, test_seeds_begin(PROTOCOL_SEEDS, known, COUNT_OF(known)),
                 PAIR_NOT_SWITCHED);
