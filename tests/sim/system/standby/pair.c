@@ -126,7 +126,8 @@ static void switch_note(void) {
 
 static void role_note(unsigned site, const struct standby_role *role) {
     struct standby_role *known = &pairing.roles[site];
-    if (role->epoch < known->epoch) return;  // of a former leader
+    const bool is_behind = role->state == STANDBY_PROMOTING && known->state == STANDBY_PRIMARY;
+    if (role->epoch < known->epoch + is_behind) return;  // of a former leader
     if (role->state != known->state)
         trace("%s is %s", region_names[site], standby_state_name(role->state));
     *known = *role;

@@ -221,10 +221,11 @@ static void seeds_judge(void (*draw)(struct plan *plan, uint64_t seed), struct t
 Test(sim_system, standby_keeps_its_rules_in_small_clusters, .timeout = 100000,
      .description = TEST_SEEDED) {
     static const uint64_t known[] = {
-        20115,    // the export after a promotion at the cut of a handover
-        300615,   // a transaction that began by a clock that is ahead
-        703747,   // the leader restarts as it answers a promotion
-        802825};  // a paused broker acknowledges a cut of the former epoch
+        20115,     // the export after a promotion at the cut of a handover
+        300615,    // a transaction that began by a clock that is ahead
+        703747,    // the leader restarts as it answers a promotion
+        802825,    // a paused broker acknowledges a cut of the former epoch
+        1100533};  // a paused leader learns late that it has stored a promotion
     seeds_judge(small_plan_draw, test_seeds_begin(SMALL_SEEDS, known, COUNT_OF(known)),
                 PAIR_REACHED_KINDS);
 }
