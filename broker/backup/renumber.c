@@ -164,8 +164,8 @@ static const char *value_rewrite(const struct backup_renumbering *ids, const cha
     return rt_arena_print(arena, "%" PRId64, backup_renumber_position(ids, position).ledger);
 }
 
-// The replay of transactions begins where it did. It finds those that were open, and aborts them,
-// since no coordinator knows their ids once these count as foreign.
+// The replay begins where it did. It finds the open transactions and aborts them, since no
+// coordinator knows their ids once these count as foreign.
 static const char *replay_start(const struct backup_renumbering *ids,
                                 const struct proto_ml_info *info, struct rt_arena *arena) {
     const struct backup_renumbered *last = &ids->ledgers[ids->count - 1];

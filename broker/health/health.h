@@ -14,7 +14,7 @@ struct health_facts {
     json_t *config;   // a few keys of brokers/configuration/runtime, and the judge's `brokerId`
     json_t *leader;   // brokers/leaderBroker
     json_t *load;     // brokers/load-report: all brokers
-    json_t *absent;   // health/absent-brokers, without those that have stepped aside
+    json_t *absent;   // health/absent-brokers, without brokers that have stepped aside
     json_t *servers;  // brokers/metadata-servers
     json_t *bookies;  // bookies/status
     json_t *mqtt;     // mqtt/shards
@@ -23,7 +23,7 @@ struct health_facts {
     json_t *lagging;  // topics with the largest backlogs
     json_t *blocked;  // topics with a subscription that does not advance
     json_t *groups;   // of health_groups_merge(); the first ones may have the reasons in `why`
-    json_t *workers;  // a page of amqp/consumers, those that are silent the longest first
+    json_t *workers;  // a page of amqp/consumers, the longest-silent consumer first
     json_t *views;    // brokers/reachability of each broker, by its id; null: it did not answer
     json_t *damage;   // bookies/damage
     json_t *unasked;  // for each subject of a question that has failed, the reason

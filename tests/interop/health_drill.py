@@ -3,7 +3,7 @@
     build/venv/bin/python -m tests.interop.health_drill [--seconds 600]
 
 Three brokers, bookies and metadata servers run on this machine. Each protocol has a producer and a consumer at
-different brokers, and `geminga status` asks the brokers in turn. The drill fails on any problem or note but those that
+different brokers, and `geminga status` asks the brokers in turn. The drill fails on any finding, except findings that
 depend on the machine, and if a consumer does not get each message.
 """
 

@@ -69,7 +69,7 @@ void deleted_return_start(struct deleted_call *self);  // return.c
 // records.c. Results live in the call's arena, or are held.
 json_t *deleted_hold(struct deleted_call *self, json_t *value);  // until the call ends
 void deleted_note(struct deleted_call *self, const char *text);  // for the answer
-// Whether the tenant, and the namespace if it exists, are those that the topic was deleted from.
+// Whether the topic was deleted from this very tenant, and from this namespace if it exists.
 bool deleted_is_at_home(const struct deleted_call *self, const json_t *kept);
 const char *deleted_log_path(struct deleted_call *self, const struct broker_name *name);
 const char *deleted_whole_path(struct deleted_call *self);

@@ -1,4 +1,4 @@
-// The records of a topic that returns, made of those that were kept.
+// The records of a topic that returns, made of the records kept at its deletion.
 #include <inttypes.h>
 #include <string.h>
 

@@ -205,7 +205,7 @@ static bool all_give_way(struct rounds *self, size_t logs) {
 struct candidate {
     const struct broker_kept_name *names;
     struct broker_kept_topic topic;
-    uint64_t share;  // bytes of its records, and of those that its namespace keeps rather
+    uint64_t share;  // bytes of its records, and of the records its namespace prefers to keep
 };
 
 // In each namespace: topics with messages before empty ones, and the latest first.
