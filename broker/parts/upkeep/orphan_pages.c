@@ -33,12 +33,13 @@ static void on_policy(struct meta_record_op *op, rt_err err) {
     broker_orphan_objects_erase(self);
 }
 
-// Pages that have outlived the root of all topics are what is left of lost metadata.
+// Pages that have outlived the root of all topics are what is left of lost metadata. Zxids tell the
+// order; times do not, since the pages may come from a cluster with another clock.
 static void on_root(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_pages *sweep = &self->pages;
     struct broker_orphan_objects *objects = &self->objects;
-    if (err || self->closed || op->made_ms > sweep->made_ms) return page_next(self);
+    if (err || self->closed || op->made_zxid > sweep->made_zxid) return page_next(self);
     if (!objects->intent.ledger_count)
         return meta_record_delete(self->context->records, op, objects->path, -1, on_deleted);
     objects->topic_path = sweep->topic_path;
@@ -84,7 +85,7 @@ static void on_page(struct meta_record_op *op, rt_err err) {
                     (int)objects->path.size, (const char *)objects->path.data);
         return page_next(self);
     }
-    sweep->made_ms = op->made_ms;
+    sweep->made_zxid = op->made_zxid;
     if (!is_intent || broker_page_id_version(sweep->id) != 0) return root_look(self);
     meta_record_follow(self->context->records, op, sweep->folder, &self->arena, NULL, on_folder);
 }

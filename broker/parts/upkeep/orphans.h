@@ -126,7 +126,7 @@ struct broker_orphans {
         struct broker_directory directory;
         enum broker_page_kind kind;  // of the child, whose path and rows are in `objects`
         uint64_t id;
-        int64_t made_ms;
+        int64_t made_zxid;
         struct broker_suspects suspects;  // hashes of paths
     } pages;
 
