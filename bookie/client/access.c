@@ -8,7 +8,7 @@
 // SESSIONS
 
 static void ledger_client_set(struct ledger_access *access, struct meta_client *client) {
-    ledger_store_set_client(access->store, access->holds_store_back ? NULL : client);
+    ledger_store_set_client(access->store, access->holds_sessions ? NULL : client);
     bookie_registry_set_client(access->registry, client);
 }
 
@@ -16,7 +16,7 @@ static void on_replaced(struct meta_session_chain *sessions, struct meta_client 
     struct ledger_access *access = rt_container_of(sessions, struct ledger_access, sessions);
     access->meta = sessions->client;
     if (!access->ledger_records) ledger_client_set(access, access->meta);
-    meta_records_set_client(access->records, access->meta);
+    meta_records_set_client(access->records, access->holds_sessions ? NULL : access->meta);
     bookie_racks_session_changed(&access->racks, old, access->meta != NULL);
     if (access->session && (old || !access->closed)) access->session(access);
 }
@@ -30,6 +30,18 @@ static void on_ledgers_replaced(struct meta_session_chain *sessions, struct meta
 
 void ledger_access_replace_session(struct ledger_access *access) {
     if (!access->closed) meta_session_chain_replace(&access->sessions);
+}
+
+void ledger_access_hold(struct ledger_access *access) {
+    assert(!access->ledger_records);
+    access->holds_sessions = true;
+    ledger_store_set_client(access->store, NULL);
+    meta_records_set_client(access->records, NULL);
+}
+
+void ledger_access_release(struct ledger_access *access) {
+    ledger_store_set_client(access->store, access->meta);
+    meta_records_set_client(access->records, access->meta);
 }
 
 // Returns the client through which `root` is reached.

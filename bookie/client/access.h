@@ -44,8 +44,6 @@ struct ledger_access {
     // `meta` is the new session's client, connected or not, or NULL until the next call. Set by the
     // owner before ledger_access_open; may be NULL.
     void (*session)(struct ledger_access *access);
-    // The owner gives each further session to `store` itself, with ledger_store_set_client.
-    bool holds_store_back;
 
     struct rt_loop *loop;  // private, as are all below
     char *root;
@@ -58,7 +56,7 @@ struct ledger_access {
         struct ledger_access *access;
     } parts[7];  // being closed
     unsigned part_count;
-    bool is_ending;
+    bool is_ending, holds_sessions;
     struct rt_task *closed;
 };
 
@@ -69,6 +67,10 @@ rt_err ledger_access_open(struct ledger_access *access, struct rt_loop *loop,
 // Ends the session on purpose and starts another. For a caller that cannot tell whether one of its
 // ephemeral nodes exists.
 void ledger_access_replace_session(struct ledger_access *access);
+// From now on, operations on `records` and `store` wait in each session, the present one too, until
+// the owner has called ledger_access_release. Meanwhile the owner can use `meta`.
+void ledger_access_hold(struct ledger_access *access);
+void ledger_access_release(struct ledger_access *access);
 // All ledgers have been freed and all operations of the owner have ended. `closed` is posted at the
 // end.
 void ledger_access_close(struct ledger_access *access, struct rt_task *closed);

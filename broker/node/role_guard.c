@@ -4,26 +4,40 @@
 
 enum { RETRY_MS = 1000 };
 
-static void on_role(struct meta_record_op *op, rt_err err) {
+static bool may_write(struct broker_role_guard *guard, const struct standby_role *role) {
+    if (guard->epoch >= 0 && standby_role_is_promoted_since(role, guard->epoch)) return false;
+    guard->epoch = role->epoch;
+    return role->state == STANDBY_UNPAIRED || role->state == STANDBY_PRIMARY;
+}
+
+static void on_role(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct broker_role_guard *guard = rt_container_of(op, struct broker_role_guard, op);
     struct standby_role role = {.state = STANDBY_UNPAIRED};
-    if (!err) err = standby_role_decode(op->data, &role);
-    rt_arena_fini(&guard->arena);
     guard->is_reading = false;
     if (!guard->access) return;
-    if (guard->is_outdated) return broker_role_guard_check(guard);
-    const bool may_serve = err == RT_ENOTFOUND || role.state == STANDBY_PRIMARY;
-    ledger_store_suspend(guard->access->store, !may_serve);
-    ledger_store_set_client(guard->access->store, guard->access->meta);
-    if (!may_serve) rt_timer_after(&guard->retry, RETRY_MS * RT_NS_PER_MS);
+    if (guard->is_outdated || err == RT_ERESET) return broker_role_guard_check(guard);
+    if (err == RT_EACCESS || err == RT_ECLOSED) return;  // the next session is checked
+    if (!err) err = standby_role_decode(reply->body.data, &role);
+    const bool is_known = !err || op->zk_err == PROTO_ZK_ERR_NONODE;
+    const bool is_barred = !is_known || !may_write(guard, &role);
+    meta_client_set_read_only(guard->access->meta, is_barred);
+    ledger_store_suspend(guard->access->store, is_barred);
+    ledger_access_release(guard->access);
+    if (is_barred) rt_timer_after(&guard->retry, RETRY_MS * RT_NS_PER_MS);
+}
+
+static void on_synced(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct broker_role_guard *guard = rt_container_of(op, struct broker_role_guard, op);
+    if (err || !guard->access || guard->is_outdated) return on_role(op, err, reply);
+    meta_client_get(guard->access->meta, op, RT_BYTES_LITERAL(STANDBY_ROLE_PATH), NULL, on_role);
 }
 
 void broker_role_guard_check(struct broker_role_guard *guard) {
     guard->is_outdated = guard->is_reading;
-    if (!guard->access || guard->is_reading) return;
+    if (!guard->access || !guard->access->meta || guard->is_reading) return;
     guard->is_reading = true;
-    meta_record_follow(guard->access->records, &guard->op, RT_BYTES_LITERAL(STANDBY_ROLE_PATH),
-                       &guard->arena, NULL, on_role);
+    meta_client_sync(guard->access->meta, &guard->op, RT_BYTES_LITERAL(STANDBY_ROLE_PATH),
+                     on_synced);
 }
 
 static void retry_fire(struct rt_timer *timer) {
@@ -31,9 +45,10 @@ static void retry_fire(struct rt_timer *timer) {
 }
 
 void broker_role_guard_open(struct broker_role_guard *guard, struct ledger_access *access) {
-    guard->access = access;
-    access->holds_store_back = true;
+    *guard = (struct broker_role_guard){.access = access, .epoch = -1};
     rt_timer_init(&guard->retry, access->loop, retry_fire, "broker.role_guard");
+    ledger_access_hold(access);
+    broker_role_guard_check(guard);
 }
 
 void broker_role_guard_stop(struct broker_role_guard *guard) {

@@ -1,7 +1,8 @@
-// A switch does not wait for a broker whose sessions have expired. It fences the broker's ledgers,
-// but the broker could create others before its pair (broker/standby/pair.h) has reconnected and
-// closes it. So a new session reads the role first, and operations on ledger metadata wait for it.
-// They fail while the cluster is neither unpaired nor the primary.
+// A switch does not wait for a broker whose sessions have expired. Such a broker could write to a
+// cluster that has become the standby, before its pair (broker/standby/pair.h) has reconnected and
+// closes it. So each session reads the role first, and all other operations wait for that. The
+// session is read-only, and has no access to ledgers, unless the cluster is unpaired or is the
+// primary without a promotion since the guard's first read.
 //
 // Loop: that of the access.
 #ifndef GEMINGA_BROKER_NODE_ROLE_GUARD_H
@@ -11,12 +12,13 @@
 
 struct broker_role_guard {         // private; zeroed at first
     struct ledger_access *access;  // NULL: not open, or stopped
-    struct meta_record_op op;
-    struct rt_arena arena;
+    struct meta_client_op op;
     struct rt_timer retry;
+    int64_t epoch;  // in which the broker serves; -1: not read yet
     bool is_reading, is_outdated;
 };
 
+// Called before the first operation on `access`.
 void broker_role_guard_open(struct broker_role_guard *guard, struct ledger_access *access);
 void broker_role_guard_check(struct broker_role_guard *guard);  // the session has changed
 // Called before the access is closed, which ends the guard's read. Harmless if it is not open.

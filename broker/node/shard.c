@@ -185,6 +185,10 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     shard->loop = loop;
     rt_err err = storage_open(shard, config, why);
     if (err) return rt_why_prefix(why, err, "broker");
+    if (config->standby.key_file[0]) {
+        broker_role_guard_open(&shard->role_guard, &shard->storage.access);
+        shard->storage.access.session = on_session;
+    }
     config_copy(shard, config);
     // This is the first read of the session, so the custody greets the cluster's offload store.
     shard->dynamic =
@@ -199,10 +203,6 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     broker_topics_init(&shard->topics, &shard->storage, broker_parts);
     topics_configure(shard);
     if (shard->config.transacts) broker_shard_transact(shard, index);
-    if (config->standby.key_file[0]) {
-        broker_role_guard_open(&shard->role_guard, &shard->storage.access);
-        shard->storage.access.session = on_session;
-    }
     shard->is_open = true;
     return RT_OK;
 }

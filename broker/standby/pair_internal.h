@@ -75,6 +75,7 @@ struct standby_pair {
     int64_t alone_since_ms;  // as in struct backup_cut
     const char *home;        // as in offload_custody_open
     enum standby_activity activity;
+    bool is_broker_outdated;  // it was opened before the last promotion, so it has to close
     struct standby_membership membership;
     char leader_url[STANDBY_URL_SIZE];  // of another broker; "": none is known
 

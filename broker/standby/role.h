@@ -74,4 +74,9 @@ json_t *standby_role_json(const struct standby_role *role);
 rt_err standby_role_read(const json_t *value, struct standby_role *role);
 rt_err standby_role_decode(struct rt_bytes bytes, struct standby_role *role);
 
+// Whether a cluster of the pair was promoted after `epoch`. A pairing begins with epoch 1.
+static inline bool standby_role_is_promoted_since(const struct standby_role *role, int64_t epoch) {
+    return role->epoch > 1 && role->epoch != epoch;
+}
+
 #endif

@@ -45,7 +45,7 @@ bool standby_wants_marker(const struct standby_pair *pair) {
 // A switch stores its state and then looks for markers. A broker creates its marker and then reads
 // the state. So at least one of the two sees the other.
 bool standby_pair_may_serve(const struct standby_pair *pair) {
-    return role_lets_serve(pair) &&
+    return role_lets_serve(pair) && !pair->is_broker_outdated &&
            (pair->activity != STANDBY_IDLE || pair->membership.is_read_since_marker);
 }
 
@@ -59,6 +59,7 @@ const char *standby_pair_hindrance(const struct standby_pair *pair) {
 
 void standby_pair_set_activity(struct standby_pair *pair, enum standby_activity activity) {
     pair->activity = activity;
+    pair->is_broker_outdated &= activity != STANDBY_IDLE;
     standby_review_soon(pair);
 }
 
@@ -71,6 +72,8 @@ static void stored_set(struct standby_pair *pair, const struct standby_role *rol
     if (role->state != STANDBY_PRIMARY && role->state != STANDBY_STOPPING) pair->is_cleared = true;
     if (role->state != STANDBY_UNPAIRED) pair->membership.is_founded = true;
     if (role->pair != pair->stored.pair) pair->has_partner = false;
+    pair->is_broker_outdated |=
+        pair->activity != STANDBY_IDLE && standby_role_is_promoted_since(role, pair->stored.epoch);
     pair->stored = *role;
     pair->is_known = true;
     standby_review_soon(pair);

@@ -77,6 +77,8 @@ bool meta_client_is_reachable(const struct meta_client *client, uint64_t *since_
 rt_err meta_client_last_err(const struct meta_client *client);  // of the last failed connection
 const char *meta_client_last_reason(const struct meta_client *client);  // the same for users
 const char *meta_client_server(const struct meta_client *client);       // "" if disconnected
+// While the client is read-only, it sends no write, and ends it with PROTO_ZK_ERR_NOAUTH.
+void meta_client_set_read_only(struct meta_client *client, bool is_read_only);
 // Closes the session on the server if there is a connection. Outstanding operations complete with
 // RT_ECLOSED, then `closed` is posted and the client is freed.
 void meta_client_close(struct meta_client *client, struct rt_task *closed);

@@ -41,6 +41,7 @@ struct meta_client {
     enum meta_client_phase phase;
     enum meta_client_state state;
     rt_err over_err;  // result of all operations from now on
+    bool is_read_only;
 
     int64_t session_id, last_zxid;
     uint8_t password[PROTO_ZK_PASSWORD_SIZE];

@@ -269,6 +269,10 @@ static rt_err op_send_or_wait(struct meta_client *client, struct meta_client_op 
     return RT_OK;
 }
 
+void meta_client_set_read_only(struct meta_client *client, bool is_read_only) {
+    client->is_read_only = is_read_only;
+}
+
 void meta_client_send(struct meta_client *client, struct meta_client_op *op,
                       const struct proto_zk_request *request, struct meta_client_watch *watch,
                       meta_client_done_fn *done) {
@@ -278,8 +282,12 @@ void meta_client_send(struct meta_client *client, struct meta_client_op *op,
     rt_list_init(&op->link);
     struct proto_zk_request localized = *request;
     rt_err err = op_prepare(client, op, &localized);
-    if (!err) err = op_send_or_wait(client, op);
     if (err == RT_EREFUSED) op->zk_err = PROTO_ZK_ERR_BADARGUMENTS;
+    if (!err && client->is_read_only && proto_zk_op_find(op->opcode)->kind == PROTO_ZK_WRITE) {
+        op->zk_err = PROTO_ZK_ERR_NOAUTH;
+        err = RT_EREFUSED;
+    }
+    if (!err) err = op_send_or_wait(client, op);
     if (err) op_end_later(op, err);
     scratch_release(client);
 }
