@@ -127,6 +127,14 @@ static void unload(const struct step *step) {
     clients_disturb(EAST);
 }
 
+// In the smaller cluster of a pair, two numbers name the same broker.
+static void restart_note(unsigned broker, uint64_t end_ns) {
+    for (unsigned i = 0; i < region_broker_count(); i++) {
+        if (region_broker(EAST, i) == region_broker(EAST, broker))
+            chronicle.restarted_ns[i] = end_ns;
+    }
+}
+
 // Unlike the fault that restarts a broker, this excuses only the broker's own clients and memory.
 static void restart(const struct step *step) {
     const unsigned broker = step->number % region_broker_count();
@@ -138,14 +146,14 @@ static void restart(const struct step *step) {
         return;
     }
     run.has_lost_server = true;
-    chronicle.restarted_ns[broker] = UINT64_MAX;
+    restart_note(broker, UINT64_MAX);
     clients_disturb(EAST);
     region_broker_stop(EAST, broker);
     do {
         if (now_ns() > limit_ns) rule_broken("a broker stops in time", "broker %u", broker + 1);
         time_pass(MILLISECONDS(NOTICED_MS));
     } while (!region_broker_is_serving(EAST, broker));
-    chronicle.restarted_ns[broker] = now_ns();
+    restart_note(broker, now_ns());
     clients_disturb(EAST);
 }
 
