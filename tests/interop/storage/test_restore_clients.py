@@ -367,9 +367,11 @@ class Mqtt(RestoreCase):
         self.server.restart()
         device = self.device()
         self.assertTrue(device.connack.session_present)
+        release = device.read()
+        self.assertEqual((release.kind, release.packet_id), (mqtt_wire.PUBREL, held))
+        device.send(mqtt_wire.ack_packet(mqtt_wire.PUBCOMP, held))
         message = device.receive(acknowledge=False)
         self.assertEqual((message.payload, message.packet_id), (b"new", held))
-        self.assertIn((mqtt_wire.PUBREL, held), [(found.kind, found.packet_id) for found in device.passed])
 
     def test_a_lost_session_is_not_called_present_before_the_device_uses_the_new_one(self):
         self.back_up()

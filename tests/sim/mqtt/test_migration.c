@@ -1,4 +1,5 @@
-// A shard whose log has the standing that release 0.4 stored for a standby namespace.
+// A shard whose log has the standing that release 0.4 stored for a standby namespace, and
+// deliveries with doubtful packet ids, which that standing and a recovery leave.
 #include "broker/listeners/mqtt/shard/internal.h"
 #include "broker/own_names.h"
 #include "tests/sim/mqtt/scene.h"
@@ -117,4 +118,85 @@ Test(mqtt_migration, a_session_that_was_handed_over_doubts_its_packet_ids) {
     cr_assert_eq(pump_session()->doubtful.count, MQTT_INBOX_ID_MAX);
     pump_returns();
     scene_close();
+}
+
+// DOUBTFUL PACKET IDS
+
+static const struct device_events *scene_events;
+static void (*links_cut)(void);  // at the pump's first PUBREL
+
+static void release_watch(struct device *device, const char *text) {
+    scene_events->traced(device, text);
+    if (!links_cut || !strstr(text, "gets PUBREL")) return;
+    links_cut();
+    links_cut = NULL;
+}
+
+static void ids_recover(void *argument) {
+    (void)argument;
+    mqtt_session_recover_ids(engine, pump_session());
+}
+
+// The pump returns to two messages with doubtful ids, and withholds their PUBRECs. The payloads are
+// in the cache, so that sending them needs no bookie.
+static void pump_meets_cut(void (*cut)(void)) {
+    static struct device_events events;
+    upgrade_from(RT_BYTES_LITERAL(LEADS));
+    pump_returns();
+    scene_leave(pump, DEVICE_DISCONNECTS);
+    cluster_run(engine->shard->loop, ids_recover, NULL);
+    cr_assert_eq(scene_publish(watcher, "cmd", "first", 2), 0);
+    cr_assert_eq(scene_publish(watcher, "cmd", "second", 2), 0);
+    cluster_pass_ms(500);
+    scene_events = pump->events;
+    events = *scene_events;
+    events.traced = release_watch;
+    pump->events = &events;
+    links_cut = cut;
+    device_hold_acks(pump, true);
+    cr_assert(scene_connect(pump));
+    cluster_pass_ms(500);
+    cr_assert(!links_cut);
+}
+
+static void messages_arrive_once(void) {
+    device_hold_acks(pump, false);
+    cr_assert_eq(scene_publish(watcher, "cmd", "last", 2), 0);
+    scene_expect(pump, "first");
+    scene_expect(pump, "second");
+    scene_expect(pump, "last");
+    scene_close();
+}
+
+static void answers_cut(void) {
+    rt_sim_cut(cluster.world.sim, cluster.user_node, cluster.brokers[pump->host].sim_node);
+}
+
+Test(mqtt_migration, a_lost_answer_to_a_release_repeats_no_message) {
+    pump_meets_cut(answers_cut);
+    const unsigned other = !pump->host;
+    scene_leave(pump, DEVICE_ABANDONS);
+    pump->host = other;
+    cr_assert(scene_connect(pump));
+    cluster_pass_ms(500);
+    rt_sim_heal_all(cluster.world.sim);
+    messages_arrive_once();
+}
+
+static void bookies_cut(void) {
+    for (unsigned i = 0; i < CLUSTER_BROKERS * CLUSTER_BOOKIES; i++)
+        rt_sim_cut(cluster.world.sim, cluster.brokers[i / CLUSTER_BOOKIES].sim_node,
+                   cluster.world.sim_nodes[i % CLUSTER_BOOKIES]);
+}
+
+Test(mqtt_migration, an_answer_to_a_release_that_is_not_stored_repeats_no_message) {
+    pump_meets_cut(bookies_cut);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) {
+        rt_sim_crash(cluster.brokers[i].sim_node, RT_SIM_POWER_LOSS);  // drops its unsent writes
+        cluster.brokers[i].is_serving = false;
+    }
+    cluster_pass_ms(500);
+    rt_sim_heal_all(cluster.world.sim);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_start(i);
+    messages_arrive_once();
 }

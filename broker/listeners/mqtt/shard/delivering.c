@@ -296,7 +296,7 @@ static bool item_send_next(struct mqtt_attachment *conn) {
     if (item->is_released) {
         mqtt_peer_release(conn->peer, item->packet_id, item->payload->number, PROTO_MQTT_SUCCESS);
     } else {
-        if (!mqtt_attachment_can_take(conn)) return false;
+        if (!mqtt_attachment_can_take(conn) || !mqtt_releasing_precede(conn, item)) return false;
         if (!mqtt_payload_peek(conn->engine->shard, item->payload, &message)) {
             payloads_load(conn);
             return false;
@@ -306,7 +306,6 @@ static bool item_send_next(struct mqtt_attachment *conn) {
             return true;
         }
         if (conn->awaits_rules) return false;
-        mqtt_releasing_precede(conn, item);
         item_publish(conn, item, &message);
     }
     mqtt_attachment_await(conn);
@@ -346,7 +345,6 @@ uint64_t mqtt_delivering_acknowledge(struct mqtt_attachment *conn,
     const struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, index);
     uint64_t tag = item->payload->number;
     if (!request_fits(request, item)) return 0;
-    if (request->type == MQTT_REQUEST_RECEIVED) mqtt_releasing_confirm(conn, request->packet_id);
     if (request->type == MQTT_REQUEST_DISCARD)
         mqtt_session_count_drop(conn->session, MQTT_DROP_TOO_LARGE);
     if (request->type != MQTT_REQUEST_RECEIVED || proto_mqtt_code_is_failure(request->code))

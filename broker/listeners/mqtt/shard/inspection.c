@@ -6,7 +6,7 @@ enum { LIST_SLOTS_MAX = 32768 };  // that one call looks at
 enum { PATIENCE_S = 10 };
 
 static bool has_stopped_acknowledging(const struct mqtt_attachment *conn) {
-    return (conn->sent || conn->loans) &&
+    return (conn->sent || conn->loans || conn->releases) &&
            mqtt_attachment_now_s(conn) - conn->awaited_s > PATIENCE_S;
 }
 

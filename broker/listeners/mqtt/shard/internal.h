@@ -271,8 +271,9 @@ static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) 
 // After a recovery: forgets the received ids, and doubts all sent ones.
 void mqtt_session_recover_ids(struct mqtt_engine *engine, struct mqtt_session *session);
 void mqtt_releasing_begin(struct mqtt_attachment *conn);  // before deliveries; may be repeated
-void mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item);
-// The device has answered a packet with this id, and so has got the earlier releases.
+// Sends the releases that are due before the item. Returns false while its id is doubtful.
+bool mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item);
+// The device has sent PUBCOMP for this id, and so has got the earlier releases.
 void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id);
 
 // delivering.c: the inbox

@@ -1,6 +1,8 @@
 // After a recovery a device may wait for the PUBREL of packet ids that this cluster has never heard
 // of. So each doubtful id gets a PUBREL before its first use. A device answers that with PUBCOMP
-// also if it does not know the id, and no delivery waits for the answer.
+// also if it does not know the id. The delivery with that id waits until the answer is stored:
+// otherwise the next connection would repeat the PUBREL, and the device would take the repeated
+// PUBLISH for a new message.
 //
 //   doubtful.first ...... + conn->releases ...... + doubtful.count
 //      released on this connection     not released yet
@@ -8,9 +10,7 @@
 
 enum {
     ITEMS_SEARCHED = 192,  // of an inbox, for one of QoS 2
-    // Releases run this far ahead of the window. So one is confirmed before its id is used, and the
-    // next connection does not repeat it for a message in flight.
-    SPARE_IDS = 16
+    SPARE_IDS = 16         // releases run this far ahead of the window, so deliveries seldom wait
 };
 
 static bool uses_qos_2(const struct mqtt_session *session) {
@@ -42,7 +42,8 @@ void mqtt_session_recover_ids(struct mqtt_engine *engine, struct mqtt_session *s
     ids_doubt(engine, session);
 }
 
-static void release_send(const struct mqtt_attachment *conn, uint32_t distance) {
+static void release_send(struct mqtt_attachment *conn, uint32_t distance) {
+    mqtt_attachment_await(conn);
     mqtt_peer_release(conn->peer, mqtt_id_plus(conn->session->doubtful.first, distance), 0,
                       PROTO_MQTT_SUCCESS);
 }
@@ -54,10 +55,10 @@ void mqtt_releasing_begin(struct mqtt_attachment *conn) {
 }
 
 // An item of QoS 1 that is sent again may have an id from before the first doubtful one.
-void mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item) {
+bool mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item) {
     struct mqtt_session *session = conn->session;
     const struct mqtt_doubtful_ids *ids = &session->doubtful;
-    if (!ids->count || (item->qos < 2 && !(ids->first && item->is_unsent))) return;
+    if (!ids->count || (item->qos < 2 && !(ids->first && item->is_unsent))) return true;
     if (!ids->first)
         mqtt_record_doubtful_ids(&conn->engine->sessions, session,
                                  (struct mqtt_doubtful_ids){item->packet_id, MQTT_INBOX_ID_MAX});
@@ -65,6 +66,7 @@ void mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbo
     if (distance >= ids->count) distance -= MQTT_INBOX_ID_MAX;  // its release is confirmed
     while (conn->releases < ids->count && conn->releases <= distance + conn->window + SPARE_IDS)
         release_send(conn, conn->releases++);
+    return distance < 0;
 }
 
 void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id) {
@@ -76,4 +78,10 @@ void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id) {
         &conn->engine->sessions, session,
         (struct mqtt_doubtful_ids){mqtt_id_plus(id, 1),
                                    (uint16_t)(session->doubtful.count - passed)});
+    // An item that gets its id later waits for a later record anyway.
+    for (uint32_t i = conn->sent; i < session->inbox.begun; i++) {
+        struct mqtt_inbox_item *item = mqtt_inbox_at(&session->inbox, i);
+        if (distance_of(session, item->packet_id) + passed >= MQTT_INBOX_ID_MAX)
+            item->mark = (uint32_t)mqtt_shard_mark(conn->engine->shard);
+    }
 }

@@ -237,6 +237,9 @@ Test(sim_system, standby_keeps_its_rules_with_all_protocols, .timeout = 100000,
         593,          // the objects of one intent are permitted in different sweeps
         505,          // both clusters adopt the objects at the cut of a handover
         600320,       // a broker begins a switch before the leader does
+        1300176,      // a doubtful packet id of MQTT is in flight at an interruption
+        1300220,      // a broker that has two numbers restarts in order
+        1300230,      // the same as 1300176, at a reset of the connection
         977021155992  // a switch begins while the leader creates its marker
     };
     seeds_judge(protocols_plan_draw, test_seeds_begin(PROTOCOL_SEEDS, known, COUNT_OF(known)),
