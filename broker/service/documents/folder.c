@@ -83,10 +83,12 @@ static struct meta_client *client_of(const struct broker_folder *self) {
     return self->service->topics->storage->access.meta;
 }
 
+// A session that is held back from the records (ledger_access_hold) counts as unreachable.
 static bool connection_find(const struct broker_folder *self, struct connection *connection) {
     if (broker_service_lacks_metadata(self->service)) return false;
     connection->session = meta_client_session_id(client_of(self));
-    return meta_client_is_reachable(client_of(self), &connection->since_ns);
+    return meta_records_are_reachable(self->service->topics->storage->access.records,
+                                      &connection->since_ns);
 }
 
 static struct rt_bytes folder_path(const struct broker_folder *self) {
