@@ -291,6 +291,11 @@ if(TARGET sim_owners)
     endforeach()
 endif()
 
+# Which sessions of a broker may write, by the role of its cluster.
+gem_sim_test(role_guard
+    SOURCES owners/test_role_guard.c owners/stage.c meta/clients.c meta/history.c meta/nodes.c meta/world.c
+    DEPENDS gem_broker_node gem_ledger gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)
+
 # The load manager: which broker gets which bundle, and what moves.
 gem_sim_test(load
     SOURCES test_load.c test_load_decisions.c owners/stage.c meta/clients.c meta/history.c meta/nodes.c meta/world.c

@@ -12,7 +12,7 @@
 #include "tests/sim/system/rocketmq/acts.h"
 #include "tests/sim/system/standby/pair.h"
 
-enum { SMALL_SEEDS = 100, PROTOCOL_SEEDS = 12, ABSENT_SEEDS = 12, SEEDS_FOR_A_BUG = 40 };
+enum { SMALL_SEEDS = 100, PROTOCOL_SEEDS = 12, SEEDS_FOR_A_BUG = 40 };
 enum { SMALL_STEPS = 6, LARGE_STEPS = 32, OUTAGE_SEEDS = 50, SMALL_FAULT_MS = 8000 };
 
 #define SHAPES (WITH(TWO_BROKERS) | WITH(PARTITIONS) | WITH(RETENTION) | WITH(SPARE_BOOKIES))
@@ -245,37 +245,6 @@ Test(sim_system, standby_keeps_its_rules_with_all_protocols, .timeout = 100000,
         977021155992  // a switch begins while the leader creates its marker
     };
     seeds_judge(protocols_plan_draw, test_seeds_begin(PROTOCOL_SEEDS, known, COUNT_OF(known)),
-                PAIR_NOT_SWITCHED);
-}
-
-static void switch_insist(const struct step *step) {
-    (void)step;
-    pairing.may_switch = true;
-    pair_insist(site_of(EAST), "switch", "{}");
-}
-
-// The switch ends while one broker is cut off, and that broker returns to a standby.
-static void absent_broker_plan_draw(struct plan *plan, uint64_t seed) {
-    enum { EXPIRY_MS = 8000, SWITCH_MS = 3000 };
-    static const struct act switches = {.name = "switch", .run = switch_insist};
-    const struct step steps[] = {{&amqp_act_rows[0], .number = (unsigned)(seed % 1000)},
-                                 {&pair_end_act, .number = 0},
-                                 {act_find("cut a broker from the metadata"),
-                                  .number = (unsigned)seed, .duration_ms = EXPIRY_MS + SWITCH_MS,
-                                  .pause_ms = EXPIRY_MS},
-                                 {&amqp_act_rows[0], .number = (unsigned)(seed % 1000)},
-                                 {&switches, .pause_ms = EXPIRY_MS},
-                                 {&pair_end_act, .number = 0}};
-    *plan = (struct plan){.seed = seed,
-                          .features = WITH(TWO_BROKERS) | WITH(AMQP),
-                          .traits = STANDBY,
-                          .step_count = COUNT_OF(steps)};
-    memcpy(plan->steps, steps, sizeof(steps));
-}
-
-Test(sim_system, standby_is_not_changed_by_a_broker_that_has_missed_the_switch, .timeout = 100000,
-     .description = TEST_SEEDED) {
-    seeds_judge(absent_broker_plan_draw, test_seeds_begin(ABSENT_SEEDS, NULL, 0),
                 PAIR_NOT_SWITCHED);
 }
 
