@@ -360,6 +360,7 @@ static void on_record_deleted(struct meta_record_op *op, rt_err err) {
 static void on_final_record(struct meta_record_op *op, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(op, struct cursor_work, record)->owner;
     cursor->is_writing = false;
+    if (err == RT_EACCESS) return record_failed(cursor, err);  // no new ledger could be named
     if (err && err != RT_EAGAIN && err != RT_ENOTFOUND) {
         cursor->stored = cursor->former;
         cursor->avoids_record = true;

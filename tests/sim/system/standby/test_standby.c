@@ -12,7 +12,7 @@
 #include "tests/sim/system/rocketmq/acts.h"
 #include "tests/sim/system/standby/pair.h"
 
-enum { SMALL_SEEDS = 100, PROTOCOL_SEEDS = 12, SEEDS_FOR_A_BUG = 40 };
+enum { SMALL_SEEDS = 100, PROTOCOL_SEEDS = 12, ABSENT_SEEDS = 6, SEEDS_FOR_A_BUG = 40 };
 enum { SMALL_STEPS = 6, LARGE_STEPS = 32, OUTAGE_SEEDS = 50, SMALL_FAULT_MS = 8000 };
 
 #define SHAPES (WITH(TWO_BROKERS) | WITH(PARTITIONS) | WITH(RETENTION) | WITH(SPARE_BOOKIES))
@@ -185,6 +185,28 @@ static void protocols_plan_draw(struct plan *plan, uint64_t seed) {
     }
 }
 
+// A broker misses a switch in the middle of the plan. It returns to a standby, where it has to
+// close although it can store nothing.
+static void switch_insist(const struct step *step) {
+    (void)step;
+    pairing.may_switch = true;
+    pair_insist(site_of(EAST), "switch", "{}");
+}
+
+static void absent_broker_plan_draw(struct plan *plan, uint64_t seed) {
+    enum { EXPIRY_MS = 8000, SWITCH_MS = 3000 };
+    static const struct act switches = {.name = "switch", .run = switch_insist};
+    protocols_plan_draw(plan, seed);
+    plan->features |= WITH(TWO_BROKERS);
+    struct step *at = &plan->steps[LARGE_STEPS / 2 - 1];
+    at[0] = (struct step){&pair_end_act, .number = 0};  // which ends all faults
+    at[2] = (struct step){act_find("cut a broker from the metadata"), .number = (unsigned)seed / 6,
+                          .duration_ms = EXPIRY_MS + SWITCH_MS, .pause_ms = EXPIRY_MS};
+    at[1].pause_ms = 0;
+    at[4] = (struct step){&switches, .pause_ms = EXPIRY_MS};
+    at[6] = at[0];
+}
+
 // TESTS
 
 static void seeds_judge(void (*draw)(struct plan *plan, uint64_t seed), struct test_seeds seeds,
@@ -237,6 +259,7 @@ Test(sim_system, standby_keeps_its_rules_with_all_protocols, .timeout = 100000,
         593,          // the objects of one intent are permitted in different sweeps
         505,          // both clusters adopt the objects at the cut of a handover
         1300394,      // a broker whose sessions have expired writes to the standby
+        1400366,      // and that broker's cursors can store nothing as they close
         1300475,      // pages are older than the root of topics, by the clock of the partner
         600320,       // a broker begins a switch before the leader does
         1300176,      // a doubtful packet id of MQTT is in flight at an interruption
@@ -245,6 +268,12 @@ Test(sim_system, standby_keeps_its_rules_with_all_protocols, .timeout = 100000,
         977021155992  // a switch begins while the leader creates its marker
     };
     seeds_judge(protocols_plan_draw, test_seeds_begin(PROTOCOL_SEEDS, known, COUNT_OF(known)),
+                PAIR_NOT_SWITCHED);
+}
+
+Test(sim_system, standby_keeps_its_rules_if_a_broker_misses_a_switch, .timeout = 100000,
+     .description = TEST_SEEDED) {
+    seeds_judge(absent_broker_plan_draw, test_seeds_begin(ABSENT_SEEDS, NULL, 0),
                 PAIR_NOT_SWITCHED);
 }
 
