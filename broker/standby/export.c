@@ -399,7 +399,8 @@ static void on_fork(struct standby_call *call, rt_err err) {
     if (err) {
         (void)rt_why_prefix(&call->why, err, "asking the promoted cluster for the fork");
         const struct rt_why why = call->why;
-        return survey_end(self, call->has_answer ? 503 : 409, why.text, NULL);
+        const bool is_reached = call->has_answer || call->status == 503;
+        return survey_end(self, is_reached ? 503 : 409, why.text, NULL);
     }
     self->promoted = call->greeting.role;
     const char *refusal = fork_refusal(&pair->stored, &self->promoted);

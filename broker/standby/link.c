@@ -129,6 +129,7 @@ static rt_err answer_take(struct standby_call *call) {
     call->has_greeting =
         is_proven &&
         greeting_parse(rt_http_response_field(response, GREETING_HEADER), &call->greeting);
+    call->status = response->status;
     call->has_answer = is_proven || response->status < 500;
     if (call->has_greeting) standby_hear(call->pair, &call->greeting);
     if (response->status != 200 && response->status != 202) return refusal_explain(call);
@@ -163,6 +164,7 @@ void standby_call_start(struct standby_pair *pair, struct standby_call *call, co
     snprintf(call->url, sizeof(call->url), "%s", url ? url : pair->stored.partner_url);
     call->pair = pair;
     call->has_answer = call->has_greeting = false;
+    call->status = 0;
     call->body = (struct rt_bytes){0};
     call->http.done = on_answered;
     rt_list_push_back(&pair->calls, &call->link);

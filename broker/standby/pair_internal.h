@@ -24,6 +24,7 @@ struct standby_call {
     // ---- Valid in `done`.
     struct rt_bytes body;
     struct standby_greeting greeting;
+    int status;         // of HTTP; 0: there is no response
     bool has_answer;    // and not only from a load balancer that reaches no broker
     bool has_greeting;  // possibly of another pair
     struct rt_why why;
