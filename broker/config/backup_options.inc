@@ -10,6 +10,9 @@
                  "environment, the shared credentials file, or the role of the pod or instance."),
     DYNAMIC_TEXT("geminga.backupCredentialSecret", backup.key_secret, "",
                  "Secret of geminga.backupCredentialId."),
+    TEXT("geminga.secretFolder", secret_folder, "/etc/geminga/secrets",
+         "The only folder whose files a dynamic secret or key file of the offload store or of "
+         "backups may name. Symbolic links in it are followed."),
     TIME("geminga.backupIntervalSeconds", backup.interval_s, "300", S, DYNAMIC,
          "Time from one scheduled backup to the next. With 0, only `geminga backup` takes them."),
     INT("geminga.backupsKept", backup.kept, "24", 1, 10000, DYNAMIC,

@@ -264,6 +264,7 @@ struct broker_config {
     char *metadata_file, *configuration_store_file;  // metadataStoreConfigPath and so on
 
     struct broker_config_load load;
+    char *secret_folder;  // has the files that dynamic options may name
     struct broker_config_offload offload;
     struct broker_config_backup backup;
     struct broker_config_standby standby;

@@ -12,7 +12,7 @@
 
 enum { FORMERS_MAX = 64 };
 
-enum role { PLAIN, ENDPOINT, LOGIN, SECRET };
+enum role { PLAIN, ENDPOINT, LOGIN, SECRET, KEY_FILE };
 static const struct store_option {
     size_t offset;
     unsigned kind;
@@ -33,12 +33,12 @@ static const struct store_option {
     {AT(offload.s3_role_session), BROKER_OFFLOAD_PLACE, LOGIN},
     {AT(offload.gcs_bucket), BROKER_OFFLOAD_PLACE, PLAIN},
     {AT(offload.gcs_region), BROKER_OFFLOAD_PLACE, PLAIN},
-    {AT(offload.gcs_key_file), BROKER_OFFLOAD_PLACE, LOGIN},
+    {AT(offload.gcs_key_file), BROKER_OFFLOAD_PLACE, KEY_FILE},
     {AT(offload.threshold_bytes), BROKER_OFFLOAD_PACE, PLAIN},
     {AT(offload.threshold_s), BROKER_OFFLOAD_PACE, PLAIN},
     {AT(offload.lag_ms), BROKER_OFFLOAD_PACE, PLAIN},
     {AT(backup.url), BROKER_BACKUP_PLACE, PLAIN},
-    {AT(backup.key_file), BROKER_BACKUP_PLACE, PLAIN},
+    {AT(backup.key_file), BROKER_BACKUP_PLACE, KEY_FILE},
     {AT(backup.key_id), BROKER_BACKUP_PLACE, LOGIN},
     {AT(backup.key_secret), BROKER_BACKUP_PLACE, SECRET},
     {AT(backup.interval_s), BROKER_BACKUP_PACE, PLAIN},
@@ -77,7 +77,7 @@ static rt_err form_check(const struct rt_option *option, const char *value, stru
     if (role == SECRET && *value && !secret_path(value))
         return rt_why_set(why, RT_EINVAL,
                           "a secret is not stored in the metadata; name the file that has it on "
-                          "every broker, as file:/etc/geminga/store.secret");
+                          "every broker, as file:/etc/geminga/secrets/store");
     if (role == ENDPOINT && strchr(value, '@'))
         return rt_why_set(why, RT_EINVAL, "an endpoint has no credentials");
     return RT_OK;
@@ -116,11 +116,36 @@ json_t *broker_stores_select(const json_t *values, unsigned kinds) {
 
 // APPLYING
 
-static rt_err secret_set_now(struct rt_machine *machine, const struct rt_option *option,
-                             const char *value, struct broker_config *config, struct rt_why *why) {
+// Links are not resolved: Kubernetes mounts secrets through them, and only the operator of the
+// machine can make one.
+static rt_err folder_check(const char *folder, const char *path, struct rt_why *why) {
+    size_t size = strlen(folder);
+    while (size && folder[size - 1] == '/') size--;
+    if (*folder && strncmp(path, folder, size) == 0 && path[size] == '/' &&
+        !strstr(path + size, "/../"))
+        return RT_OK;
+    return rt_why_set(why, RT_EINVAL,
+                      "the file must be in geminga.secretFolder, which is \"%s\", and its path "
+                      "must not have \"..\"",
+                      folder);
+}
+
+// A refused file is replaced by the folder, which cannot be read as a key. An empty text or the
+// value of broker.conf would give the store other credentials, and backups another key.
+static rt_err key_file_set(const char *folder, const struct rt_option *option, const char *path,
+                           struct broker_config *config, struct rt_why *why) {
+    const rt_err err = folder_check(folder, path, why);
+    RT_IGNORE(rt_config_set(option, config, !err ? path : *folder ? folder : "/", NULL));
+    return err;
+}
+
+static rt_err secret_set_now(struct rt_machine *machine, const char *folder,
+                             const struct rt_option *option, const char *value,
+                             struct broker_config *config, struct rt_why *why) {
     struct rt_buf text = {0};
     const char *path = secret_path(value);
-    rt_err err = rt_small_file_read_now(machine, path, &text, why);
+    rt_err err = folder_check(folder, path, why);
+    if (!err) err = rt_small_file_read_now(machine, path, &text, why);
     while (!err && text.size && text.data[text.size - 1] <= ' ') text.size--;
     for (size_t i = 0; !err && i < text.size; i++) {
         if (text.data[i] <= ' ' || text.data[i] > '~')
@@ -139,12 +164,18 @@ static void option_copy(const struct rt_option *option, const struct broker_conf
     rt_config_copy(&one, to, from);
 }
 
-static rt_err option_set_now(struct rt_machine *machine, const struct rt_option *option,
-                             const char *value, struct broker_config *config, struct rt_why *why) {
-    if (form_check(option, value, why)) return RT_EINVAL;
-    if (described(option).role == SECRET && *value)
-        return secret_set_now(machine, option, value, config, why);
-    return rt_config_set(option, config, value, why);
+static rt_err option_set_now(struct rt_machine *machine, const struct broker_config *files,
+                             const struct rt_option *option, const char *value,
+                             struct broker_config *config, struct rt_why *why) {
+    const enum role role = described(option).role;
+    if (role == SECRET && secret_path(value))
+        return secret_set_now(machine, files->secret_folder, option, value, config, why);
+    if (role == KEY_FILE && *value)
+        return key_file_set(files->secret_folder, option, value, config, why);
+    rt_err err = form_check(option, value, why);
+    if (!err) err = rt_config_set(option, config, value, why);
+    if (err) option_copy(option, files, config);
+    return err;
 }
 
 rt_err broker_stores_apply_now(struct rt_machine *machine, const struct broker_config *files,
@@ -156,9 +187,9 @@ rt_err broker_stores_apply_now(struct rt_machine *machine, const struct broker_c
         const char *value = json_string_value(json_object_get(values, option->name));
         struct rt_why own = {{0}};
         if (!(broker_store_option_kind(option) & kinds)) continue;
-        const rt_err err = value ? option_set_now(machine, option, value, config, &own) : RT_OK;
-        if (!value || (err && !broker_store_secret_is_unread(value)))
-            option_copy(option, files, config);
+        const rt_err err =
+            value ? option_set_now(machine, files, option, value, config, &own) : RT_OK;
+        if (!value) option_copy(option, files, config);
         if (err && !first) first = rt_why_set(why, err, "%s: %s", option->name, own.text);
     }
     config->offload.is_endpoint_dynamic =

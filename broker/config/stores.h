@@ -2,7 +2,8 @@
 // values that the broker has started with. `values` is the record /admin/configuration.
 //
 // The record has no secret. The value of such an option is "file:" and an absolute path, and each
-// broker reads the file. Functions that end in _now block.
+// broker reads the file. Such files and key files must be in geminga.secretFolder, since the
+// signature of a request lets a superuser guess their content. Functions that end in _now block.
 #ifndef GEMINGA_BROKER_CONFIG_STORES_H
 #define GEMINGA_BROKER_CONFIG_STORES_H
 

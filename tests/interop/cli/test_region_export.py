@@ -66,6 +66,7 @@ class PairCase(unittest.TestCase):
         cls.key = cls.folder / "key"
         cls.key.write_text("k" * 40)
         config = [f"geminga.standbyKeyFile={cls.key}", "geminga.standbyIntervalMs=100",
+                  f"geminga.secretFolder={cls.folder}",
                   "transactionCoordinatorEnabled=true", "defaultRetentionTimeInMinutes=-1",
                   "defaultRetentionSizeInMB=-1", "managedLedgerOffloadDriver=filesystem",
                   f"fileSystemURI=file://{cls.folder}/bucket", "managedLedgerOffloadDeletionLagMs=0",

@@ -63,9 +63,16 @@ class ListingHandler(Handler):
 
 
 class StandaloneCase(OffloadCase):
+    @classmethod
+    def serve(cls, *config, **options):
+        cls.secrets = Path(cls.enterClassContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))) / "secrets"
+        cls.secrets.mkdir()
+        cls.folder_option = f"geminga.secretFolder={cls.secrets}/"
+        super().serve(cls.folder_option, *config, **options)
+
     def setUp(self):
         super().setUp()
-        self.root = Path(self.enterContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
+        self.root = Path(tempfile.mkdtemp(dir=self.secrets))
         self.addCleanup(self.reset)
 
     def values(self):
@@ -270,6 +277,25 @@ class Offload(StandaloneCase):
             bucket.denied = (method,)
             self.expect_refused(values, f"the offload store, {deed}")
 
+    def test_only_files_in_the_folder_of_secrets_may_be_named(self):
+        beside = self.secrets.with_name("secrets-beside")
+        beside.mkdir()
+        outside = key_in(beside, "key")
+        for path in outside, f"{self.secrets}/../{beside.name}/key":
+            for name, value in ((SECRET, f"file:{path}"), ("geminga.backupCredentialSecret", f"file://{path}"),
+                                (KEY, str(path)), ("gcsManagedLedgerOffloadServiceAccountKeyFile", str(path))):
+                with self.subTest(value, name=name):
+                    self.expect_refused({name: value}, "must be in geminga.secretFolder")
+        self.assertEqual(self.ask("POST", "/admin/v2/brokers/configuration/geminga.secretFolder/x")[0], 412)
+
+        _, values = self.store("mounted")  # as Kubernetes does it
+        (self.root / "..2027").mkdir()
+        (self.root / "mounted").rename(self.root / "..2027/mounted")
+        (self.root / "..data").symlink_to("..2027")
+        (self.root / "mounted").symlink_to("..data/mounted")
+        self.change(values)
+        self.assertEqual(self.values(), values)
+
     def test_bad_values_are_refused_with_the_reason(self):
         (self.root / "empty").touch()
         (self.root / "pair").write_text("id hidden")
@@ -355,7 +381,7 @@ class Backups(StandaloneCase):
                      "geminga.backupCredentialSecret": f"file:{key_in(self.root, 'secret')}"})
         self.wait("the change has no effect", lambda: self.check(200, "GET", "backups")["url"] == url)
         self.backup()
-        restored = Server(["defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1"])
+        restored = Server(["defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1", self.folder_option])
         with credentials("backups"):
             geminga("restore", "--from", url, "--key-file", key, "--data-dir", restored.data_dir)
         with restored, pulsar_client(restored) as client:
@@ -365,7 +391,7 @@ class Backups(StandaloneCase):
     def test_a_restored_cluster_has_the_options_and_starts_without_their_files(self):
         self.publish(2)
         place, key, _ = self.schedule("place")
-        restored = Server([])
+        restored = Server([self.folder_option])
         moved = key.rename(self.root / "moved")
         geminga("restore", "--from", place, "--key-file", moved, "--data-dir", restored.data_dir)
         with restored:
@@ -381,7 +407,7 @@ class Backups(StandaloneCase):
         self.change({URL: url, KEY: key, INTERVAL: 0})
         self.wait("the change has no effect", lambda: self.check(200, "GET", "backups")["url"] == url)
         self.backup()
-        restored = Server(["geminga.claimIntervalSeconds=1"])
+        restored = Server(["geminga.claimIntervalSeconds=1", self.folder_option])
         geminga("restore", "--from", url, "--key-file", key, "--data-dir", restored.data_dir)
         backups = {name for name in bucket.objects if "/holds/" not in name}
         with restored:
@@ -403,7 +429,7 @@ class TwoBrokers(unittest.TestCase):
             folder.mkdir()
             broker = Broker(self.cluster, address, (
                 *SINGLE, "numIOThreads=1", "geminga.claimIntervalSeconds=1", f"fileSystemURI={folder}",
-                f"{KEY}={key_in(folder, 'key')}"))
+                f"{KEY}={key_in(folder, 'key')}", f"geminga.secretFolder={self.root}"))
             self.addCleanup(broker.close)
             broker.start()
         self.wait_for_brokers(2)
