@@ -166,6 +166,18 @@ static int flags_end(const struct cli_call *call) {
     return at < call->argc ? at : call->argc;
 }
 
+// A misplaced flag would be taken for data, and the command would go to the default server. Its
+// value is not shown, since it may be a password.
+static bool flags_are_in_place(const struct cli_call *call, int at) {
+    const char *flag = zk_long_flag_find(call->argv + at, (size_t)(call->argc - at));
+    if (!flag) return true;
+    fprintf(stderr,
+            "geminga zk: %.*s comes after the command; put it before '%s'. If it is data, put -- "
+            "before the path\n",
+            (int)strcspn(flag, "="), flag, call->argv[at]);
+    return false;
+}
+
 static int run_in_session(const struct zk_config *config, const struct meta_security *security,
                           const struct cli_call *call, int at) {
     struct rt_tls tls = {.ca_file = config->tls_ca_file,
@@ -230,6 +242,7 @@ static int run_zk(const struct cli_call *call) {
     struct zk_config config;
     struct rt_config_report report = {.errors = 0};
     int at = flags_end(call);
+    if (!flags_are_in_place(call, at)) return CLI_USAGE;
     struct rt_config_source source = {
         .environment = call->environment, .argc = at, .argv = call->argv};
     rt_err err = rt_config_load(&table, &config, &source, &report, NULL, NULL);

@@ -1,5 +1,6 @@
 #include "cli/zk/zk_words.h"
 
+#include <ctype.h>
 #include <stdckdint.h>
 #include <string.h>
 
@@ -82,6 +83,13 @@ const char *zk_arguments_parse(const struct zk_words *words, const char *flags,
         if (fault) return fault;
     }
     for (; at < words->count; at++) arguments->items[arguments->count++] = words->items[at];
+    return NULL;
+}
+
+const char *zk_long_flag_find(const char *const *words, size_t count) {
+    for (size_t i = 1; i < count && strcmp(words[i], "--") != 0; i++) {
+        if (strncmp(words[i], "--", 2) == 0 && isalpha((unsigned char)words[i][2])) return words[i];
+    }
     return NULL;
 }
 

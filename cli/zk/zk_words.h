@@ -30,6 +30,10 @@ const char *zk_arguments_parse(const struct zk_words *words, const char *flags,
 bool zk_has_flag(const struct zk_arguments *arguments, char letter);
 const char *zk_flag(const struct zk_arguments *arguments, char letter);  // NULL: flag not given
 
+// Returns the first word after the command that looks like a long flag, or NULL. Words behind "--"
+// are arguments.
+const char *zk_long_flag_find(const char *const *words, size_t count);
+
 // Decimal; the whole text must be a number.
 bool zk_number_parse(const char *text, int64_t *number);
 

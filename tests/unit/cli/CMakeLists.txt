@@ -13,7 +13,7 @@ gem_unit_test(cli
         test_topics_plan.c ${PROJECT_SOURCE_DIR}/cli/backup/topics_plan.c
         test_loops.c ${PROJECT_SOURCE_DIR}/cli/servers/loops.c
         test_perf_payloads.c ${PROJECT_SOURCE_DIR}/cli/perf/perf_payloads.c
-        ${PROJECT_SOURCE_DIR}/cli/zk/zk_print.c
+        test_zk_words.c ${PROJECT_SOURCE_DIR}/cli/zk/zk_words.c ${PROJECT_SOURCE_DIR}/cli/zk/zk_print.c
         test_admin_help.c test_client_conf.c test_message_json.c
         ${PROJECT_SOURCE_DIR}/cli/admin/admin_choice.c ${PROJECT_SOURCE_DIR}/cli/admin/admin_help.c
         ${PROJECT_SOURCE_DIR}/cli/admin/admin_help_texts.c ${PROJECT_SOURCE_DIR}/cli/messages/message_json.c
