@@ -8,7 +8,7 @@
 #include "broker/json.h"
 #include "broker/names.h"
 #include "broker/tenant_name.h"
-#include "meta/client/records_mount.h"
+#include "meta/client/records_commit.h"
 #include "runtime/utf8.h"
 
 enum {
@@ -43,6 +43,7 @@ struct lane {
     struct batch *batch;  // NULL: unused
     struct meta_record_op op;
     size_t former_at;
+    struct meta_record_arguments changes[2];  // of a write with a condition
 };
 
 struct table_editor {
@@ -308,7 +309,25 @@ static void on_written(struct meta_record_op *op, rt_err err) {
     lane_end(rt_container_of(op, struct lane, op), is_conflict ? RT_EAGAIN : err);
 }
 
-static void bucket_write(struct lane *lane, const struct bucket *bucket, struct rt_bytes record) {
+// Returns false if the write needs no check of another bucket. Users of 0.3 may have no bucket.
+static bool condition_make(struct lane *lane, const struct broker_table *table) {
+    struct table_editor *self = lane->editor;
+    const struct broker_table_edit *edit = self->edit;
+    if (!table || !edit->relied_on.size) return false;
+    const unsigned number = bucket_number(edit->kind, edit->relied_on);
+    const struct bucket *bucket = table->buckets[number];
+    if (number == lane->batch->places->bucket || !bucket || bucket->version < 0) return false;
+    struct rt_buf path = {0};
+    bucket_path(edit->kind, edit->space, self->id, number, &path);
+    lane->changes[1] = (struct meta_record_arguments){
+        META_RECORD_CHECK, rt_arena_copy(&self->arena, rt_buf_bytes(&path)),
+        .version = bucket->version};
+    rt_buf_fini(&path);
+    return true;
+}
+
+static void bucket_write(struct lane *lane, const struct broker_table *table,
+                         const struct bucket *bucket, struct rt_bytes record) {
     struct table_editor *self = lane->editor;
     struct rt_buf path = {0};
     bucket_path(self->edit->kind, self->edit->space, self->id, lane->batch->places->bucket, &path);
@@ -320,7 +339,14 @@ static void bucket_write(struct lane *lane, const struct bucket *bucket, struct 
         change.made_zxid = bucket->made_zxid;
     }
     self->has_written = true;
-    meta_record_change(self->tables->records, &lane->op, &change, on_written);
+    if (condition_make(lane, table)) {
+        change.path = rt_arena_copy(&self->arena, change.path);
+        change.data = rt_arena_copy(&self->arena, change.data);
+        lane->changes[0] = change;
+        meta_records_commit(self->tables->records, &lane->op, lane->changes, 2, on_written);
+    } else {
+        meta_record_change(self->tables->records, &lane->op, &change, on_written);
+    }
     rt_buf_fini(&path);
 }
 
@@ -336,9 +362,10 @@ static void batch_start(struct table_editor *self, struct batch *batch) {
     while (lane->batch) lane++;
     *lane = (struct lane){.editor = self, .batch = batch};
     self->lane_count++;
+    self->edit->relied_on = RT_BYTES(NULL, 0);
     batch_merge(&merging, batch);
     if (merging.has_changed && !self->edit->is_dry_run)
-        bucket_write(lane, merging.bucket, rt_buf_bytes(&merging.record));
+        bucket_write(lane, table, merging.bucket, rt_buf_bytes(&merging.record));
     else
         former_delete_next(&lane->op, RT_OK);
     rt_buf_fini(&merging.record);

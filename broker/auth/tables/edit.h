@@ -43,6 +43,9 @@ struct broker_table_edit {
     // RT_ECORRUPT: a record is damaged. RT_EAGAIN: too many conflicts. RT_ETIMEDOUT: the metadata
     // service is away. RT_ECANCELED.
     void (*done)(struct broker_table_edit *edit, rt_err err);
+    // `merge` may set this to the key of an entry that its decision relies on; one for a bucket.
+    // The bucket is then written only if that of this entry is unchanged, too.
+    struct rt_bytes relied_on;
     struct table_editor *editor;  // private; NULL: the edit is not under way
 };
 void broker_table_edit_start(struct broker_table_edit *edit, struct broker_tables *tables);

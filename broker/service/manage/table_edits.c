@@ -383,9 +383,20 @@ static bool is_edited(const struct edit_job *self, struct rt_bytes name) {
     return false;
 }
 
-// Finds a superuser beside the acting role; RT_ENOTFOUND: there is none. Users that the request
-// edits do not count, since it may remove them too.
-static rt_err other_superuser_find(const struct edit_job *self) {
+static bool may_be_demoted(const struct edit_job *self, struct rt_bytes name) {
+    for (size_t i = 0; i < self->count; i++) {
+        const json_t *given = edit_at(self, i);
+        if (rt_bytes_equal(self->items[i].key, name) &&
+            (has_action(given, "remove") || deletes_verifiers(given) ||
+             json_is_false(json_object_get(given, "superuser"))))
+            return true;
+    }
+    return false;
+}
+
+// Finds a superuser that stays after the request; RT_ENOTFOUND: there is none. The write relies on
+// a stored one, which a request at another broker may be removing.
+static rt_err other_superuser_find(struct edit_job *self) {
     const struct broker_table *users;
     const struct broker_entry *entry = NULL;
     const char *rest = self->job.service->config->superusers;
@@ -397,28 +408,32 @@ static rt_err other_superuser_find(const struct edit_job *self) {
     if (!err) err = broker_table_next(users, RT_BYTES("", 0), &entry);
     for (; !err; err = broker_table_next(users, entry->key, &entry)) {
         const struct broker_user *user = entry->value;
-        if (user->is_superuser && !is_edited(self, entry->key)) return RT_OK;
+        if (!user->is_superuser || may_be_demoted(self, entry->key)) continue;
+        self->edit.relied_on = entry->key;
+        return RT_OK;
     }
     return err;
 }
 
-// A role in superUserRoles keeps its rights, but may need its password to use them.
-static bool gives_superuser(const struct manage_job *job, const json_t *user) {
+// Whether the acting role may depend on this entry to leave a superuser behind. A role in
+// superUserRoles keeps its rights, but may need its password to use them. Any other role may have
+// lost its own rights since the request began, so each stored superuser counts.
+static bool gives_superuser(const struct manage_job *job, struct rt_bytes name,
+                            const json_t *user) {
+    if (!job->role || !job->service->config->authorizes) return false;
+    const bool is_own = rt_bytes_equal(name, rt_bytes_of(job->role));
     if (rt_comma_list_has(job->service->config->superusers, rt_bytes_of(job->role)))
-        return json_object_get(user, "password") != NULL;
-    return json_is_true(json_object_get(user, "superuser"));
+        return is_own && json_object_get(user, "password");
+    return (is_own || !job->request->is_global) && json_is_true(json_object_get(user, "superuser"));
 }
 
-// Only a superuser edits other users, so one remains unless it gives up its own rights.
 static rt_err user_merge_keeping_superuser(struct broker_table_edit *edit, size_t item,
                                            json_t **user, struct rt_why *why) {
-    const struct edit_job *self = edit_job_of_edit(edit);
-    const struct manage_job *job = &self->job;
-    const bool is_acting = job->role && job->service->config->authorizes &&
-                           rt_bytes_equal(edit->items[item].key, rt_bytes_of(job->role)) &&
-                           gives_superuser(job, *user);
+    struct edit_job *self = edit_job_of_edit(edit);
+    const struct rt_bytes name = edit->items[item].key;
+    const bool gave_superuser = gives_superuser(&self->job, name, *user);
     rt_err err = user_merge(edit, item, user, why);
-    if (err || !is_acting || gives_superuser(job, *user)) return err;
+    if (err || !gave_superuser || gives_superuser(&self->job, name, *user)) return err;
     err = other_superuser_find(self);
     if (err == RT_ENOTFOUND)
         return rt_why_set(why, RT_EINVAL,

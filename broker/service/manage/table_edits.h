@@ -11,7 +11,7 @@
 //                 the rights that other clusters have given since then stay.
 //     "password"  in clear; null removes it. Or "hash", in a form of hashes.h. Or "scram", which
 //                 maps mechanisms to such hashes or to null, as Kafka changes them.
-//     What an edit does not name stays as it is. The last superuser cannot give up its rights.
+//     What an edit does not name stays as it is. The last superuser cannot lose its rights.
 //   BROKER_MANAGE_EDIT_RULES; needs an administrator of the tenant
 //     {"principal": "User:ann", "clear": ["mosquitto"], "remove": RULES, "add": RULES}
 //     RULES has the JSON form of rules.h. The three members are optional, and act in this order.
