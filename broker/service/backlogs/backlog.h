@@ -217,6 +217,9 @@ bool broker_backlog_park(struct broker_backlog *backlog, struct broker_backlog_i
                          const char *reason, struct broker_backlog_op *op);
 // Completes when the acknowledgements so far are stored.
 void broker_backlog_flush(struct broker_backlog *backlog, struct broker_backlog_op *op);
+// Stores where the topic ends now, before an empty queue is deleted. If it has later entries when
+// the queue is removed (removal.h), it outlives the queue. The next opening forgets this end.
+void broker_backlog_note_end(struct broker_backlog *backlog, struct broker_backlog_op *op);
 // Acknowledges all ready messages, and flushes. No message can be taken meanwhile. It fails, and
 // removes nothing, if an entry that may be delayed cannot be read.
 void broker_backlog_purge(struct broker_backlog *backlog, struct broker_backlog_op *op);

@@ -1,7 +1,10 @@
 // Flushing, parking, purging, and reading a taken message again.
+#include <inttypes.h>
+
 #include "broker/parts/delayed/delaying.h"
 #include "broker/parts/queues/shared/parking.h"
 #include "broker/parts/replication/queue_copies.h"
+#include "broker/service/backlogs/placing.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/events.h"
@@ -13,6 +16,7 @@ struct operation {
     struct broker_backlog_op *op;
     struct rt_task task;
     struct managed_op flush;
+    struct rt_buf value;  // of a property, while it is written
     uint64_t next, last;  // the ordinals that remain to be purged or read
 
     uint64_t known_delays;  // A purge has left so many more entries out of its count.
@@ -36,6 +40,7 @@ static void operation_end(struct operation *self, rt_err err) {
     self->op->done(self->op, err);
     backlog_operation_end(self->backlog);
     backlog_chunks_drop(&self->chunks);
+    rt_buf_fini(&self->value);
     rt_free(self);
 }
 
@@ -67,6 +72,16 @@ static void flush_start(struct operation *self) {
 
 void broker_backlog_flush(struct broker_backlog *backlog, struct broker_backlog_op *op) {
     flush_start(operation_new(backlog, op));
+}
+
+void broker_backlog_note_end(struct broker_backlog *backlog, struct broker_backlog_op *op) {
+    struct operation *self = operation_new(backlog, op);
+    if (!backlog->topic) return operation_defer(self, closed_run);
+    struct managed_ledger *log = backlog->topic->log;
+    const struct proto_ml_position end = broker_ledger_list_end(managed_ledger_spans(log));
+    rt_buf_print(&self->value, "%" PRId64 ":%" PRId64, end.ledger, end.entry);
+    managed_ledger_set_property(log, &self->flush, RT_BYTES_LITERAL(BACKLOG_END_PROPERTY),
+                                rt_buf_bytes(&self->value), on_flushed);
 }
 
 // PARKING

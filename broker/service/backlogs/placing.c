@@ -8,6 +8,7 @@
 #include "broker/config/log_configs.h"
 #include "broker/parts/queues/priorities/priorities.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/shadow_record.h"
 
 #define FORMER_PROPERTY "geminga.queueFormer"  // the topic has outlived a queue of its own
@@ -146,6 +147,7 @@ static void mark_store(struct backlog_placing *self, uint64_t id) {
         self->properties[5] = property_if(id, BROKER_LOG_SOURCE_RETENTION, "-1");
     self->properties[6] = property_if(backlog_topic_is_of_queues(topic), FORMER_PROPERTY, "true");
     self->properties[7] = property_if(id, BROKER_WIDE_PRIORITY_PROPERTY, wide_value(self));
+    self->properties[8] = property_if(false, BACKLOG_END_PROPERTY, "");
     if (id) self->properties[4].value = rt_buf_bytes(&self->limits);
     managed_ledger_change(topic->log, &self->op, mark_edit, on_marked);
 }
@@ -229,9 +231,23 @@ static bool has_other_subscriptions(const struct broker_topic *topic) {
     return false;
 }
 
+// Whether messages have arrived since the queue was found empty, or are being stored.
+static bool has_late_messages(const struct broker_topic *topic) {
+    struct rt_bytes end = managed_ledger_property(topic->log, BACKLOG_END_PROPERTY);
+    if (!end.size) return false;
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    const struct rt_bytes ledger = proto_text_take(&end, ':');
+    struct proto_ml_position position;
+    struct managed_stats stats;
+    managed_ledger_stats(topic->log, &stats);
+    return stats.pending_adds || !proto_decimal_read(ledger, &position.ledger) ||
+           !proto_decimal_read(end, &position.entry) ||
+           broker_ordinal_upto(spans, position) < broker_ledger_list_last(spans);
+}
+
 static void dead_queue_remove(struct backlog_placing *self) {
     struct broker_topic *topic = self->topic;
-    if (is_adopted(topic) || has_other_subscriptions(topic))
+    if (is_adopted(topic) || has_other_subscriptions(topic) || has_late_messages(topic))
         return self->subscription ? subscription_delete(self) : mark_store(self, 0);
     if (self->cleaned_id != self->dead_id) return records_delete(self);
     self->topic = NULL;
@@ -251,6 +267,7 @@ static void placing_step(struct backlog_placing *self, rt_err err) {
     if (managed_ledger_is_shadow(topic->log)) return placing_end(self, RT_EUNSUPPORTED);
     if (!self->found_id) return mark_store(self, self->queue_id);
     if (self->found_id != self->queue_id) return placing_end(self, RT_EEXIST);
+    if (property_change(self, BACKLOG_END_PROPERTY, RT_BYTES(NULL, 0))) return;
     // The source outlasts the mark, as the copied messages may.
     if (self->source.size &&
         property_change(self, BROKER_QUEUE_SOURCE_PROPERTY, rt_buf_bytes(&self->source)))

@@ -8,7 +8,10 @@
 #include "broker/service/service.h"
 #include "broker/topic/queue_topic.h"
 
-enum { BACKLOG_PLACING_PROPERTIES = 8, BACKLOG_NUMBER_SIZE = 24 };
+// "LEDGER:ENTRY": where the topic ended when its queue was to be deleted as empty.
+#define BACKLOG_END_PROPERTY "geminga.queueEnd"
+
+enum { BACKLOG_PLACING_PROPERTIES = 9, BACKLOG_NUMBER_SIZE = 24 };
 
 struct backlog_placing {
     uint64_t queue_id;  // the queue that is to get the topic; 0: none

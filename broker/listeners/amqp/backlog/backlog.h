@@ -128,6 +128,9 @@ struct amqp_backlog_kind {
     void (*flush)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
     // Removes all ready messages, then flushes. The queue takes nothing meanwhile.
     void (*purge)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
+    // Before the record of an empty queue is removed: messages that other protocols store from now
+    // on are not deleted with it. NULL: they cannot store any.
+    void (*note_end)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
     // With `deletes` the queue's record is gone, and `closed` waits for an attempt to delete the
     // topic.
     void (*close)(struct amqp_backlog *backlog, bool deletes);

@@ -284,6 +284,10 @@ static void topic_purge(struct amqp_backlog *backlog, struct amqp_backlog_op *op
     broker_backlog_purge(inner_of(backlog), operation_new(backlog, op));
 }
 
+static void topic_note_end(struct amqp_backlog *backlog, struct amqp_backlog_op *op) {
+    broker_backlog_note_end(inner_of(backlog), operation_new(backlog, op));
+}
+
 // CLOSING
 
 // After an error the queue's tombstone leads to another attempt.
@@ -429,12 +433,14 @@ static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .set_terms = topic_set_terms,
                                                     .flush = topic_flush,
                                                     .purge = topic_purge,
+                                                    .note_end = topic_note_end,
                                                     .close = topic_close};
 
 static const struct amqp_backlog_kind stream_kind = {.append = topic_append,
                                                      .counts = topic_counts,
                                                      .claim = stream_claim,
                                                      .set_terms = stream_set_terms,
+                                                     .note_end = topic_note_end,
                                                      .close = topic_close};
 
 static void names_copy(struct amqp_store *store, struct rt_buf *memory) {

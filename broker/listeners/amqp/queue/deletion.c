@@ -17,7 +17,8 @@ struct amqp_deletion {
     uint32_t messages;
     uint64_t dead_total, patience_end_ns;
     struct amqp_change change;
-    bool is_removing_record, if_empty;
+    struct amqp_backlog_op noting;
+    bool is_noting_end, is_removing_record, if_empty;
     bool is_requested;  // Only then may dead letters be deleted with the queue.
 };
 
@@ -99,10 +100,24 @@ static bool regions_agree(struct amqp_queue *queue, bool is_due) {
     return false;
 }
 
+static void on_end_noted(struct amqp_backlog_op *op, rt_err err) {
+    struct amqp_deletion *deletion = rt_container_of(op, struct amqp_deletion, noting);
+    deletion->is_noting_end = false;
+    amqp_queue_wake(deletion->queue);
+    if (err) amqp_queue_end(deletion->queue, AMQP_QUEUE_MOVED);
+}
+
+// Other protocols' producers do not pass through the queue, so they cannot be barred.
 void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty) {
     deletion_join(queue, asker, false);
-    queue->deletion->is_requested = true;
-    queue->deletion->if_empty |= if_empty;
+    struct amqp_deletion *deletion = queue->deletion;
+    deletion->is_requested = true;
+    if (!if_empty || deletion->if_empty) return;
+    deletion->if_empty = true;
+    if (deletion->is_removing_record || !queue->backlog->kind->note_end) return;
+    deletion->is_noting_end = true;
+    deletion->noting.done = on_end_noted;
+    queue->backlog->kind->note_end(queue->backlog, &deletion->noting);
 }
 
 bool amqp_deletion_bars_publishes(const struct amqp_queue *queue) {
@@ -134,7 +149,7 @@ void amqp_deletion_check(struct amqp_queue *queue, bool is_calm) {
     if (regions_agree(queue, is_due)) deletion_begin(queue);
 
     struct amqp_deletion *deletion = queue->deletion;
-    if (!deletion || deletion->is_removing_record) return;
+    if (!deletion || deletion->is_noting_end || deletion->is_removing_record) return;
     if (!amqp_dead_letters_have_reached(queue, deletion->dead_total) &&
         !amqp_queue_await(queue, deletion->patience_end_ns))
         return;
