@@ -18,6 +18,9 @@
 // Has an empty record for each companion, named by its encoded full name. That of a deleted
 // companion stays for some seconds.
 #define BROKER_HALF_LIST_PATH "/admin/half-topics"
+// Has an ephemeral record, named likewise, for each topic without partitions that is being deleted
+// if it is empty. Meanwhile no companion with delayed messages is bound to that topic.
+#define BROKER_EMPTY_DELETIONS_PATH "/admin/empty-deletions"
 #define BROKER_HALF_CHECKS "check"  // the only subscription of a companion
 #define BROKER_DELAYS_PREFIX "__delay."
 #define BROKER_DELAYS_CURSOR "geminga.delays"  // the subscription that keeps waiting messages

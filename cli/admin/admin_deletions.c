@@ -17,15 +17,17 @@ static bool topic_delete(struct admin_session *session, struct rt_bytes given,
     struct broker_name name;
     broker_name_complete(given, &full);
     bool is_deleted = !broker_name_parse(rt_buf_bytes(&full), &name);
-    if (is_deleted && !is_dry) {
+    const char *method = is_dry ? "GET" : "DELETE";
+    if (is_deleted) {
         rt_buf_print(&path, "%s/%.*s/%.*s/", name.is_persistent ? "persistent" : "non-persistent",
                      (int)name.tenant.size, (const char *)name.tenant.data, (int)name.space.size,
                      (const char *)name.space.data);
         broker_name_encode(name.local, &path);
-        rt_buf_print(&path, "?force=%s&deleteSchema=true%c", force, 0);
-        is_deleted = admin_ask(session, "DELETE", (const char *)path.data, RT_BYTES("", 0)) &&
+        rt_buf_print(&path, "%s?force=%s&deleteSchema=true%c", is_dry ? "/deletable" : "", force,
+                     0);
+        is_deleted = admin_ask(session, method, (const char *)path.data, RT_BYTES("", 0)) &&
                      admin_answer_show(session, "DELETE") == CLI_OK;
-    } else if (!is_deleted) {
+    } else {
         pulsar_complain(session->command, "'%.*s' is not the name of a topic", (int)given.size,
                         (const char *)given.data);
     }

@@ -192,6 +192,10 @@ static void group_sum_up(json_t *group, const json_t *doubts) {
         is_active |= json_is_true(json_object_get(cursor, "isActive"));
         is_doubtful |= json_object_get(doubts, broker_json_text_of(cursor, "topic")) != NULL;
     }
+    // The coordinator knows that a group has no members before its mirrors do.
+    if (strcmp(broker_json_text_of(group, "state"), "idle") == 0 && view_number(group, "lag") &&
+        !json_object_get(group, "blocked"))
+        json_object_set_new(group, "blocked", json_string("noConsumers"));
     if (is_doubtful) json_object_set_new(group, "lag", json_null());
     if (is_doubtful && !json_object_get(group, "blocked"))
         json_object_set_new(group, "blocked", json_null());

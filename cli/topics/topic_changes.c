@@ -239,18 +239,20 @@ static int chosen_delete(struct view *view, const json_t *topics) {
     for (size_t i = 0; i < json_array_size(topics); i++) {
         const json_t *topic = json_array_get(topics, i);
         const char *full = broker_json_text_of(topic, "topic");
-        const char *path = rt_arena_print(
-            &view->arena, "%s%s?force=%s", view_topic_path(view, full),
-            json_is_true(json_object_get(topic, "isPartitioned")) ? "/partitions" : "",
-            flags->is_forced ? "true" : "false");
-        if (flags->is_dry || view_change(view, "DELETE", path, NULL)) {
+        const char *path =
+            rt_arena_print(&view->arena, "%s%s?force=%s", view_topic_path(view, full),
+                           flags->is_dry                                           ? "/deletable"
+                           : json_is_true(json_object_get(topic, "isPartitioned")) ? "/partitions"
+                                                                                   : "",
+                           flags->is_forced ? "true" : "false");
+        if (view_change(view, flags->is_dry ? "GET" : "DELETE", path, NULL)) {
             json_array_append_new(names, json_string(full));
             if (!flags->is_json)
                 view_report(flags->is_dry ? "would delete" : "deleted", view_topic_short(full));
             continue;
         }
-        pulsar_complain(view->session.command, "the deletion of '%s' has failed",
-                        view_topic_short(full));
+        pulsar_complain(view->session.command, "the deletion of '%s' %s", view_topic_short(full),
+                        flags->is_dry ? "would fail" : "has failed");
         status = CLI_FAILED;
     }
     if (flags->is_json)

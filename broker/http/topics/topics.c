@@ -66,6 +66,15 @@ static void delete_if_empty(struct admin_call *call) {
     admin_manage_run(request, admin_manage_reply);
 }
 
+// It is no parameter of DELETE, since a broker that ignored that would delete the topic.
+static void get_deletable(struct admin_call *call) {
+    struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_DELETE);
+    if (!request) return;
+    request->is_forced = admin_query_is_true(call, "force", false);
+    request->is_dry_run = true;
+    admin_manage_run(request, admin_manage_reply);
+}
+
 // UNLOADING
 
 static void each_unload(struct topic_call *self) {
@@ -200,6 +209,8 @@ static const struct admin_route routes[] = {
     {"DELETE", TOPIC_PATH, ADMIN_DELETE_TOPIC, delete_topic, 0, "Delete a topic"},
     {"DELETE", TOPIC_PATH "/ifEmpty", ADMIN_DELETE_TOPIC, delete_if_empty, 0,
      "Delete a topic, with or without partitions, unless it has messages"},
+    {"GET", TOPIC_PATH "/deletable", ADMIN_DELETE_TOPIC, get_deletable, 0,
+     "Answer as the deletion of a topic would, and delete nothing: ?force"},
     {"PUT", TOPIC_PATH "/unload", ADMIN_UNLOAD, put_unload, TOPIC_CALL,
      "Unload a topic: close it until a client looks it up again"},
     {"POST", TOPIC_PATH "/terminate", ADMIN_TERMINATE, post_terminate, TERMINATE_CALL,

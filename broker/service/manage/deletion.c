@@ -92,11 +92,15 @@ static void plain_delete(struct manage_job *job) {
     if (broker_topic_is_used(job->topic) && !job->request->is_forced) return refuse_used(job);
     if (is_held(job->topic) && !job->request->is_forced) return refuse_held(job);
     if (job->request->only_if_empty && !emptiness_holds(job)) return;
+    if (job->request->is_dry_run) return manage_finish(job);
     topic_walk_delete(job);
 }
 
 static void plain_hand_over(struct manage_job *job) {
-    manage_owner_hand_over(job, "DELETE", force_query(job), NULL);
+    if (!job->request->is_dry_run)
+        return manage_owner_hand_over(job, "DELETE", force_query(job), NULL);
+    manage_owner_hand_over(job, "GET", rt_arena_print(job->arena, "/deletable%s", force_query(job)),
+                           NULL);
 }
 
 static const struct topic_walk_plan plain_plan = {
@@ -129,14 +133,47 @@ static void on_whole(struct broker_steps *steps, rt_err err) {
     broker_steps_read_current(steps, on_whole);
 }
 
-static void plain_begin(struct manage_job *job) {
-    topic_walk_start(job, &plain_plan);
+// With `only_if_empty` the owner announces the deletion, as the mark of a partitioned topic does.
+
+static void on_refused(struct manage_job *job);
+
+static void announced_undo(struct manage_job *job) {
+    emptiness_withdraw(job, on_refused);
+}
+
+static void announced_end(struct manage_job *job) {
+    job->undo = on_refused;
+    emptiness_withdraw(job, topic_cleanup_run);
+}
+
+static void refuse_moved(struct manage_job *job) {
+    manage_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The topic has moved; repeat the request");
+}
+
+static void announced_delete(struct manage_job *job) {
+    static const struct topic_walk_plan plan = {
+        .each = plain_delete, .elsewhere = refuse_moved, .last = announced_end, .deletes = true};
+    topic_walk_start(job, &plan);
+}
+
+static void on_announced(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    if (err == RT_EEXIST)
+        return manage_refuse(job, BROKER_MANAGE_CONFLICT, "The topic is already being deleted");
+    job->undo = announced_undo;  // also after an error: the record may have been made
+    if (err) return broker_steps_refuse_err(steps, err, NULL);
+    emptiness_check_companions(job, announced_delete);
+}
+
+static void announce(struct manage_job *job) {
+    emptiness_announce(job, on_announced);
 }
 
 static void single_delete(struct manage_job *job) {
-    if (job->name.partition < 0 && job->request->only_if_empty)
-        return emptiness_check_companions(job, plain_begin);
-    if (job->name.partition < 0) return plain_begin(job);
+    static const struct topic_walk_plan owner_plan = {
+        .each = topic_walk_next, .elsewhere = plain_hand_over, .last = announce, .deletes = true};
+    if (job->name.partition < 0)
+        return topic_walk_start(job, job->request->only_if_empty ? &owner_plan : &plain_plan);
     if (manage_whole_path(job)) broker_steps_read(&job->steps, on_whole);
 }
 
@@ -286,6 +323,7 @@ static void on_marked(struct broker_steps *steps, rt_err err) {
 }
 
 static void mark(struct manage_job *job) {
+    if (job->request->is_dry_run) return manage_finish(job);
     if (manage_partitions_path(job)) broker_steps_update(&job->steps, mark_set, false, on_marked);
 }
 
@@ -419,7 +457,7 @@ static void deletion_begin(struct manage_job *job) {
     const struct broker_manage_request *request = job->request;
     deletion_of(job)->doubts_absence =
         !broker_partitions_are_current(broker_service_records(job->service));
-    job->undo = on_refused;
+    if (!request->is_dry_run) job->undo = on_refused;
     if (request->action == BROKER_MANAGE_DELETE_PARTITIONED && request->is_forced) return mark(job);
     if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);
 }

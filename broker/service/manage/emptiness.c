@@ -91,3 +91,31 @@ void emptiness_check_companions(struct manage_job *job, manage_fn *next) {
     if (broker_steps_path(&job->steps, BROKER_HALF_LIST_PATH))
         broker_steps_read_current(&job->steps, on_current);
 }
+
+// THE RECORD OF A DELETION. It is made before the companions are listed, and a companion looks for
+// it after it is listed itself. So at least one of them sees the other.
+
+static bool announcement_path(struct manage_job *job) {
+    struct rt_buf encoded = {0};
+    broker_name_encode(job->name.full, &encoded);
+    const bool is_valid = broker_steps_path(&job->steps, BROKER_EMPTY_DELETIONS_PATH "/%.*s",
+                                            (int)encoded.size, (const char *)encoded.data);
+    rt_buf_fini(&encoded);
+    return is_valid;
+}
+
+void emptiness_announce(struct manage_job *job, broker_step_fn *next) {
+    if (announcement_path(job)) broker_steps_create_ephemeral(&job->steps, next);
+}
+
+// After an error the record ends with the session.
+static void on_withdrawn(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    (void)err;
+    job->then(job);
+}
+
+void emptiness_withdraw(struct manage_job *job, manage_fn *next) {
+    job->then = next;
+    if (announcement_path(job)) broker_steps_delete(&job->steps, on_withdrawn);
+}

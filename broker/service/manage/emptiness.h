@@ -11,5 +11,9 @@ bool emptiness_holds(struct manage_job *job);
 void emptiness_check_partitions(struct manage_job *job, manage_fn *next);
 // Refuses a topic that has a companion (broker/half_names.h).
 void emptiness_check_companions(struct manage_job *job, manage_fn *next);
+// Between these two calls no new companion with delayed messages is bound to the topic, which has
+// no partitions. `next` gets RT_EEXIST if another deletion is between them.
+void emptiness_announce(struct manage_job *job, broker_step_fn *next);
+void emptiness_withdraw(struct manage_job *job, manage_fn *next);
 
 #endif

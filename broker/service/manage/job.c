@@ -69,7 +69,8 @@ static void change_note(struct manage_job *job) {
     bool creates = action == BROKER_MANAGE_CREATE || action == BROKER_MANAGE_CREATE_PARTITIONED;
     bool deletes = action >= BROKER_MANAGE_DELETE && action <= BROKER_MANAGE_DELETE_PARTITIONED;
     bool sets = action == BROKER_MANAGE_SET_PROPERTIES || action == BROKER_MANAGE_REMOVE_PROPERTY;
-    if (job->result->error || job->name.partition >= 0 || !(creates || deletes || sets)) return;
+    if (job->result->error || request->is_dry_run) return;
+    if (job->name.partition >= 0 || !(creates || deletes || sets)) return;
     bool is_by_user = !json_is_string(json_object_get(request->value, BROKER_LOG_SOURCE_RETENTION));
     broker_topic_note(job->service, &job->name, NULL, sets && is_by_user);
     if (deletes) broker_topic_note(job->service, &job->name, &all, false);

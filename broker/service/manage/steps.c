@@ -241,6 +241,13 @@ void broker_steps_create_topic(struct broker_steps *steps, struct rt_bytes recor
                                                                        : on_doubtful_change);
 }
 
+void broker_steps_create_ephemeral(struct broker_steps *steps, broker_step_fn *next) {
+    struct meta_records *records = step_begin(steps, next);
+    if (!records) return;
+    meta_record_create_ephemeral(records, &steps->record, rt_bytes_of(steps->path),
+                                 RT_BYTES(NULL, 0), on_record);
+}
+
 void broker_steps_create_json(struct broker_steps *steps, const json_t *value,
                               broker_step_fn *next) {
     struct rt_buf text = {0};

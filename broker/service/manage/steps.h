@@ -61,6 +61,8 @@ void broker_steps_create(struct broker_steps *steps, struct rt_bytes record, bro
 // The same for a topic. RT_ENOTFOUND: its namespace is deleted, or being deleted.
 void broker_steps_create_topic(struct broker_steps *steps, struct rt_bytes record,
                                broker_step_fn *next);
+// Creates an empty record that ends with the session. Not for the paths of a shared store.
+void broker_steps_create_ephemeral(struct broker_steps *steps, broker_step_fn *next);
 // A value of NULL makes an empty record.
 void broker_steps_create_json(struct broker_steps *steps, const json_t *value,
                               broker_step_fn *next);

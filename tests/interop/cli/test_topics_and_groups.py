@@ -13,6 +13,7 @@ import uuid
 from unittest import mock
 
 import pika
+import pulsar
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartition, admin
 
 from tests.interop.rocketmq import test_rocketmq_pop
@@ -203,6 +204,25 @@ class OnStandalone(Commands):
         self.assertEqual(self.json("topics", "delete", "--regex", pattern)["deleted"], [FULL + first, FULL + second])
         self.assertEqual(list(self.topics()), [kept])
 
+    def test_a_dry_run_is_refused_where_the_deletion_would_be(self):
+        plain, wide, free = (f"{self.name}-{kind}" for kind in ("plain", "wide", "free"))
+        self.text("topics", "create", wide, "-p", 2)
+        self.text("topics", "create", free, "-p", 2, "--ttl", "1h")
+        client = pulsar.Client(self.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        self.addCleanup(client.close)
+        producers = [client.create_producer(name) for name in (plain, f"{wide}-partition-1")]
+        for command in (("topics", "delete", plain), ("topics", "delete", wide),
+                        ("admin", "topics", "delete", "--regex", f"public/default/{plain}")):
+            with self.subTest(command):
+                self.assertIn("active producers", self.refusal(*command, "--dry-run"))
+                self.assertIn("active producers", self.refusal(*command))
+                self.assertIn("would delete", self.text(*command, "--dry-run", "--force"))
+        self.assertEqual(self.text("topics", "delete", free, "--dry-run"), f"would delete {free}\n")
+        self.assertEqual(self.server.ask("GET", f"persistent/public/default/{free}/messageTTL"), 3600)
+        self.assertEqual(list(self.topics()), [free, plain, wide])
+        for producer in producers:
+            producer.send(b"x")
+
     def test_a_subscription_is_reset_only_when_told_to(self):
         group = f"{self.name} /ü+%\x1b[2J"
         self.text("topics", "create", self.name, "-p", 2, "--retention", "1h")
@@ -276,6 +296,7 @@ class OnStandalone(Commands):
         self.kafka_commit(group, self.name, 3, 10)
         self.kafka_commit(group, other, 1)
         wait_until("the lag", lambda: self.lags() == {("kafka", group): 11})
+        self.assertEqual([one.get("blocked") for one in self.groups()], ["noConsumers"])
         self.assertRegex(self.text("groups", "describe", group), rf"\n{self.name} +0 +3 +10 +7 ")
         self.assertEqual([(one["topic"], one["count"]) for one in self.json("groups", "describe", group)["reasons"]],
                          [(FULL + self.name, 7), (f"persistent://{other}", 4)])

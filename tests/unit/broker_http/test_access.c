@@ -188,6 +188,7 @@ static const char *const manage_routes[] = {
     "GET " T "/:subscription/dispatchRate",
     "POST " T "/:subscription/dispatchRate",
     "POST " T "/createMissedPartitions",
+    "GET " T "/deletable",
     "DELETE " T "/ifEmpty",
     "DELETE " T "/partitions",
     "POST " T "/partitions",

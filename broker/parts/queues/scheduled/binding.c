@@ -91,15 +91,28 @@ static void on_own_id(void *owner, rt_err err, const char *id) {
     binding_look(self);
 }
 
+// A deletion of the empty target may have listed the companions before this one existed.
+static void on_deletion(void *owner, rt_err err, const char *id) {
+    struct binding *self = owner;
+    (void)id;
+    self->query = NULL;
+    if (err != RT_ENOTFOUND) return self->changed(self);
+    self->has_seen_no_deletion = true;
+    binding_look(self);
+}
+
 void binding_look(struct binding *binding) {
     struct broker_topic *topic = binding->topic;
     if (binding->query || binding->is_writing || binding->is_closed ||
         binding->state == BINDING_GONE)
         return;
-    binding->query =
-        binding->own_id ? queue_id_query_start(topic->topics, rt_buf_bytes(&binding->target),
-                                               on_target_id, binding)
-                        : queue_id_query_start(topic->topics, topic->name.full, on_own_id, binding);
+    const struct rt_bytes target = rt_buf_bytes(&binding->target);
+    if (!binding->own_id)
+        binding->query = queue_id_query_start(topic->topics, topic->name.full, on_own_id, binding);
+    else if (!binding->has_seen_no_deletion && !stored_target_id(binding).size)
+        binding->query = queue_deletion_query_start(topic->topics, target, on_deletion, binding);
+    else
+        binding->query = queue_id_query_start(topic->topics, target, on_target_id, binding);
 }
 
 void binding_init(struct binding *binding, struct broker_topic *topic) {

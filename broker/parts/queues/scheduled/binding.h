@@ -27,6 +27,7 @@ struct binding {
     struct rt_buf value;     // of the property, while it is written
     struct rt_buf found_id;  // of a target that is not the bound one; empty: there is none
     struct managed_op op;
+    bool has_seen_no_deletion;  // any later deletion of an empty target finds the companion
     bool is_writing, is_closed;
 };
 

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/half_names.h"
 #include "broker/partitions.h"
 #include "broker/topic_identity.h"
 
@@ -40,8 +41,11 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     rt_free(self);
 }
 
+enum subject { OF_TOPIC, OF_LOG, OF_DELETION };
+
 static struct queue_id_query *query_start(struct broker_topics *topics, struct rt_bytes full,
-                                          bool is_of_log, queue_id_done_fn *done, void *owner) {
+                                          enum subject subject, queue_id_done_fn *done,
+                                          void *owner) {
     struct queue_id_query *self = RT_NEW(struct queue_id_query);
     struct broker_name name;
     struct rt_buf path = {0};
@@ -50,9 +54,12 @@ static struct queue_id_query *query_start(struct broker_topics *topics, struct r
     self->records = topics->storage->context.records;
     self->done = done;
     self->owner = owner;
-    self->is_partition = name.partition >= 0 && !is_of_log;
+    self->is_partition = name.partition >= 0 && subject == OF_TOPIC;
     if (self->is_partition) {
         broker_partitions_path(&name, &path);
+    } else if (subject == OF_DELETION) {
+        rt_buf_print(&path, BROKER_EMPTY_DELETIONS_PATH "/");
+        broker_name_encode(name.full, &path);
     } else {
         rt_buf_print(&path, "/managed-ledgers/");
         broker_name_managed(&name, &path);
@@ -64,12 +71,18 @@ static struct queue_id_query *query_start(struct broker_topics *topics, struct r
 
 struct queue_id_query *queue_id_query_start(struct broker_topics *topics, struct rt_bytes full,
                                             queue_id_done_fn *done, void *owner) {
-    return query_start(topics, full, false, done, owner);
+    return query_start(topics, full, OF_TOPIC, done, owner);
 }
 
 struct queue_id_query *queue_log_id_query_start(struct broker_topics *topics, struct rt_bytes full,
                                                 queue_id_done_fn *done, void *owner) {
-    return query_start(topics, full, true, done, owner);
+    return query_start(topics, full, OF_LOG, done, owner);
+}
+
+struct queue_id_query *queue_deletion_query_start(struct broker_topics *topics,
+                                                  struct rt_bytes full, queue_id_done_fn *done,
+                                                  void *owner) {
+    return query_start(topics, full, OF_DELETION, done, owner);
 }
 
 void queue_id_query_cancel(struct queue_id_query *query) {

@@ -19,6 +19,11 @@ struct queue_id_query *queue_id_query_start(struct broker_topics *topics, struct
 // The id of a partition's own log, or of a topic without partitions. Ids of logs are "made-MS".
 struct queue_id_query *queue_log_id_query_start(struct broker_topics *topics, struct rt_bytes full,
                                                 queue_id_done_fn *done, void *owner);
+// Succeeds, with no meaningful id, while a topic without partitions is being deleted if it is
+// empty.
+struct queue_id_query *queue_deletion_query_start(struct broker_topics *topics,
+                                                  struct rt_bytes full, queue_id_done_fn *done,
+                                                  void *owner);
 // `done` is not called. Does nothing with NULL.
 void queue_id_query_cancel(struct queue_id_query *query);
 
