@@ -7,6 +7,7 @@
 #include "broker/http/deleted/deleted.h"
 #include "broker/partitions.h"
 #include "broker/parts/queues/shared/side_log_state.h"
+#include "broker/service/backlogs/placing.h"
 #include "broker/storage/log/origin.h"
 #include "broker/topic/deleted/keeping.h"
 #include "broker/topic/queue_topic.h"
@@ -153,7 +154,8 @@ static struct rt_bytes log_record(struct deleted_call *self, const struct delete
         const bool is_time = has_key(property, BROKER_TOPIC_FIRST_MADE);
         const bool is_queue_id = has_key(property, BROKER_QUEUE_ID_PROPERTY);
         if (rt_bytes_starts_with(property.key, RT_BYTES_LITERAL(BROKER_SIDE_LOG_PREFIX)) ||
-            (is_time && !self->keeps_id) || (is_queue_id && !queue_id))
+            has_key(property, BACKLOG_END_PROPERTY) || (is_time && !self->keeps_id) ||
+            (is_queue_id && !queue_id))
             continue;
         if (is_nonce && !self->keeps_id)
             property.value = rt_bytes_of(nonce_renew(self, property.value));

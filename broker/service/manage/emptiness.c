@@ -108,10 +108,17 @@ void emptiness_announce(struct manage_job *job, broker_step_fn *next) {
     if (announcement_path(job)) broker_steps_create_ephemeral(&job->steps, next);
 }
 
-// After an error the record ends with the session.
+static void on_withdrawn_late(struct meta_record_op *op, rt_err err) {
+    (void)err;
+    rt_free(op);
+}
+
+// The session may outlast an outage, so the removal goes on without the job and its deadline.
 static void on_withdrawn(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    (void)err;
+    if (err == RT_ETIMEDOUT)
+        meta_record_delete(broker_service_records(job->service), RT_NEW(struct meta_record_op),
+                           rt_bytes_of(steps->path), -1, on_withdrawn_late);
     job->then(job);
 }
 

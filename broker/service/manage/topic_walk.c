@@ -63,9 +63,11 @@ static void topic_load(struct manage_job *job) {
     // Non-persistent topics exist only while they are used.
     if (!topic && !walk->name.is_persistent && !walk->plan.creates)
         return job->partitions ? topic_walk_next(job) : load_failed(job, RT_ENOTFOUND);
+    // A dry run must not take the topic away from the deletion of its namespace. With force it may
+    // open a damaged log, which then refuses all changes and is closed again.
     walk->wait = (struct broker_wait){.done = on_loaded,
                                       .is_explicit = walk->plan.creates,
-                                      .deletes = walk->plan.deletes,
+                                      .deletes = walk->plan.deletes && !job->request->is_dry_run,
                                       .is_forced = walk->plan.deletes && job->request->is_forced};
     broker_topic_get(topics, &walk->name, &walk->wait, walk->plan.creates);
 }

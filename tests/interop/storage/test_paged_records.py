@@ -168,6 +168,10 @@ class PagedRecords(unittest.TestCase):
             with self.assertRaises(HTTPError) as refused:
                 self.server.ask("DELETE", f"persistent/{topic.name}")
             refused.exception.close()
+            record = self.meta.get(topic.path)
+            for _ in range(2):  # The second dry run waits until the topic is closed.
+                self.server.ask("GET", f"persistent/{topic.name}/deletable?force=true")
+            self.assertEqual(self.meta.get(topic.path), record)
             self.assertEqual(self.meta.get(damaged)[0], b"GP")
             self.server.ask("DELETE", f"persistent/{topic.name}?force=true")
             self.assertIsNone(self.meta.exists(topic.path))

@@ -555,3 +555,65 @@ Test(manage, a_subscription_is_created_on_all_partitions_that_lack_it) {
     }
     cluster_close();
 }
+
+// DRY RUNS AND CONDITIONS
+
+static void default_namespace_mark(void *op) {
+    meta_record_write(broker_service_records(cluster_service(0, 0)), op,
+                      RT_BYTES_LITERAL("/admin/policies/public/default"),
+                      RT_BYTES_LITERAL("{\"replication_clusters\":[\"c\"],\"deleted\":true}"), -1,
+                      on_marked);
+}
+
+// Loading would take the topic away from the deletion of the namespace.
+Test(manage, a_dry_run_loads_no_topic_of_a_namespace_that_is_being_deleted) {
+    struct marking marking = {.is_done = false};
+    cluster_open(7, steady);
+    EXPECT_OK(REQUEST(CREATE, .topic = "t"));
+    cluster_run(cluster_service(0, 0)->loop, default_namespace_mark, &marking.op);
+    cluster_pass_ms(1000);
+    const struct managing *dry =
+        managing_run(REQUEST(DELETE, .topic = "t", .request.is_dry_run = true));
+    cr_assert(strstr(dry->why, "The namespace is being deleted"), "%s", dry->why);
+    cr_assert(!cluster_topic(0, T "t") && !cluster_topic(1, T "t"));
+    EXPECT_OK(REQUEST(DELETE, .topic = "t"));
+    cluster_close();
+}
+
+static bool is_reachable(unsigned broker) {
+    uint64_t since_ns;
+    return meta_records_are_reachable(broker_service_records(cluster_service(broker, 0)),
+                                      &since_ns);
+}
+
+// The outage outlasts two steps. Their requests are sent at the reconnect, and lost with it.
+static void metadata_fails_twice(unsigned broker) {
+    struct rt_sim_node *meta = cluster.world.service.sim_node;
+    rt_sim_crash(meta, RT_SIM_POWER_LOSS);
+    cluster_pass_ms(61000);
+    rt_sim_start(meta);
+    while (!is_reachable(broker)) rt_sim_run_for(cluster.world.sim, RT_NS_PER_MS / 50);
+    rt_sim_crash(meta, RT_SIM_POWER_LOSS);
+    rt_sim_start(meta);
+    cluster_pass_ms(5000);
+}
+
+Test(manage, an_outage_leaves_no_record_of_a_deletion_if_empty) {
+    cluster_open(7, steady);
+    EXPECT_OK(REQUEST(CREATE, .topic = "t"));
+    const unsigned owner = managing_load(T "t");
+    cr_assert_eq(cluster_admin(owner, "POST", "/topics/persistent/public/default/t",
+                               "{\"messages\":[{\"payload\":\"m\"}]}"),
+                 200);
+    for (unsigned ms = 1; ms <= 5; ms++) {
+        struct managing disturbed =
+            *REQUEST(DELETE, .broker = owner, .topic = "t", .request.only_if_empty = true);
+        struct managing again = disturbed;
+        cluster_run(cluster_service(owner, 0)->loop, start, &disturbed);
+        cluster_pass_ms(ms);
+        metadata_fails_twice(owner);
+        cr_assert(disturbed.is_done);
+        EXPECT_ERROR(IN_USE, &again);
+    }
+    cluster_close();
+}
