@@ -1,4 +1,4 @@
-// The marks of a topic that is restored from a backup into a running cluster.
+// The marks of a topic that is restored into a running cluster.
 #ifndef GEMINGA_BROKER_RESTORED_NAMES_H
 #define GEMINGA_BROKER_RESTORED_NAMES_H
 
@@ -6,6 +6,8 @@
 
 // A property of its record until the restore ends. Such a log opens only to be deleted.
 #define BROKER_CLAIM_MARK "geminga.claimedByRestore"
+// The beginning of that property's value while a deleted topic returns. The topic's id follows.
+#define BROKER_CLAIM_OF_DELETED "deleted "
 // A property of the restored topic and its partitions: "BACKUP INSTANCE TOPIC" of their source.
 #define BROKER_RESTORED_MARK "geminga.fromBackup"
 // A number of the cursor of a restored mirror, until its group commits.

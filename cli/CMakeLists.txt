@@ -17,7 +17,8 @@ gem_program(geminga ""
     apply/guards.c apply/items.c apply/kinds.c apply/policy_kinds.c apply/requests.c
     backup/cmd_backup.c backup/cmd_backup_check.c
     backup/deleted_topics.c
-    backup/opened_backup.c backup/topic_policies.c backup/topic_copy.c backup/topics_from_backup.c
+    backup/opened_backup.c backup/topic_commits.c backup/topic_policies.c
+    backup/topic_copy.c backup/topics_from_backup.c
     backup/cmd_restore_status.c backup/restore_dir.c
     backup/cmd_restore.c backup/cmd_restore_adopt.c backup/cmd_restore_topics.c backup/topics_plan.c
     bookie/bookie_cluster.c bookie/bookie_commands.c bookie/bookie_cookie.c bookie/bookie_decommission.c

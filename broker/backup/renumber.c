@@ -8,6 +8,7 @@
 #include "broker/config/log_configs.h"
 #include "broker/partitions.h"
 #include "broker/parts/transactions/buffer.h"
+#include "broker/parts/transactions/restored_commits.h"
 #include "broker/pulsar_codes.h"
 #include "broker/restored_names.h"
 #include "broker/storage/backup/restored.h"
@@ -156,7 +157,8 @@ const char *backup_renumber_setting(const char *key, const char *value, uint64_t
 
 static const char *value_rewrite(const struct backup_renumbering *ids, const char *key,
                                  const char *value, struct rt_arena *arena) {
-    if (is_same(key, BROKER_OFFSETS_KEY) || is_same(key, "geminga.unclaimed"))
+    if (is_same(key, BROKER_OFFSETS_KEY) || is_same(key, "geminga.unclaimed") ||
+        is_same(key, BROKER_TXN_COMMITS_KEY))
         return positions_rewrite(ids, value, arena);
     if (is_same(key, BACKUP_LEDGER_FLOORS)) return floors_rewrite(ids, value, arena);
     if (!is_same(key, "geminga.transactionsSuspendedUpTo")) return value;
@@ -164,7 +166,7 @@ static const char *value_rewrite(const struct backup_renumbering *ids, const cha
     return rt_arena_print(arena, "%" PRId64, backup_renumber_position(ids, position).ledger);
 }
 
-// The replay begins where it did. It finds the open transactions and aborts them, since no
+// The replay begins where it did. It finds the open transactions and ends them, since no
 // coordinator knows their ids once these count as foreign.
 static const char *replay_start(const struct backup_renumbering *ids,
                                 const struct proto_ml_info *info, struct rt_arena *arena) {

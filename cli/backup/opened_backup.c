@@ -147,6 +147,7 @@ void opened_backup_close(struct opened_backup *self) {
     if (self->place.store) RT_IGNORE(step_now(self, release_begin));  // it cannot fail
     backup_restore_fini(&self->restore);
     rt_buf_fini(&self->found);
+    rt_buf_fini(&self->commits);
     rt_arena_fini(&self->arena);
 }
 

@@ -31,6 +31,8 @@ struct opened_backup {
     struct rt_machine *machine;  // private from here
     struct backup_place place;
     struct rt_buf found;
+    struct rt_buf commits;  // struct broker_txn_id
+    bool has_commits;
     struct rt_arena arena;
     struct rt_task task;
     struct rt_latch *ended;
@@ -71,5 +73,9 @@ rt_err opened_backup_last_entry(struct opened_backup *self, int64_t id, struct r
 
 // topic_policies.c: adds the policies of a namespace's topics to `policies`, by their full names.
 rt_err opened_backup_policies(struct opened_backup *backup, const char *space, json_t *policies);
+// topic_commits.c: adds the transactions that were committing to the record of a topic that has
+// had transactions (broker/parts/transactions/restored_commits.h). `info` has a ledger.
+rt_err opened_backup_commits_add(struct opened_backup *backup, struct proto_ml_info *info,
+                                 struct rt_arena *arena);
 
 #endif

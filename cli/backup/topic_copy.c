@@ -77,6 +77,7 @@ static rt_err cursors_read(struct run *run, struct part *part, const char *path)
     rt_err err = RT_OK;
     part->cursors = rt_arena_zero(&run->arena, count + 1, sizeof(*part->cursors));
     for (; !err && count--; node++) {
+        run->copy->feeds_devices |= broker_label_is_own(rt_bytes_of(node->path + strlen(folder)));
         if (cursor_is_left_out(node->path + strlen(folder))) continue;
         struct copied_cursor *cursor = &part->cursors[part->cursor_count++];
         struct backup_ledger compacted;
@@ -132,6 +133,7 @@ static rt_err part_read(struct run *run, size_t index) {
         return refuse(run, "it is a shadow topic; restore its source, and create it again");
     run->copy->is_queue |= *backup_property(&part->info, BROKER_QUEUE_ID_PROPERTY, arena) != '\0';
     err = ledgers_check(run, part);
+    if (!err) err = opened_backup_commits_add(run->backup, &part->info, arena);
     return err ? err : cursors_read(run, part, path);
 }
 
@@ -264,9 +266,10 @@ static rt_err existence_refuse(struct run *run, const char *mark) {
 
 static rt_err parts_claim(struct run *run, bool is_dry_run) {
     for (struct part *part = run->parts; part < run->parts + run->count; part++) {
-        rt_err err =
-            ask(run, part, "restoreClaim",
-                json_pack("{s:s, s:b}", "mark", run->mark, "dryRun", is_dry_run), &part->claim);
+        rt_err err = ask(run, part, "restoreClaim",
+                         json_pack("{s:s, s:b, s:I}", "mark", run->mark, "dryRun", is_dry_run,
+                                   "logs", (json_int_t)run->count),
+                         &part->claim);
         if (err) return err;
         if (has_state(part, "exists"))
             return existence_refuse(run, broker_json_text_of(part->claim, "mark"));
@@ -440,8 +443,9 @@ static rt_err parts_copy(struct run *run) {
         if (has_state(part, "claimed")) err = record_put(run, part, "log", "", part->record);
     }
     run->copy->is_unfinished = err != RT_OK;
+    // An earlier attempt has committed nothing either, since it has left claims.
     for (struct part *part = run->parts; !err && part < run->parts + run->count; part++) {
-        if (has_state(part, "claimed") && !run->copy->lacks_commits)
+        if (!run->copy->lacks_commits)
             run->copy->lacks_commits = offsets_commit(run, part) != RT_OK;
     }
     return err;

@@ -1,22 +1,24 @@
-// Whether a deleted topic may return. Nothing is changed here.
+// Whether a deleted topic may return.
 #include <inttypes.h>
 #include <string.h>
 
+#include "broker/backup/renumber.h"
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/half_names.h"
+#include "broker/http/call/topic_room.h"
 #include "broker/http/deleted/deleted.h"
 #include "broker/partitions.h"
+#include "broker/restored_names.h"
 #include "broker/storage/log/origin.h"
 
 #define NAME_TEXT(name) (int)(name).full.size, (const char *)(name).full.data
 
-static void refuse_taken(struct deleted_call *self) {
-    admin_refuse(&self->call, 409,
-                 "%.*s exists, and is never overwritten. Delete it first, or use --as NAME",
-                 NAME_TEXT(self->target));
-}
+// THE LIMITS of topics, of the namespace and then of the tenant
 
-// THE TENANT'S LIMIT of topics. It counts a partitioned topic by its record.
+static uint32_t logs_wanted(const struct deleted_call *self) {
+    const json_t *whole = json_object_get(self->logs->kept, "whole");
+    return whole ? (uint32_t)json_integer_value(json_object_get(whole, "partitions")) : 1;
+}
 
 static void on_claimed(void *owner, rt_err err, const char *why) {
     struct deleted_call *self = owner;
@@ -24,14 +26,23 @@ static void on_claimed(void *owner, rt_err err, const char *why) {
     deleted_return_start(self);
 }
 
-static void room_claim(struct deleted_call *self) {
+static void tenant_room_claim(struct deleted_call *self) {
     struct rt_loop *loop = self->call.site->topics->loop;
-    const json_t *whole = json_object_get(self->logs->kept, "whole");
-    const json_int_t count = whole ? json_integer_value(json_object_get(whole, "partitions")) : 1;
-    if (self->has_whole || !broker_tenant_limits_topics(loop, &self->target))
-        return deleted_return_start(self);
-    broker_tenant_claim_topics(loop, self->target.tenant, (uint32_t)count,
+    if (!broker_tenant_limits_topics(loop, &self->target)) return deleted_return_start(self);
+    broker_tenant_claim_topics(loop, self->target.tenant, logs_wanted(self),
                                self->call.steps.is_stopping, self, on_claimed);
+}
+
+static void on_neighbours(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (admin_topics_fit(call, err, logs_wanted(self), self->topics_max)) tenant_room_claim(self);
+}
+
+// The request that has claimed the name has found room.
+static void room_claim(struct deleted_call *self) {
+    if (self->release.path.size) return deleted_return_start(self);
+    if (!self->topics_max) return tenant_room_claim(self);
+    admin_topics_list(&self->call, &self->target, on_neighbours);
 }
 
 // THE DATA, which a broker of 0.4 may have taken for orphans
@@ -82,25 +93,54 @@ static void data_check(struct deleted_call *self) {
     room_claim(self);
 }
 
-// THE NAME. One belongs either to a partitioned topic, or to a topic without partitions.
-
-static void on_log(struct admin_call *call, rt_err err) {
-    struct deleted_call *self = deleted_call_of(call);
-    if (!err) return refuse_taken(self);
-    if (err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    while (self->at < self->count && self->logs[self->at].has_returned) self->at++;
-    if (self->at == self->count) {
-        self->at = self->inner = 0;
-        return data_check(self);
-    }
-    if (admin_path(call, "%s", deleted_log_path(self, &self->logs[self->at++].target)))
-        admin_read(call, on_log);
+static void data_begin(struct admin_call *call) {
+    data_check(deleted_call_of(call));
 }
 
-static size_t returned_count(const struct deleted_call *self) {
+// THE NAME. One belongs either to a partitioned topic, or to a topic without partitions.
+
+size_t deleted_returned_count(const struct deleted_call *self) {
     size_t count = 0;
     for (size_t i = 0; i < self->count; i++) count += self->logs[i].has_returned;
     return count;
+}
+
+static void holder_note(struct deleted_call *self, bool is_own) {
+    const struct broker_steps *read = &self->call.steps;
+    self->is_taken |= !is_own;
+    if (is_own)
+        self->release = (struct meta_record_arguments){.verb = META_RECORD_DELETE,
+                                                       .path = rt_bytes_of(read->path),
+                                                       .version = read->record.version,
+                                                       .made_zxid = read->record.made_zxid};
+}
+
+static bool has_read_own_claim(struct deleted_call *self) {
+    struct rt_arena *arena = self->call.arena;
+    struct broker_log_record record;
+    return !broker_record_decode(self->call.steps.record.data, arena, &record) &&
+           broker_record_is_claim(&record.info) &&
+           strcmp(backup_property(&record.info, BROKER_CLAIM_MARK, arena),
+                  deleted_claim_mark(self)) == 0;
+}
+
+static void on_log(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    if (!err) holder_note(self, has_read_own_claim(self));
+    if (self->is_taken)
+        return deleted_return_refuse(
+            self, rt_arena_print(call->arena,
+                                 "%.*s exists, and is never overwritten. Delete it first, or use "
+                                 "--as NAME",
+                                 NAME_TEXT(self->target)));
+    while (self->at < self->count && self->logs[self->at].has_returned) self->at++;
+    if (self->at == self->count) {
+        self->at = self->inner = 0;
+        return self->then(call);
+    }
+    if (admin_path(call, "%s", deleted_log_path(self, &self->logs[self->at++].target)))
+        admin_read(call, on_log);
 }
 
 static void on_whole(struct admin_call *call, rt_err err) {
@@ -108,14 +148,21 @@ static void on_whole(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *whole = err ? NULL : deleted_hold(self, admin_record(call));
     if (!err && !whole) return;
-    if (whole && !json_equal(json_object_get(whole, DELETED_WHOLE_RETURNING),
-                             json_object_get(deleted_whole_record(self), DELETED_WHOLE_RETURNING)))
-        return refuse_taken(self);
-    self->has_whole = whole != NULL;
-    if (!whole && returned_count(self))
+    if (whole)
+        holder_note(
+            self, json_equal(json_object_get(whole, DELETED_WHOLE_RETURNING),
+                             json_object_get(deleted_whole_record(self), DELETED_WHOLE_RETURNING)));
+    if (!whole && deleted_returned_count(self))
         return admin_refuse(call, 410, "%.*s was deleted again before all partitions were back",
                             NAME_TEXT(self->target));
     if (admin_path(call, "%s", deleted_log_path(self, &self->target))) admin_read(call, on_log);
+}
+
+void deleted_name_check(struct deleted_call *self, admin_handler *then) {
+    self->then = then;
+    self->at = 0;
+    self->release.path = (struct rt_bytes){0};
+    if (admin_path(&self->call, "%s", deleted_whole_path(self))) admin_read(&self->call, on_whole);
 }
 
 // All logs are back. The steps that remain must not give the groups' offsets to a later topic.
@@ -149,11 +196,10 @@ static void on_space(struct broker_steps *steps, rt_err err) {
         return admin_refuse(call, 412,
                             "The namespace is replicated, and the other clusters would not get "
                             "the topic as it was. Use --as with a namespace of this cluster alone");
-    if (returned_count(self) < self->count) {
-        if (admin_path(call, "%s", deleted_whole_path(self))) admin_read(call, on_whole);
-    } else if (admin_path(call, "%s", deleted_log_path(self, &self->logs->target))) {
+    self->topics_max = admin_topics_max(call, space);
+    if (deleted_returned_count(self) < self->count) return deleted_name_check(self, data_begin);
+    if (admin_path(call, "%s", deleted_log_path(self, &self->logs->target)))
         admin_read(call, on_returned);
-    }
 }
 
 // The deletion of a namespace marks it and then writes this root (broker/storage/topic_creation.h).

@@ -8,6 +8,7 @@
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/http/call/call.h"
 #include "broker/parts/upkeep/purge.h"
+#include "broker/queue_records.h"
 #include "broker/service/rpc/remote.h"
 
 // In the record of a namespace that a return has created: the id of the deleted one.
@@ -40,7 +41,16 @@ struct deleted_call {
 
     struct broker_name former, target;  // of the whole topic
     bool is_renamed, keeps_id, creates_space;
-    bool has_whole;  // an earlier request has created the partitioned topic
+    int64_t topics_max;  // of the target's namespace
+    // The deletion of the record with which this or an earlier request holds the name: a claim
+    // (broker/restored_names.h), or the marked partitioned topic. Without a path: there is none.
+    struct meta_record_arguments release;
+    bool is_taken;        // by another topic
+    const char *refusal;  // during the release
+    uint64_t queue_id;    // 0: the topic gets no queue
+    struct broker_queue_record queue[BROKER_QUEUE_RECORDS];
+    struct broker_queue_bindings bindings;  // of the queue
+    size_t binding_count;                   // the first ones, which return
     const struct meta_record_arguments *changes;
     size_t change_count;
     int32_t root_version;  // of the root of all topics, from before the namespace was checked
@@ -64,7 +74,13 @@ bool deleted_is_denied(const struct deleted_call *self, enum broker_operation op
                        const struct broker_name *topic);
 // checks.c: continues with deleted_return_start unless it refuses the call.
 void deleted_return_check(struct deleted_call *self);
-void deleted_return_start(struct deleted_call *self);  // return.c
+// Sets `release`, and continues with `then` unless another topic has the name.
+void deleted_name_check(struct deleted_call *self, admin_handler *then);
+size_t deleted_returned_count(const struct deleted_call *self);
+// return.c
+void deleted_return_start(struct deleted_call *self);
+// Gives the name up unless a log has returned, and refuses the call with 409. Borrows `why`.
+void deleted_return_refuse(struct deleted_call *self, const char *why);
 
 // records.c. Results live in the call's arena, or are held.
 json_t *deleted_hold(struct deleted_call *self, json_t *value);  // until the call ends
@@ -75,6 +91,10 @@ const char *deleted_log_path(struct deleted_call *self, const struct broker_name
 const char *deleted_whole_path(struct deleted_call *self);
 json_t *deleted_space_record(struct deleted_call *self);
 json_t *deleted_whole_record(struct deleted_call *self);
+const char *deleted_claim_mark(struct deleted_call *self);
+struct rt_bytes deleted_claim_record(struct deleted_call *self);
+// Sets `queue_id`, `queue` and `bindings`.
+void deleted_queue_prepare(struct deleted_call *self, const struct deleted_log *log);
 json_t *deleted_policies_record(struct deleted_call *self);  // NULL: it had none
 struct broker_schema deleted_schema(struct deleted_call *self, const json_t *kept);
 // Returns the transaction that brings a log back. `folder` is that of its queue, or NULL.

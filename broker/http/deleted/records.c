@@ -7,6 +7,7 @@
 #include "broker/http/deleted/deleted.h"
 #include "broker/partitions.h"
 #include "broker/parts/queues/shared/side_log_state.h"
+#include "broker/restored_names.h"
 #include "broker/storage/log/origin.h"
 #include "broker/topic/deleted/keeping.h"
 #include "broker/topic/queue_topic.h"
@@ -138,9 +139,17 @@ static bool has_key(struct proto_ml_property property, const char *key) {
     return rt_bytes_equal(property.key, rt_bytes_of(key));
 }
 
+static struct rt_bytes encoded(struct deleted_call *self, const struct broker_log_record *record) {
+    struct rt_buf stored = {0};
+    broker_record_encode(record, &(struct broker_record_codec){0}, &stored);
+    const struct rt_bytes kept = rt_arena_copy(self->call.arena, rt_buf_bytes(&stored));
+    rt_buf_fini(&stored);
+    return kept;
+}
+
 // `queue_id` 0: the topic has no queue any more.
-static struct rt_bytes log_record(struct deleted_call *self, const struct deleted_log *log,
-                                  uint64_t queue_id) {
+static struct broker_log_record log_record(struct deleted_call *self, const struct deleted_log *log,
+                                           uint64_t queue_id) {
     struct rt_arena *arena = self->call.arena;
     struct broker_log_record record = log->content.record;
     struct proto_ml_property *all =
@@ -166,11 +175,29 @@ static struct rt_bytes log_record(struct deleted_call *self, const struct delete
                                                   rt_bytes_of(made_text(self))};
     record.info.properties = all;
     record.info.property_count = count;
-    struct rt_buf stored = {0};
-    broker_record_encode(&record, &(struct broker_record_codec){0}, &stored);
-    const struct rt_bytes kept = rt_arena_copy(arena, rt_buf_bytes(&stored));
-    rt_buf_fini(&stored);
-    return kept;
+    return record;
+}
+
+const char *deleted_claim_mark(struct deleted_call *self) {
+    return rt_arena_print(self->call.arena, BROKER_CLAIM_OF_DELETED "%016" PRIx64,
+                          self->names.items->id);
+}
+
+// A claim has the id that its topic keeps, since a coordinator may cache it for groups' offsets.
+struct rt_bytes deleted_claim_record(struct deleted_call *self) {
+    const struct proto_ml_info info = log_record(self, self->logs, 0).info;
+    struct proto_ml_property *all =
+        rt_arena_zero(self->call.arena, info.property_count + 1, sizeof(*all));
+    size_t count = 0;
+    all[count++] = (struct proto_ml_property){RT_BYTES_LITERAL(BROKER_CLAIM_MARK),
+                                              rt_bytes_of(deleted_claim_mark(self))};
+    for (size_t i = 0; i < info.property_count; i++) {
+        if (has_key(info.properties[i], BROKER_LOG_NONCE) ||
+            has_key(info.properties[i], BROKER_TOPIC_FIRST_MADE))
+            all[count++] = info.properties[i];
+    }
+    return encoded(
+        self, &(struct broker_log_record){.info = {.properties = all, .property_count = count}});
 }
 
 static struct rt_bytes returned_record(struct deleted_call *self, const struct deleted_log *log) {
@@ -185,18 +212,21 @@ static struct rt_bytes returned_record(struct deleted_call *self, const struct d
 }
 
 // The queue gets a new id, since the deletion of the former one may still be under way.
-static uint64_t queue_renew(struct deleted_call *self, const struct deleted_log *log,
-                            struct broker_queue_record made[BROKER_QUEUE_RECORDS]) {
+void deleted_queue_prepare(struct deleted_call *self, const struct deleted_log *log) {
     const struct broker_queue_records *queues = broker_keeping_queues(self->call.site->topics);
+    struct rt_arena *arena = self->call.arena;
     const struct rt_bytes declaration =
-        broker_kept_decode(json_object_get(log->kept, "queue"), self->call.arena);
+        broker_kept_decode(json_object_get(log->kept, "queue"), arena);
+    if (!declaration.size) return;
     const uint64_t id = random_id(self);
-    if (!declaration.size) return 0;
-    const bool is_queue =
-        queues && queues->renew(declaration, &log->target, id, self->call.arena, made);
-    deleted_note(self, is_queue ? "The queue has no bindings"
-                                : "No queue can have this name, so it is an ordinary topic");
-    return is_queue ? id : 0;
+    if (!queues || !queues->renew(declaration, &log->target, id, arena, self->queue))
+        return deleted_note(self, "No queue can have this name, so it is an ordinary topic");
+    self->queue_id = id;
+    self->bindings = queues->rebind(declaration, &log->target, id, arena);
+    if (!self->bindings.is_complete)
+        deleted_note(self, self->bindings.count
+                               ? "It had further bindings, too many to keep. Bind those again"
+                               : "Its bindings were not kept. Bind the queue again");
 }
 
 static struct meta_record_arguments creation(const char *path, struct rt_bytes data) {
@@ -208,13 +238,21 @@ struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
                                                   const struct deleted_log *log, size_t *count,
                                                   const char **folder) {
     struct rt_arena *arena = self->call.arena;
-    struct broker_queue_record queue[BROKER_QUEUE_RECORDS];
+    const struct broker_queue_record *queue = self->queue;
     json_t *cursors = json_object_get(log->kept, "cursors"), *cursor;
     const char *path = deleted_log_path(self, &log->target), *name;
-    const uint64_t queue_id = queue_renew(self, log, queue);
+    const uint64_t queue_id = self->queue_id;
+    const struct broker_log_record record = log_record(self, log, queue_id);
+    const bool has_claim = !json_object_get(log->kept, "whole");
     struct meta_record_arguments *changes = rt_arena_zero(
-        arena, 4 + json_object_size(cursors) + BROKER_QUEUE_RECORDS, sizeof(*changes));
+        arena, 6 + json_object_size(cursors) + BROKER_QUEUE_RECORDS + self->binding_count,
+        sizeof(*changes));
     size_t at = 0;
+    if (has_claim) {
+        changes[0] = changes[1] = self->release;
+        changes[at++].verb = META_RECORD_CHECK;
+        changes[at++].made_zxid = 0;
+    }
     changes[at++] = (struct meta_record_arguments){.verb = META_RECORD_WRITE,
                                                    .path = rt_bytes_of(log->path),
                                                    .data = returned_record(self, log),
@@ -224,13 +262,17 @@ struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
     changes[at++] = (struct meta_record_arguments){.verb = META_RECORD_CHECK,
                                                    .path = RT_BYTES_LITERAL(BROKER_TOPICS_ROOT),
                                                    .version = self->root_version};
-    changes[at++] = creation(path, log_record(self, log, queue_id));
+    changes[at++] = creation(path, encoded(self, &record));
     json_object_foreach(cursors, name, cursor) {
         changes[at++] =
             creation(rt_arena_print(arena, "%s/%s", path, name), broker_kept_decode(cursor, arena));
     }
     for (size_t i = 0; queue_id && i < BROKER_QUEUE_RECORDS; i++)
         changes[at++] = creation(queue[i].path, queue[i].data);
+    for (size_t i = 0; i < self->binding_count; i++) {
+        const struct broker_queue_record *binding = &self->bindings.items[i].record;
+        changes[at++] = creation(binding->path, binding->data);
+    }
     *folder =
         queue_id ? rt_arena_text(arena, proto_zk_path_parent(rt_bytes_of(queue->path))) : NULL;
     *count = at;

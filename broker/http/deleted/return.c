@@ -28,6 +28,21 @@ static void pause_begin(struct deleted_call *self, void (*fire)(struct rt_timer 
     rt_timer_after(&self->pause, ms * RT_NS_PER_MS);
 }
 
+static void on_released(struct meta_record_op *op, rt_err err) {
+    struct deleted_call *self = rt_container_of(op, struct deleted_call, commit);
+    admin_refuse(&self->call, 409, "%s%s", self->refusal,
+                 err && err != RT_ENOTFOUND ? ". The name may still be claimed: repeat the restore"
+                                            : "");
+}
+
+void deleted_return_refuse(struct deleted_call *self, const char *why) {
+    self->refusal = why;
+    if (!self->release.path.size || deleted_returned_count(self))
+        return on_released(&self->commit, RT_OK);
+    if (goes_on(self, RT_OK))
+        meta_record_change(context_of(self)->records, &self->commit, &self->release, on_released);
+}
+
 // THE KEPT RECORDS
 
 static void kept_delete(struct admin_call *call, rt_err err) {
@@ -70,8 +85,7 @@ static void on_group(struct broker_remote_call *remote, const struct broker_refu
         self->tries = 0;
     else
         deleted_note(self, rt_arena_print(self->call.arena,
-                                          "The group %s has members, so its offset %lld of %.*s "
-                                          "was not set",
+                                          "The group %s did not take its offset %lld of %.*s",
                                           mirror, json_integer_value(json_object_iter_value(first)),
                                           (int)log->local.size, (const char *)log->local.data));
     json_object_del(groups_of(self), mirror);
@@ -141,9 +155,10 @@ static void on_witness(struct broker_steps *steps, rt_err err) {
         return log_next(self);
     }
     if (self->err == RT_EEXIST)
-        return admin_refuse(call, 409,
-                            "A topic or queue of this name was just created. Delete it first, or "
-                            "use --as NAME");
+        return deleted_return_refuse(
+            self,
+            "A topic or queue of this name was just created. Delete it first, or "
+            "use --as NAME");
     admin_refuse(call, 503, "The topic was not restored: %s. Repeat the restore",
                  rt_err_text(self->err));
 }
@@ -163,6 +178,49 @@ static void log_commit(struct admin_call *call, rt_err err) {
         meta_records_commit(context_of(self)->records, &self->commit, self->changes,
                             self->change_count, on_committed);
 }
+
+static void changes_make(struct deleted_call *self) {
+    struct admin_call *call = &self->call;
+    const char *folder = NULL;
+    self->changes = deleted_log_changes(self, &self->logs[self->at], &self->change_count, &folder);
+    if (!folder) return log_commit(call, RT_OK);
+    if (admin_path(call, "%s", folder)) admin_create(call, NULL, log_commit);
+}
+
+// BINDINGS. A queue under another name gets none, or a copy for inspection would fill with new
+// messages. If an exchange is deleted after this look, the sweep of orphans removes its binding.
+
+static void binding_next(struct deleted_call *self);
+
+static void binding_take(struct deleted_call *self, const char *obstacle) {
+    const struct broker_queue_binding binding = self->bindings.items[self->inner++];
+    if (obstacle)
+        deleted_note(self, rt_arena_print(self->call.arena, "The binding to %s did not return: %s",
+                                          binding.text, obstacle));
+    else
+        self->bindings.items[self->binding_count++] = binding;
+}
+
+static void on_exchange(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
+    binding_take(self, err ? "the exchange was deleted" : NULL);
+    binding_next(self);
+}
+
+static void binding_next(struct deleted_call *self) {
+    while (self->inner < self->bindings.count) {
+        const char *exchange = self->bindings.items[self->inner].exchange_path;
+        if (exchange && !self->is_renamed) {
+            if (admin_path(&self->call, "%s", exchange)) admin_read(&self->call, on_exchange);
+            return;
+        }
+        binding_take(self, self->is_renamed ? "the queue has another name" : NULL);
+    }
+    changes_make(self);
+}
+
+// THE LEDGERS of a log that gets another name
 
 static void origin_next(struct deleted_call *self);
 
@@ -201,14 +259,13 @@ static void origin_remove(struct ledger_store_op *op, rt_err err) {
 static void origin_next(struct deleted_call *self) {
     struct admin_call *call = &self->call;
     const struct deleted_log *log = &self->logs[self->at];
-    const char *folder = NULL;
     if (self->is_renamed && self->inner < log->content.ledger_count)
         return ledger_store_read(context_of(self)->store, &self->ledger,
                                  log->content.ledgers[self->inner].id, call->arena, NULL,
                                  origin_remove);
-    self->changes = deleted_log_changes(self, log, &self->change_count, &folder);
-    if (!folder) return log_commit(call, RT_OK);
-    if (admin_path(call, "%s", folder)) admin_create(call, NULL, log_commit);
+    self->inner = 0;
+    deleted_queue_prepare(self, log);
+    binding_next(self);
 }
 
 static void log_next(struct deleted_call *self) {
@@ -225,7 +282,7 @@ static void on_folder(struct admin_call *call, rt_err err) {
     if (goes_on(self, err == RT_EEXIST ? RT_OK : err)) log_next(self);
 }
 
-// WHAT A LOG NEEDS BEFORE IT IS LOADED: policies, the partitioned topic, schemas and origins
+// WHAT A LOG NEEDS BEFORE IT IS LOADED: policies, schemas and origins
 
 static void folder_create(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
@@ -247,19 +304,6 @@ static void policies_store(struct deleted_call *self) {
     if (is_valid) admin_put(call, json_incref(policies), folder_create);
 }
 
-static void on_whole(struct admin_call *call, rt_err err) {
-    struct deleted_call *self = deleted_call_of(call);
-    if (err == RT_EEXIST) return admin_refuse(call, 409, "A topic of this name was just created");
-    if (goes_on(self, err)) policies_store(self);
-}
-
-static void whole_create(struct deleted_call *self) {
-    struct admin_call *call = &self->call;
-    const json_t *whole = deleted_whole_record(self);
-    if (!whole || self->has_whole) return on_whole(call, RT_OK);
-    if (admin_path(call, "%s", deleted_whole_path(self))) admin_create(call, whole, on_whole);
-}
-
 static void schema_next(struct deleted_call *self);
 
 static void on_schema(struct broker_schema_op *op, rt_err err) {
@@ -267,9 +311,10 @@ static void on_schema(struct broker_schema_op *op, rt_err err) {
     const bool is_misplaced = !err && op->schemas->version != op->wanted.version;
     broker_schema_op_fini(op);
     if (is_misplaced)
-        return admin_refuse(&self->call, 409,
-                            "The name has other schemas now. Delete them with `geminga admin "
-                            "schemas delete --force`, or use --as NAME");
+        return deleted_return_refuse(
+            self,
+            "The name has other schemas now. Delete them with `geminga admin "
+            "schemas delete --force`, or use --as NAME");
     if (goes_on(self, err)) schema_next(self);
 }
 
@@ -278,7 +323,7 @@ static void schema_next(struct deleted_call *self) {
     const json_t *schemas = json_object_get(self->logs->kept, "schemas");
     if (!json_is_array(schemas))
         deleted_note(self, "Its schemas could not be read at the deletion, and are lost");
-    if (self->at == json_array_size(schemas)) return whole_create(self);
+    if (self->at == json_array_size(schemas)) return policies_store(self);
     const struct broker_schemas registry = {context_of(self), &topics->options.recipe};
     const struct broker_schema schema = deleted_schema(self, json_array_get(schemas, self->at++));
     struct rt_buf id = {0};
@@ -313,21 +358,43 @@ static void origins_await(struct rt_timer *timer) {
                  "The origins of the topic were not stored; see the broker's log");
 }
 
-static void on_space(struct admin_call *call, rt_err err) {
-    if (goes_on(deleted_call_of(call), err)) origins_await(&deleted_call_of(call)->pause);
+// THE NAME is claimed first, so that no other topic gets any of the above. The check is then
+// repeated, since a topic of the other kind, with or without partitions, has another record.
+
+static void on_name_held(struct admin_call *call) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (goes_on(self, self->release.path.size ? RT_OK : RT_ENOTFOUND)) origins_await(&self->pause);
+}
+
+static void on_claimed(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    if (goes_on(self, err == RT_EEXIST ? RT_OK : err)) deleted_name_check(self, on_name_held);
+}
+
+static void on_log_claimed(struct broker_steps *steps, rt_err err) {
+    on_claimed(rt_container_of(steps, struct admin_call, steps), err);
+}
+
+static void name_claim(struct admin_call *call, rt_err err) {
+    struct deleted_call *self = deleted_call_of(call);
+    const json_t *whole = deleted_whole_record(self);
+    if (!goes_on(self, err)) return;
+    if (self->release.path.size) return on_name_held(call);
+    if (whole && admin_path(call, "%s", deleted_whole_path(self)))
+        admin_create(call, whole, on_claimed);
+    else if (!whole && admin_path(call, "%s", deleted_log_path(self, &self->target)))
+        broker_steps_create_topic(&call->steps, deleted_claim_record(self), on_log_claimed);
 }
 
 void deleted_return_start(struct deleted_call *self) {
     struct admin_call *call = &self->call;
-    size_t returned = 0;
-    for (size_t i = 0; i < self->count; i++) returned += self->logs[i].has_returned;
     const json_t *grants = json_object_get(
         json_object_get(json_object_get(self->logs->kept, "space"), "auth_policies"),
         "destination_auth");
     if (json_object_size(json_object_get(grants, rt_arena_text(call->arena, self->former.full))))
         deleted_note(self, "The permissions on the topic did not return. Grant them again");
-    if (returned == self->count) return whole_open(self);
-    if (!self->creates_space) return on_space(call, RT_OK);
+    if (deleted_returned_count(self) == self->count) return whole_open(self);
+    if (!self->creates_space) return name_claim(call, RT_OK);
     deleted_note(self, "The namespace was created again, without permissions and rules");
-    if (admin_space_path(call)) admin_create(call, deleted_space_record(self), on_space);
+    if (admin_space_path(call)) admin_create(call, deleted_space_record(self), name_claim);
 }

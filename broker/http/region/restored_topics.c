@@ -8,8 +8,10 @@
 
 #include "broker/auth/origin_notes.h"
 #include "broker/backup/renumber.h"
+#include "broker/catalog/policies/topic_claims.h"
 #include "broker/catalog/topic_policies/topic_policies.h"
 #include "broker/half_names.h"
+#include "broker/http/call/topic_room.h"
 #include "broker/http/region/region.h"
 #include "broker/partitions.h"
 #include "broker/parts/replication/shadow_access.h"
@@ -30,6 +32,7 @@ struct claim_call {
     struct broker_name name;
     const char *path, *mark;
     bool has_whole;  // the partitioned topic exists, and is that of this restore
+    int64_t topics_max;  // of the namespace
     struct rt_bytes data;
     struct meta_record_op change;
     struct topic_policies_change policies;
@@ -94,10 +97,13 @@ static const char *property_read(struct admin_call *call, const char *key) {
     return backup_property(&record.info, key, call->arena);
 }
 
+// The claim of a deleted topic that returns is not taken over.
 static bool has_read_claim(struct admin_call *call) {
     struct broker_log_record record;
     return !broker_record_decode(call->steps.record.data, call->arena, &record) &&
-           broker_record_is_claim(&record.info);
+           broker_record_is_claim(&record.info) &&
+           !rt_bytes_starts_with(rt_bytes_of(property_read(call, BROKER_CLAIM_MARK)),
+                                 RT_BYTES_LITERAL(BROKER_CLAIM_OF_DELETED));
 }
 
 // CLAIMING
@@ -158,6 +164,49 @@ static void on_claimed(struct broker_steps *steps, rt_err err) {
     on_cleared(&self->call, err);
 }
 
+static bool is_dry_run(const struct claim_call *self) {
+    return json_is_true(json_object_get(self->call.body, "dryRun"));
+}
+
+static void claim_store(struct claim_call *self, bool exists) {
+    if (is_dry_run(self)) return answer(self, "free", "");
+    const struct proto_ml_property mark = {RT_BYTES_LITERAL(BROKER_CLAIM_MARK),
+                                           rt_bytes_of(self->mark)};
+    const struct broker_log_record claim = {.info = {.properties = &mark, .property_count = 1}};
+    struct rt_buf record = {0};
+    broker_record_encode(&claim, &(struct broker_record_codec){0}, &record);
+    if (exists)
+        claim_change(self, META_RECORD_WRITE, rt_buf_bytes(&record), on_claimed_again);
+    else if (admin_path(&self->call, "%s", self->path))
+        broker_steps_create_topic(&self->call.steps, rt_buf_bytes(&record), on_claimed);
+    rt_buf_fini(&record);
+}
+
+static uint32_t logs_wanted(const struct claim_call *self) {
+    const int64_t count = admin_restored_number(&self->call, "logs");
+    return count < 1 ? 1 : count > BROKER_PARTITIONS_MAX ? BROKER_PARTITIONS_MAX : (uint32_t)count;
+}
+
+static void on_tenant_room(void *owner, rt_err err, const char *why) {
+    struct claim_call *self = owner;
+    if (err) return admin_refuse(&self->call, err == RT_EACCESS ? 412 : 503, "%s", why);
+    claim_store(self, false);
+}
+
+static void tenant_room_claim(struct claim_call *self) {
+    struct rt_loop *loop = self->call.site->topics->loop;
+    if (is_dry_run(self) || !broker_tenant_limits_topics(loop, &self->name))
+        return claim_store(self, false);
+    broker_tenant_claim_topics(loop, self->name.tenant, logs_wanted(self),
+                               self->call.steps.is_stopping, self, on_tenant_room);
+}
+
+static void on_neighbours(struct admin_call *call, rt_err err) {
+    struct claim_call *self = claim_of(call);
+    if (admin_topics_fit(call, err, logs_wanted(self), self->topics_max)) tenant_room_claim(self);
+}
+
+// The first claim of a topic needs room for all its partitions.
 static void on_log(struct broker_steps *steps, rt_err err) {
     struct claim_call *self = rt_container_of(steps, struct claim_call, call.steps);
     struct admin_call *call = &self->call;
@@ -166,17 +215,9 @@ static void on_log(struct broker_steps *steps, rt_err err) {
         const char *mark = property_read(call, BROKER_RESTORED_MARK);
         return answer(self, strcmp(mark, self->mark) == 0 ? "present" : "exists", mark);
     }
-    if (json_is_true(json_object_get(call->body, "dryRun"))) return answer(self, "free", "");
-    const struct proto_ml_property mark = {RT_BYTES_LITERAL(BROKER_CLAIM_MARK),
-                                           rt_bytes_of(self->mark)};
-    const struct broker_log_record claim = {.info = {.properties = &mark, .property_count = 1}};
-    struct rt_buf record = {0};
-    broker_record_encode(&claim, &(struct broker_record_codec){0}, &record);
-    if (err)
-        broker_steps_create_topic(steps, rt_buf_bytes(&record), on_claimed);
-    else
-        claim_change(self, META_RECORD_WRITE, rt_buf_bytes(&record), on_claimed_again);
-    rt_buf_fini(&record);
+    if (!err || self->has_whole || self->name.partition > 0) return claim_store(self, !err);
+    if (!self->topics_max) return tenant_room_claim(self);
+    admin_topics_list(call, &self->name, on_neighbours);
 }
 
 static void log_read(struct claim_call *self, broker_step_fn *next) {
@@ -218,6 +259,7 @@ static void on_namespace(struct admin_call *call, rt_err err) {
     json_t *policies = admin_record(call);
     if (!policies) return;
     const size_t clusters = json_array_size(json_object_get(policies, "replication_clusters"));
+    claim_of(call)->topics_max = admin_topics_max(call, policies);
     json_decref(policies);
     if (clusters > 1)
         return admin_refuse(call, 412,
@@ -364,7 +406,7 @@ struct offset_call {
 static void on_offered(struct broker_remote_call *remote, const struct broker_refusal *refusal,
                        struct rt_bytes verdict) {
     struct offset_call *self = rt_container_of(remote, struct offset_call, remote);
-    (void)verdict;  // a group with members asks the mirror, and then commits by itself
+    (void)verdict;
     if (!refusal) return admin_reply_json(&self->call, json_object());
     rt_timer_after(&self->pause, OFFER_PAUSE_MS * RT_NS_PER_MS);
 }
@@ -401,7 +443,7 @@ static void post_offset(struct admin_call *call) {
 static const struct admin_route routes[] = {
     {"POST", "/admin/v2/:domain/:tenant/:namespace/:topic/restoreOffset", ADMIN_SUPERUSER,
      post_offset, sizeof(struct offset_call),
-     "Commit the offset of a restored topic's group, unless the group has one or has members"},
+     "Commit the offset of a restored topic's group, unless the group has one"},
     {"POST", "/admin/v2/:domain/:tenant/:namespace/:topic/restoreClaim", ADMIN_SUPERUSER,
      post_claim, sizeof(struct claim_call),
      "Reserve the name of a topic or partition for a restore from a backup"},

@@ -7,6 +7,7 @@
 #include "broker/parts/transactions/buffer.h"
 #include "broker/parts/transactions/ends.h"
 #include "broker/parts/transactions/marker.h"
+#include "broker/parts/transactions/restored_commits.h"
 #include "broker/storage/log/managed_proof.h"
 #include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
@@ -104,14 +105,21 @@ static rt_err marker_store(struct broker_txn_marker *marker) {
     return RT_OK;
 }
 
-// `end` may be NULL.
+static bool is_restored_commit(const struct managed_ledger *log, const struct broker_txn *txn) {
+    return (txn->id.most & BROKER_TXN_FOREIGN) && txn->first &&
+           broker_txn_is_restored_commit(
+               managed_ledger_info(log), txn->id,
+               broker_position_of(managed_ledger_spans(log), txn->first).ledger);
+}
+
+// `end` may be NULL. A restored transaction is asked to abort, since no coordinator knows it.
 static void marker_append(struct broker_txn_buffer *self, struct broker_txn *txn, bool commits,
                           struct broker_txn_end *end) {
     struct broker_topic *topic = self->part.topic;
     struct broker_txn_marker *marker = txn->marker = RT_NEW(struct broker_txn_marker);
     marker->buffer = self;
     marker->txn = txn;
-    marker->commits = commits;
+    marker->commits = commits || is_restored_commit(topic->log, txn);
     rt_list_init(&marker->ends);
     rt_err err = marker_store(marker);
     if (!err && end) rt_list_push_back(&marker->ends, &end->link);

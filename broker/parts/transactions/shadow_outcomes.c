@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "broker/parts/transactions/buffer.h"
+#include "broker/parts/transactions/restored_commits.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/ordinal_set.h"
 #include "proto/decimal.h"
@@ -97,13 +98,17 @@ static void recorded_take(struct outcomes *self) {
 
 // No marker follows for the transactions that another installation has left open. But an entry
 // that could not be read may be a commit.
-static void foreign_abort(struct outcomes *self) {
+static void foreign_end(struct outcomes *self) {
+    const struct broker_topic *topic = self->part.topic;
     struct open_txn *txn, *next;
     HASH_ITER (hh, self->open, txn, next) {
-        const bool is_certain = *(const uint64_t *)txn->ordinals.data > self->unread;
-        if (txn->id.most & BROKER_TXN_FOREIGN &&
-            (is_certain || self->part.topic->topics->skips_lost))
-            txn_end(self, txn, false);
+        if (!(txn->id.most & BROKER_TXN_FOREIGN)) continue;
+        const uint64_t first = *(const uint64_t *)txn->ordinals.data;
+        const bool commits = broker_txn_is_restored_commit(
+            managed_ledger_stored(topic->log), txn->id,
+            broker_position_of(managed_ledger_spans(topic->log), first).ledger);
+        if (commits || first > self->unread || topic->topics->skips_lost)
+            txn_end(self, txn, commits);
     }
 }
 
@@ -188,7 +193,7 @@ enum broker_sight broker_txn_shadow_sight(struct broker_topic *topic, uint64_t o
         return BROKER_SIGHT_WAITS;
     }
     recorded_take(self);
-    foreign_abort(self);
+    foreign_end(self);
     if (known_sight(self, ordinal) == BROKER_SIGHT_WAITS && is_suspended(self, ordinal))
         return BROKER_SIGHT_LATER;
     broker_topic_retry(topic);  // a new entry wakes the topic, but a change of the record does not

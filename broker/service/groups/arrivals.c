@@ -49,8 +49,10 @@ static void offset_change(struct arrival *self, struct coord_group *group,
     enum broker_mirror_act act = self->commit.act;
     uint64_t now_ms = coord_wall_ms(group->groups);
     bool is_young = !former || former->committed_ms + RENEWAL_MS > now_ms;
+    const bool is_restored = self->commit.shown == BROKER_MIRROR_SHOWN_RESTORED;
     if (act == BROKER_MIRROR_CHECKS || (act == BROKER_MIRROR_RENEWS && is_young) ||
-        coord_group_has_members(group) || (group->kind && !group->kind->has_offsets))
+        (coord_group_has_members(group) && !is_restored) ||
+        (group->kind && !group->kind->has_offsets))
         return arrival_end(&self->write, NULL);
     if (act == BROKER_MIRROR_REMOVES && !former) {
         self->verdict = BROKER_MIRROR_ABSENT;

@@ -63,7 +63,7 @@ bool broker_mirror_offer(struct broker_service *service, struct broker_remote_ca
                          const struct broker_name *topic, const char *mirror, int64_t offset) {
     const struct broker_mirror_traits *traits = broker_mirror_traits_of(rt_bytes_of(mirror));
     const struct broker_mirror_commit commit = {
-        .act = BROKER_MIRROR_COMMITS, .shown = -1, .offset = offset};
+        .act = BROKER_MIRROR_COMMITS, .shown = BROKER_MIRROR_SHOWN_RESTORED, .offset = offset};
     if (!traits || !broker_remote_has_handler(service, traits->commit_handler)) return false;
     commit_send(service, call, topic, mirror, &commit);
     return true;

@@ -26,6 +26,9 @@ enum broker_mirror_verdict {
     BROKER_MIRROR_SEPARATE    // the group is older than `born_min_ms`
 };
 
+// `shown` of a restored offset, which a group with members takes, too. 0.4 reads it as none.
+enum { BROKER_MIRROR_SHOWN_RESTORED = -2 };
+
 struct broker_mirror_commit {
     enum broker_mirror_act act;
     int64_t shown;       // the offset that the mirror shows; -1: none

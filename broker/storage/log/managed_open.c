@@ -248,7 +248,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     if (err) return unreadable_open(ledger, err);
     if (broker_record_is_claim(&ledger->info->info))
         return unreadable_open(ledger, rt_why_set(&ledger->opening->why, RT_EBUSY,
-                                                  "it is being restored from a backup; let that "
+                                                  "it is being restored; let that restore "
                                                   "end, repeat it, or delete the topic by force"));
     if (ledger->options.spares_unfinished && is_unfinished(&ledger->info->info, op->version))
         return opened(ledger, rt_why_set(&ledger->opening->why, RT_ENOTFOUND,

@@ -1,13 +1,17 @@
 """Deleted topics, queues and namespaces come back with their consumers' positions, until they are purged."""
 
 import base64
+import concurrent.futures
 import contextlib
 import json
+import re
 import signal
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
+import urllib.error
 from pathlib import Path
 
 import pika
@@ -18,7 +22,7 @@ from pulsar.schema import AvroSchema, Record, String
 from tests.interop.storage import test_standby_objects
 from tests.interop.storage.test_copies import (KEEPS_ALL, TOPICS, client_of, geminga, metadata_of, offload, publish,
                                                texts_of)
-from tests.interop.support import teams
+from tests.interop.support import mqtt_wire, teams
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.kafka_servers import KafkaStandalone
 from tests.interop.support.regions import introduce, replicate
@@ -82,6 +86,35 @@ def backlog_of(server, topic):
         consumer = client.subscribe(topic, "s", consumer_type=pulsar.ConsumerType.Shared)
         publish(server, topic, ["end"])
         return list(iter(lambda: consumer.receive(START_TIMEOUT_S * 1000).data().decode(), "end"))
+
+
+def device(server, name):
+    return mqtt_wire.Client(server.mqtt_ports["public/default"], name, clean=False, session_expiry=mqtt_wire.NEVER)
+
+
+def devices_fill(server):
+    """The messages 0 to 2 wait for the session `own`. The shared subscription of `member` has acknowledged 0."""
+    for name, topic_filter in ("own", "a/#"), ("member", "$share/g/a/#"):
+        with device(server, name) as client:
+            client.subscribe(topic_filter, 1)
+            if name == "member":
+                client.publish("a/x", b"0", 1)
+                client.receive()
+            client.disconnect()
+    with device(server, "own") as client:
+        for payload in b"1", b"2":
+            client.publish("a/x", payload, 1)
+        for _ in range(3):
+            client.receive(acknowledge=False)
+        client.disconnect()
+
+
+def devices_backlogs(server):
+    """Publishes 3, and returns what `own` and `member` get in front of it."""
+    with device(server, "sender") as client:
+        client.publish("a/x", b"3", 1)
+    with device(server, "own") as own, device(server, "member") as member:
+        return [list(iter(lambda client=client: client.receive().payload, b"3")) for client in (own, member)]
 
 
 class Protocols(unittest.TestCase):
@@ -152,6 +185,56 @@ class Protocols(unittest.TestCase):
         self.assertIn("deleted again", deleted(server, "resumed", "--id", row["id"], status=1))
         deleted(server, "resumed", "--purge")
         self.assertEqual(texts_of(server, "resumed", 1), ["successor"])
+
+    def schemas_put(self, topic, count):
+        self.server.ask("PUT", f"{TOPICS}/{topic}/schemaCompatibilityStrategy", "ALWAYS_COMPATIBLE")
+        for number in range(count):
+            self.server.ask("POST", f"schemas/public/default/{topic}/schema", {"type": "AVRO", "schema": json.dumps(
+                {"type": "record", "name": f"R{number}", "fields": []})})
+
+    def test_no_client_can_create_a_name_that_has_got_the_former_schemas(self):
+        server = self.server
+        for topic, own, other in ("raced", "", "/partitions"), ("raced-parted", "/partitions", ""):
+            with self.subTest(topic), metadata_of(server) as meta, concurrent.futures.ThreadPoolExecutor() as pool:
+                server.ask("PUT", f"{TOPICS}/{topic}{own}", 1 if own else None)
+                backlog_make(server, topic)
+                self.schemas_put(topic, 30)  # they return one by one
+                server.ask("DELETE", f"{TOPICS}/{topic}{own}")
+                row, = rows_of(server, topic)
+                has_schema = threading.Event()
+                meta.exists(f"/schemas/public/default/{topic}", lambda _, event=has_schema: event.set())
+                restore = pool.submit(server.ask, "POST", f"deletedTopics/public/default/{row['id']}")
+                self.assertTrue(has_schema.wait(START_TIMEOUT_S))
+                for kind in own, other:
+                    with self.assertRaises(urllib.error.HTTPError) as refusal:
+                        server.ask("PUT", f"{TOPICS}/{topic}{kind}", 1 if kind else None)
+                    refusal.exception.close()
+                restore.result()
+                self.assertEqual(backlog_of(server, topic), ["2", "4"])
+
+    def test_a_restore_that_is_refused_for_other_schemas_leaves_the_name_free(self):
+        server = self.server
+        for topic, kind in ("typed", ""), ("typed-parted", "/partitions"):
+            server.ask("PUT", f"{TOPICS}/{topic}{kind}", 1 if kind else None)
+            backlog_make(server, topic)
+            self.schemas_put(topic, 1)
+            server.ask("DELETE", f"{TOPICS}/{topic}{kind}")
+            server.ask("POST", f"schemas/public/default/{topic}/schema", {"type": "STRING", "schema": ""})
+            self.assertIn("other schemas", deleted(server, topic, status=1))
+            server.ask("PUT", f"{TOPICS}/{topic}")
+
+    def test_the_limit_of_a_namespace_holds(self):
+        server, space = self.server, "persistent/public/tight"
+        server.ask("PUT", "namespaces/public/tight")
+        server.ask("PUT", f"{space}/pair/partitions", 2)
+        backlog_make(server, "public/tight/pair")
+        server.ask("DELETE", f"{space}/pair/partitions")
+        server.ask("PUT", f"{space}/other")
+        server.ask("POST", "namespaces/public/tight/maxTopicsPerNamespace", 2)
+        self.assertIn("maxTopicsPerNamespace", deleted(server, "public/tight/pair", status=1))
+        self.assertEqual(server.ask("GET", f"{space}/partitioned"), [])
+        server.ask("DELETE", f"{space}/other")
+        deleted(server, "public/tight/pair")
 
     def kafka_fill(self, topic):
         """Partition 0 gets five records, of which the group `g` commits three. Partition 1 stays empty."""
@@ -242,6 +325,12 @@ class Protocols(unittest.TestCase):
             self.assertEqual(wire.committed("carriers", "parcels").number("offset"), 2)
             self.assertEqual([message.body for message in wire.pull("carriers", "parcels", 2).messages()], [b"2"])
 
+    def test_a_session_and_a_shared_subscription_of_mqtt_go_on_where_they_were(self):
+        devices_fill(self.server)
+        self.server.ask("DELETE", f"{TOPICS}/mqtt/partitions?force=true")
+        deleted(self.server, "mqtt")
+        self.assertEqual(devices_backlogs(self.server), [[b"0", b"1", b"2"], [b"1", b"2"]])
+
     def test_a_queue_returns_with_its_backlog_and_arguments_unless_it_is_temporary(self):
         arguments = {"x-max-priority": 5, "x-max-length": 100}
         with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", self.server.amqp_port)) as connection:
@@ -260,6 +349,41 @@ class Protocols(unittest.TestCase):
             channel.queue_declare("tasks", durable=True, arguments=arguments)
             self.assertEqual([channel.basic_get("tasks", True)[2] for _ in range(3)], [b"2", b"1", b"0"])
         self.assertEqual(rows_of(self.server, "amqp.expiring") + rows_of(self.server, "amqp.drained"), [])
+
+    def test_a_queue_returns_with_its_bindings_and_names_those_that_it_lacks(self):
+        server, keys = self.server, [f"key{number}" for number in range(20)]
+        with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", server.amqp_port)) as connection:
+            channel = connection.channel()
+            channel.confirm_delivery()
+            channel.queue_declare("bound", durable=True)
+            for exchange in "stays", "goes":
+                channel.exchange_declare(exchange, durable=True)
+            for exchange, key in [("stays", key) for key in keys] + [("goes", "lost")]:
+                channel.queue_bind("bound", exchange, key)
+            channel.queue_bind("bound", "amq.match", arguments={"kind": "a"})
+            channel.basic_publish("stays", "key0", "before")
+
+            def delete():
+                channel.queue_delete("bound")
+                wait_until("the queue is kept", lambda: rows_of(server, "amqp.bound"))
+
+            delete()
+            channel.exchange_delete("goes")
+            printed = deleted(server, "amqp.bound")
+            self.assertEqual(re.findall("binding to (.*) did not return", printed), ["'goes' with the key 'lost'"])
+            channel.queue_declare("bound", passive=True)
+            for key in keys:
+                channel.basic_publish("stays", key, key, mandatory=True)
+            for kind in "ba":
+                channel.basic_publish("amq.match", "", kind, pika.BasicProperties(headers={"kind": kind}))
+            self.assertEqual([channel.basic_get("bound", True)[2].decode() for _ in range(22)], ["before", *keys, "a"])
+
+            channel.basic_publish("", "bound", "backlog")
+            delete()
+            self.assertEqual(deleted(server, "amqp.bound", "--as", "amqp.copy").count("did not return"), 21)
+            channel.queue_declare("copy", passive=True)
+            with self.assertRaises(pika.exceptions.UnroutableError):
+                channel.basic_publish("stays", "key0", "live", mandatory=True)
 
     def test_a_compacted_topic_keeps_the_values_that_only_its_compacted_ledger_has(self):
         server = self.server

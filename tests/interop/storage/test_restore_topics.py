@@ -1,7 +1,9 @@
 """`geminga restore topics` from a backup into the running server that has written it."""
 
+import concurrent.futures
 import contextlib
 import http.server
+import itertools
 import math
 import os
 import re
@@ -25,6 +27,7 @@ from pulsar.schema import JsonSchema
 from tests.interop.restore_drill import (PATIENCE_S, SMALL_LEDGERS, SPACE, Order, Place, Server, amqp_channel,
                                          kafka_settings, pulsar_client, restored_standalone)
 from tests.interop.rocketmq.test_rocketmq_groups import commit, stored
+from tests.interop.storage import test_deleted_topics
 from tests.interop.storage.test_copies import metadata_of
 from tests.interop.support.rocketmq_wire import Wire
 from tests.interop.support.servers import EXACT_LEDGERS, program, wait_until
@@ -238,7 +241,7 @@ class RestoreTopics(unittest.TestCase):
         wait_until("the offset is gone",
                    lambda: consumer.committed([TopicPartition("views", 0)], PATIENCE_S)[0].offset < 0)
 
-    def test_a_group_that_has_members_during_the_restore_goes_on(self):
+    def test_a_group_that_has_members_during_the_restore_goes_on_and_stays_deleted(self):
         self.kafka_topic("busy")
         self.kafka_send("busy", [b"%d" % number for number in range(10)])
         consumer = self.kafka_consumer("members")
@@ -249,6 +252,30 @@ class RestoreTopics(unittest.TestCase):
         self.assertEqual(consumer.poll(PATIENCE_S).value(), b"7")
         self.restore("busy", "--as", "busy2")
         self.assertEqual(consumer.committed([TopicPartition("busy2", 0)], PATIENCE_S)[0].offset, 7)
+        consumer.close()
+        admin, later = AdminClient(kafka_settings(self.server)), self.kafka_consumer("members")
+        admin.delete_consumer_groups(["members"])["members"].result(PATIENCE_S)
+        wait_until("the offset is gone",
+                   lambda: later.committed([TopicPartition("busy2", 0)], PATIENCE_S)[0].offset < 0)
+
+    def test_the_limits_of_a_namespace_and_of_a_tenant_hold(self):
+        server = self.server
+        server.ask("PUT", f"{SPACE}/pair/partitions", 2)
+        self.back_up()
+        server.ask("PUT", "tenants/small", {"allowedClusters": ["standalone"]})
+        server.ask("PUT", "namespaces/small/tight")
+        server.ask("PUT", "persistent/small/tight/other")
+        server.ask("POST", "namespaces/small/tight/maxTopicsPerNamespace", 2)
+        for more in ["--dry-run"], []:
+            self.assertIn("maxTopicsPerNamespace", self.restore("pair", "--as", "small/tight/pair", *more, status=1))
+        self.assertEqual(server.ask("GET", "persistent/small/tight"), ["persistent://small/tight/other"])
+        server.ask("DELETE", "persistent/small/tight/other")
+        self.restore("pair", "--as", "small/tight/pair")
+        server.ask("DELETE", "namespaces/small/tight/maxTopicsPerNamespace")
+        server.ask("POST", "tenants/small/limits", {"topics": 1})
+        names = (f"small/tight/t{number}" for number in itertools.count())
+        wait_until("the tenant's limit holds", lambda: "(HTTP 412)" in server.run(
+            *self.words("pair", "--as", next(names)), check=False).stdout)
 
     def test_a_restore_does_not_fill_the_bookies(self):
         self.fill("large", 1)
@@ -271,6 +298,30 @@ class RestoreTopics(unittest.TestCase):
         self.assertEqual(list(self.kafka_read("b", "bank2", 0)), [b"committed", b"new"])
         self.server.ask("PUT", f"{SPACE}/bank2-partition-0/unload")
         self.assertEqual(list(self.kafka_read("b", "bank2", 0)), [b"committed", b"new"])
+
+    def test_a_transaction_whose_commit_had_reached_only_some_topics_returns_whole(self):
+        producer = confluent_kafka.Producer(kafka_settings(self.server, **{"transactional.id": "transfer"}))
+        producer.init_transactions(PATIENCE_S)
+        producer.begin_transaction()
+        for topic in "debit", "credit":
+            self.kafka_topic(topic)
+            self.kafka_send(topic, [b"paid"], producer)
+        # With this damaged cursor, which no restore copies, the topic does not load and so gets no marker.
+        cursor = "/managed-ledgers/public/default/persistent/credit-partition-0/pulsar.repl.far"
+        with metadata_of(self.server) as meta, concurrent.futures.ThreadPoolExecutor() as pool:
+            meta.create(cursor, b"\xff")
+            self.server.ask("PUT", f"{SPACE}/credit-partition-0/unload")
+            committing = pool.submit(producer.commit_transaction, PATIENCE_S)
+            wait_until("one topic has the marker", lambda: self.server.ask(
+                "GET", f"{SPACE}/debit-partition-0/internalStats")["numberOfEntries"] == 2)
+            self.back_up()
+            meta.delete(cursor)
+            committing.result()
+        for topic, entries in ("debit", 2), ("credit", 1):
+            self.assertIn(f"entries: {entries},", self.restore(topic, "--as", f"{topic}2"))
+            self.assertEqual(list(self.kafka_read("t", f"{topic}2", 0)), [b"paid", b"new"])
+        self.server.ask("PUT", f"{SPACE}/credit2-partition-0/unload")
+        self.assertEqual(list(self.kafka_read("t", "credit2", 0)), [b"paid", b"new"])
 
     def test_a_compacted_topic_has_the_records_that_only_compaction_has_kept(self):
         self.kafka_topic("table", **{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"})
@@ -305,6 +356,14 @@ class RestoreTopics(unittest.TestCase):
                              [b"%d" % number for number in range(4, 10)])
             commit(wire, "post", "parcels", 10)
             self.assertEqual(stored(wire, "post", "parcels"), 10)
+
+    def test_a_session_and_a_shared_subscription_of_mqtt_miss_nothing(self):
+        test_deleted_topics.devices_fill(self.server)
+        self.back_up()
+        self.server.ask("DELETE", f"{SPACE}/mqtt/partitions?force=true")
+        self.assertIn("devices can get all its messages again", self.restore("mqtt"))
+        own, shared = test_deleted_topics.devices_backlogs(self.server)
+        self.assertEqual((own[:3], shared[-2:]), ([b"0", b"1", b"2"], [b"1", b"2"]))
 
     def test_a_queue_that_is_declared_again_has_its_backlog(self):
         with amqp_channel(self.server) as channel:

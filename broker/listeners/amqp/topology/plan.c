@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/listeners/amqp/topology/checks.h"
+#include "broker/listeners/amqp/topology/queue_records.h"
 #include "proto/amqp/tables.h"
 
 // A queue is deleted in one write with so many of its bindings. The sweep removes the others.
@@ -217,16 +218,24 @@ static bool is_candidate(const struct amqp_end *end) {
     return false;
 }
 
+static void tombstone_create(const struct planner *self, const struct amqp_queue_item *current) {
+    const uint8_t flags = (current->queue.is_durable ? AMQP_RECORD_DURABLE : 0) |
+                          (current->queue.is_auto_delete ? AMQP_RECORD_AUTO_DELETE : 0);
+    struct rt_buf bindings = {0};
+    if (!current->queue.is_auto_delete) amqp_tombstone_bindings_write(current->end, &bindings);
+    record_store(self->plan, BROKER_FOLDER_CREATE,
+                 &(struct amqp_record){.kind = AMQP_RECORD_TOMBSTONE,
+                                       .flags = flags,
+                                       .name = self->request->name,
+                                       .arguments = current->queue.arguments,
+                                       .id = current->end->id,
+                                       .bindings = rt_buf_bytes(&bindings)});
+    rt_buf_fini(&bindings);
+}
+
 static enum proto_amqp_code queue_delete(const struct planner *self) {
     const struct amqp_queue_item *current = amqp_model_queue(self->model, self->request->name);
     if (!current || current->end->id != self->request->queue_id) return PROTO_AMQP_OK;
-    const uint8_t flags = (current->queue.is_durable ? AMQP_RECORD_DURABLE : 0) |
-                          (current->queue.is_auto_delete ? AMQP_RECORD_AUTO_DELETE : 0);
-    const struct amqp_record tombstone = {.kind = AMQP_RECORD_TOMBSTONE,
-                                          .flags = flags,
-                                          .name = self->request->name,
-                                          .arguments = current->queue.arguments,
-                                          .id = current->end->id};
     rt_list_each (node, &current->end->incoming) {
         if (self->plan->count == BINDINGS_WITH_QUEUE_MAX) break;
         const struct amqp_binding_item *binding =
@@ -237,7 +246,7 @@ static enum proto_amqp_code queue_delete(const struct planner *self) {
     self->plan->deletes_candidate = is_candidate(current->end);
     item_delete(self->plan, &current->item);
     marker_edit(self->plan, BROKER_FOLDER_DELETE, current->end->id);
-    if (current->topic.size) record_store(self->plan, BROKER_FOLDER_CREATE, &tombstone);
+    if (current->topic.size) tombstone_create(self, current);
     return PROTO_AMQP_OK;
 }
 

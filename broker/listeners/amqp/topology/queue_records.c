@@ -4,6 +4,10 @@
 #include "broker/listeners/amqp/topology/model.h"
 #include "broker/listeners/amqp/topology/record.h"
 #include "broker/service/documents/folder.h"
+#include "proto/amqp/tables.h"
+
+// The bindings of a tombstone return in one transaction of the metadata service.
+enum { BINDINGS_MAX = 1000, BINDINGS_BYTES_MAX = 64 << 10 };
 
 // Returns an empty name if no queue has this topic.
 static struct rt_bytes queue_of(const struct broker_name *topic, struct rt_arena *arena) {
@@ -64,4 +68,60 @@ static bool renew(struct rt_bytes stored, const struct broker_name *topic, uint6
     return true;
 }
 
-const struct broker_queue_records amqp_queue_records = {locate, declares, renew};
+void amqp_tombstone_bindings_write(const struct amqp_end *queue, struct rt_buf *out) {
+    struct rt_writer w = rt_writer_into(out);
+    size_t count = 0;
+    rt_list_each (node, &queue->incoming) {
+        const struct amqp_binding_item *item =
+            rt_container_of(node, struct amqp_binding_item, incoming);
+        if (!item->rule || item->alias) continue;
+        if (count++ == BINDINGS_MAX || out->size > BINDINGS_BYTES_MAX) return;
+        rt_write_be64(&w, item->source->id);
+        proto_amqp_write_short(&w, item->source->exchange->exchange.name);
+        proto_amqp_write_short(&w, item->binding.key);
+        proto_amqp_write_long(&w, item->binding.arguments);
+    }
+    rt_write_be64(&w, 0);
+}
+
+static struct broker_queue_binding binding_of(const struct amqp_record *record,
+                                              struct rt_bytes exchange,
+                                              const struct broker_name *topic,
+                                              struct rt_arena *arena) {
+    struct rt_buf data = {0};
+    amqp_record_encode(record, &data);
+    const struct broker_queue_binding binding = {
+        .record = {path_of(topic, amqp_record_key(record), arena),
+                   rt_arena_copy(arena, rt_buf_bytes(&data))},
+        .exchange_path = record->source_id < AMQP_BUILT_IN_IDS
+                             ? NULL
+                             : path_of(topic, amqp_marker_key(record->source_id), arena),
+        .text = rt_arena_print(arena, "'%.*s' with the key '%.*s'%s", AMQP_TEXT(exchange),
+                               AMQP_TEXT(record->name),
+                               record->arguments.size ? " and arguments" : "")};
+    rt_buf_fini(&data);
+    return binding;
+}
+
+static struct broker_queue_bindings rebind(struct rt_bytes stored, const struct broker_name *topic,
+                                           uint64_t id, struct rt_arena *arena) {
+    struct broker_queue_bindings all = {0};
+    struct amqp_record queue;
+    if (amqp_record_decode(stored, &queue)) return all;
+    struct rt_reader r = rt_reader_over(queue.bindings);
+    all.items = rt_arena_zero(arena, BINDINGS_MAX, sizeof(*all.items));
+    for (;;) {
+        struct amqp_record record = {
+            .kind = AMQP_RECORD_BINDING, .source_id = rt_read_be64(&r), .destination_id = id};
+        all.is_complete = !record.source_id && !rt_reader_failed(&r);
+        const struct rt_bytes exchange = proto_amqp_read_short(&r);
+        record.name = proto_amqp_read_short(&r);
+        record.arguments = proto_amqp_read_long(&r);
+        if (!record.source_id || rt_reader_failed(&r) || all.count == BINDINGS_MAX ||
+            !proto_amqp_table_is_valid(record.arguments))
+            return all;
+        all.items[all.count++] = binding_of(&record, exchange, topic, arena);
+    }
+}
+
+const struct broker_queue_records amqp_queue_records = {locate, declares, renew, rebind};

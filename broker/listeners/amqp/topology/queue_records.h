@@ -6,4 +6,8 @@
 
 extern const struct broker_queue_records amqp_queue_records;
 
+// Appends the bindings of a queue as its tombstone has them.
+struct amqp_end;
+void amqp_tombstone_bindings_write(const struct amqp_end *queue, struct rt_buf *out);
+
 #endif

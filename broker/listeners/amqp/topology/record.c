@@ -27,7 +27,9 @@ void amqp_record_encode(const struct amqp_record *record, struct rt_buf *out) {
         rt_write_be64(&w, record->id);
         rt_write_be64(&w, record->owner);
         rt_write_be32(&w, record->loop);
-        return proto_amqp_write_long(&w, record->broker);
+        proto_amqp_write_long(&w, record->broker);
+        if (record->kind == AMQP_RECORD_TOMBSTONE) rt_write_bytes(&w, record->bindings);
+        return;
     case AMQP_RECORD_BINDING:
         rt_write_be64(&w, record->source_id);
         return rt_write_be64(&w, record->destination_id);
@@ -52,6 +54,7 @@ static bool kind_members_read(struct rt_reader *r, struct amqp_record *record) {
         record->owner = rt_read_be64(r);
         record->loop = rt_read_be32(r);
         record->broker = proto_amqp_read_long(r);
+        if (record->kind == AMQP_RECORD_TOMBSTONE) record->bindings = rt_read_rest(r);
         return record->id >= AMQP_BUILT_IN_IDS;
     case AMQP_RECORD_BINDING:
         record->source_id = rt_read_be64(r);

@@ -42,6 +42,7 @@ struct amqp_record {
     uint64_t owner;                      // queue
     struct rt_bytes broker;              // queue in memory
     uint32_t loop;                       // queue in memory
+    struct rt_bytes bindings;            // tombstone (README.md); empty: they are not known
     uint64_t source_id, destination_id;  // binding
     struct rt_bytes pattern, apply_to;   // policy
     int32_t priority;                    // policy

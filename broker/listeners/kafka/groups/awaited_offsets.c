@@ -132,8 +132,8 @@ static void topic_find(struct filling *self) {
 
 // CHOOSING THE TOPIC
 
-// Without the metadata service a lookup would fail each new group. A restore has committed the
-// offsets of all groups but those with members, whose requests put the topic into the cache.
+// Without the metadata service a lookup would fail each new group. A restore commits the
+// offsets of its groups, so they depend on the mirrors only until it has ended.
 static bool may_be_restored(const struct filling *self) {
     struct kafka_server *server = self->request->server;
     const struct kafka_topic *cached =
