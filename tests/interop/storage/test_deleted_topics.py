@@ -88,6 +88,15 @@ def backlog_of(server, topic):
         return list(iter(lambda: consumer.receive(START_TIMEOUT_S * 1000).data().decode(), "end"))
 
 
+def claim_leave(server, topic):
+    """As a restore does whose broker dies after its first step."""
+    row, = rows_of(server, topic)
+    key, value = b"geminga.claimedByRestore", f"deleted {row['id']}".encode()
+    mark = b"\x0a%c%s\x12%c%s" % (len(key), key, len(value), value)
+    with metadata_of(server) as meta:
+        meta.create(f"/managed-ledgers/public/default/persistent/{topic}", b"\x1a%c%s" % (len(mark), mark))
+
+
 def device(server, name):
     return mqtt_wire.Client(server.mqtt_ports["public/default"], name, clean=False, session_expiry=mqtt_wire.NEVER)
 
@@ -464,6 +473,10 @@ class Objects(test_standby_objects.PairCase):
         self.assertIn("may still have these objects",
                       geminga(server, "restore", "topics", "--from", f"file://{self.store}", status=1))
         self.assertIn("former name", deleted(server, "archive", "--as", "other", status=1))
+        claim_leave(server, "archive")
+        server.ask("DELETE", f"{TOPICS}/archive?force=true")
+        claim_leave(server, "archive")
+        await_sweeps(server)
         deleted(server, "archive")
         self.assertEqual(texts_of(server, "archive", len(texts)), texts)
         server.ask("DELETE", f"{TOPICS}/archive?force=true")
