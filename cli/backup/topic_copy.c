@@ -77,7 +77,12 @@ static rt_err cursors_read(struct run *run, struct part *part, const char *path)
     rt_err err = RT_OK;
     part->cursors = rt_arena_zero(&run->arena, count + 1, sizeof(*part->cursors));
     for (; !err && count--; node++) {
-        run->copy->feeds_devices |= broker_label_is_own(rt_bytes_of(node->path + strlen(folder)));
+        // The positions of MQTT's shards lie before the new ledger ids.
+        if (broker_label_is_own(rt_bytes_of(node->path + strlen(folder))) &&
+            rt_bytes_equal(run->source.full, run->target.full))
+            return refuse(run,
+                          "it is a data topic of MQTT. Under this name, MQTT devices would "
+                          "get all its messages again; give it another name with --as");
         if (cursor_is_left_out(node->path + strlen(folder))) continue;
         struct copied_cursor *cursor = &part->cursors[part->cursor_count++];
         struct backup_ledger compacted;

@@ -18,7 +18,6 @@ struct topic_copy {
     // ----
     uint64_t entries, bytes;
     bool is_queue;
-    bool feeds_devices;  // it was a data topic of MQTT
     bool is_unfinished;  // it has failed, and left the name claimed
     bool lacks_commits;  // it is restored, but a coordinator of its groups has not answered
     struct rt_why why;   // of a failure

@@ -174,9 +174,6 @@ static void result_print(struct restoring *self, const struct topic_copy *copy,
     if (copy->lacks_commits)
         puts(
             "  Its groups go on at their offsets, but may be listed only after their next commit.");
-    if (copy->feeds_devices && result == TOPIC_COPY_RESTORED &&
-        strcmp(copy->source, copy->target) == 0)
-        puts("  Under this name, MQTT devices can get all its messages again.");
     if (copy->is_queue && result == TOPIC_COPY_RESTORED)
         puts("  Declare its AMQP queue and bindings again. The queue then has these messages.");
 }

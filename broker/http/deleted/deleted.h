@@ -97,6 +97,9 @@ struct rt_bytes deleted_claim_record(struct deleted_call *self);
 void deleted_queue_prepare(struct deleted_call *self, const struct deleted_log *log);
 json_t *deleted_policies_record(struct deleted_call *self);  // NULL: it had none
 struct broker_schema deleted_schema(struct deleted_call *self, const json_t *kept);
+// Writes `release` as the first changes of a transaction, and returns their number.
+size_t deleted_release_changes(const struct deleted_call *self,
+                               struct meta_record_arguments changes[2]);
 // Returns the transaction that brings a log back. `folder` is that of its queue, or NULL.
 struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
                                                   const struct deleted_log *log, size_t *count,

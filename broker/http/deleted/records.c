@@ -234,6 +234,14 @@ static struct meta_record_arguments creation(const char *path, struct rt_bytes d
         .verb = META_RECORD_CREATE, .path = rt_bytes_of(path), .data = data};
 }
 
+size_t deleted_release_changes(const struct deleted_call *self,
+                               struct meta_record_arguments changes[2]) {
+    changes[0] = changes[1] = self->release;
+    changes[0].verb = META_RECORD_CHECK;
+    changes[1].made_zxid = 0;
+    return 2;
+}
+
 struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
                                                   const struct deleted_log *log, size_t *count,
                                                   const char **folder) {
@@ -247,12 +255,7 @@ struct meta_record_arguments *deleted_log_changes(struct deleted_call *self,
     struct meta_record_arguments *changes = rt_arena_zero(
         arena, 6 + json_object_size(cursors) + BROKER_QUEUE_RECORDS + self->binding_count,
         sizeof(*changes));
-    size_t at = 0;
-    if (has_claim) {
-        changes[0] = changes[1] = self->release;
-        changes[at++].verb = META_RECORD_CHECK;
-        changes[at++].made_zxid = 0;
-    }
+    size_t at = has_claim ? deleted_release_changes(self, changes) : 0;
     changes[at++] = (struct meta_record_arguments){.verb = META_RECORD_WRITE,
                                                    .path = rt_bytes_of(log->path),
                                                    .data = returned_record(self, log),

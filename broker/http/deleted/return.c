@@ -39,8 +39,14 @@ void deleted_return_refuse(struct deleted_call *self, const char *why) {
     self->refusal = why;
     if (!self->release.path.size || deleted_returned_count(self))
         return on_released(&self->commit, RT_OK);
-    if (goes_on(self, RT_OK))
-        meta_record_change(context_of(self)->records, &self->commit, &self->release, on_released);
+    if (!goes_on(self, RT_OK)) return;
+    struct meta_record_arguments *changes = rt_arena_zero(self->call.arena, 3, sizeof(*changes));
+    size_t count = deleted_release_changes(self, changes);
+    // Another request may have brought the first log back since this one read the kept records.
+    changes[count++] = (struct meta_record_arguments){.verb = META_RECORD_CHECK,
+                                                      .path = rt_bytes_of(self->logs->path),
+                                                      .version = self->logs->version};
+    meta_records_commit(context_of(self)->records, &self->commit, changes, count, on_released);
 }
 
 // THE KEPT RECORDS

@@ -221,6 +221,25 @@ class Protocols(unittest.TestCase):
                 restore.result()
                 self.assertEqual(backlog_of(server, topic), ["2", "4"])
 
+    def test_a_restore_that_another_one_overtakes_leaves_it_the_partitioned_topic(self):
+        server = self.server
+        for topic in (f"overtaken{number}" for number in range(3)):
+            server.ask("PUT", f"{TOPICS}/{topic}/partitions", 20)  # a request reads their records one by one
+            backlog_make(server, f"{topic}-partition-0")
+            server.ask("DELETE", f"{TOPICS}/{topic}/partitions")
+            row, = rows_of(server, topic)
+
+            def restore(_, row=row):
+                try:
+                    server.ask("POST", f"deletedTopics/public/default/{row['id']}")
+                except urllib.error.HTTPError as refusal:
+                    refusal.close()
+
+            with concurrent.futures.ThreadPoolExecutor(16) as pool:
+                list(pool.map(restore, range(32)))
+            self.assertIn(f"persistent://public/default/{topic}", server.ask("GET", f"{TOPICS}/partitioned"))
+            self.assertEqual(backlog_of(server, f"{topic}-partition-0"), ["2", "4"])
+
     def test_a_restore_that_is_refused_for_other_schemas_leaves_the_name_free(self):
         server = self.server
         for topic, kind in ("typed", ""), ("typed-parted", "/partitions"):

@@ -357,13 +357,15 @@ class RestoreTopics(unittest.TestCase):
             commit(wire, "post", "parcels", 10)
             self.assertEqual(stored(wire, "post", "parcels"), 10)
 
-    def test_a_session_and_a_shared_subscription_of_mqtt_miss_nothing(self):
+    def test_a_data_topic_of_mqtt_needs_another_name_and_devices_get_nothing_again(self):
         test_deleted_topics.devices_fill(self.server)
         self.back_up()
+        self.assertRegex(self.restore("mqtt", status=1), "MQTT devices .* --as")  # before a user deletes it in vain
         self.server.ask("DELETE", f"{SPACE}/mqtt/partitions?force=true")
-        self.assertIn("devices can get all its messages again", self.restore("mqtt"))
-        own, shared = test_deleted_topics.devices_backlogs(self.server)
-        self.assertEqual((own[:3], shared[-2:]), ([b"0", b"1", b"2"], [b"1", b"2"]))
+        for more in ["--dry-run"], [], ["--as", "public/default/mqtt"]:
+            self.assertRegex(self.restore("mqtt", *more, status=1), "MQTT devices .* --as")
+        self.assertIn("entries: 3,", self.restore("mqtt", "--as", "old-mqtt"))
+        self.assertEqual(test_deleted_topics.devices_backlogs(self.server), [[b"0", b"1", b"2"], []])
 
     def test_a_queue_that_is_declared_again_has_its_backlog(self):
         with amqp_channel(self.server) as channel:
