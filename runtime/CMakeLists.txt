@@ -14,7 +14,7 @@ gem_library(gem_runtime
         http/http_conn.c http/http_gate.c http/http_inner.c http/http_origin.c http/http_parse.c http/http_reply.c
         http/http_request.c http/http_route.c http/http_server.c http/metrics_http.c
         http/metrics_port.c
-        metrics/histogram.c metrics/machine_metrics.c metrics/metrics.c metrics/metrics_format.c
+        metrics/histogram.c metrics/machine_metrics.c metrics/metrics.c metrics/metrics_format.c metrics/scarcity.c
         real/allocator.c real/code.c real/detached_work.c real/dial_tcp.c real/dir_posix.c real/file_pool.c real/file_posix.c
         real/file_thread.c real/host.c real/host_disk.c real/host_name.c real/latch.c
         real/listener_tcp.c real/loop_thread.c real/machine.c real/measure.c real/poller.c real/process.c

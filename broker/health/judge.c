@@ -277,10 +277,17 @@ static void bookies_check(json_t *problems, const struct health_facts *facts) {
                            "%.0f %s copies. Auto-recovery makes them; if the number does not "
                            "fall, check that 'geminga autorecovery' runs.",
                            lacking, lacking == 1 ? "ledger lacks" : "ledgers lack");
-    if (facts->bookies && !json_object_get(facts->bookies, "underReplicatedCount"))
+    if (json_object_get(facts->bookies, "ledgersInTooFewRacks"))
+        health_finding_add(problems, "ledgersInTooFewRacks",
+                           "Ledgers with replicas in too few racks, as of the auditor's last "
+                           "check: %.0f. Auto-recovery moves them if "
+                           "repairedPlacementPolicyNotAdheringBookieEnabled is true.",
+                           health_number_of(facts->bookies, "ledgersInTooFewRacks"));
+    if (facts->bookies && (!json_object_get(facts->bookies, "underReplicatedCount") ||
+                           json_object_get(facts->bookies, "isRackCheckUnknown")))
         health_finding_add(problems, "notAsked",
-                           "Whether ledgers lack copies is not known: the metadata service has "
-                           "not listed them in time. Ask again.");
+                           "Whether ledgers lack copies or racks is not known: the metadata "
+                           "service has not answered in time. Ask again.");
 }
 
 // TOPICS

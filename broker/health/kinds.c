@@ -50,6 +50,7 @@ static const struct kind {
     {"bookieInDoubt", "GemingaBookieInDoubt", STORAGE, "problem"},
     {"diskFull", "GemingaBookieDiskFull", STORAGE, "problem"},
     {"ledgersLackCopies", "GemingaLedgersLackCopies", STORAGE, "problem"},
+    {"ledgersInTooFewRacks", "GemingaLedgersInTooFewRacks", STORAGE, "problem"},
     {"offloadFails", "GemingaOffloadFails", STORAGE, "problem"},
     {"dataLost", "GemingaDataLost", DAMAGE, "problem"},
     {"dataDamaged", "GemingaDamageReported", DAMAGE, "problem"},

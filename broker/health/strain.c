@@ -1,7 +1,11 @@
 // Findings about full memory, file descriptors, refused and dropped messages, and messages that
-// wait for an operator. Each comes from one member of a broker's view.
+// wait for an operator. Each comes from one member of a broker's view, or from what a bookie or a
+// metadata server is short of.
+#include <string.h>
+
 #include "broker/health/findings.h"
 #include "runtime/escape.h"
+#include "runtime/metrics/scarcity.h"
 
 enum {
     LASTING_S = 20,  // a peak of load, or the move of a topic, is shorter
@@ -80,6 +84,26 @@ static void strain_check(const struct strain *strain, const char *id, const json
     if (strain->command) command_add(finding, strain->command, health_text_of(member, "topic"));
 }
 
+static void servers_check(const json_t *servers, const char *noun, const char *key,
+                          json_t *problems) {
+    const json_t *server;
+    size_t i = 0;
+    json_array_foreach(servers, i, server) {
+        const char *name = health_text_of(server, key), *words = health_text_of(server, "shortOf");
+        if (strstr(words, "memory"))
+            health_finding_add(problems, "memoryFull",
+                               "%s %s uses at least %d %% of its memory for data in flight, and "
+                               "pauses connections when it is full. Check that its disks keep up, "
+                               "or add memory.",
+                               noun, name, RT_MEMORY_FULL_PERCENT);
+        if (strstr(words, "files"))
+            health_finding_add(problems, "fileDescriptors",
+                               "%s %s uses at least %d %% of its file descriptors. Restart clients "
+                               "that leak connections, or raise LimitNOFILE.",
+                               noun, name, RT_FILES_FULL_PERCENT);
+    }
+}
+
 void health_strain_check(const struct health_facts *facts, struct health_findings *findings) {
     const char *id;
     json_t *view;
@@ -87,4 +111,7 @@ void health_strain_check(const struct health_facts *facts, struct health_finding
         json_object_foreach(facts->views, id, view)
             strain_check(&strains[i], id, json_object_get(view, strains[i].member), findings);
     }
+    servers_check(facts->servers, "Metadata server", "server", findings->problems);
+    servers_check(json_object_get(facts->bookies, "bookies"), "Bookie", "bookieId",
+                  findings->problems);
 }

@@ -56,6 +56,8 @@ rt_err standby_survey_note(struct standby_follower *self) {
         if (node->exists &&
             standby_path_is_ledger(rt_bytes_of(node->path), self->pair->access.root, &id))
             err = local_ledger_note(self, id, node, &arena);
+        if (node->exists)
+            standby_probe_note(self->pair, rt_bytes_of(node->path), rt_buf_bytes(&node->data));
         rt_arena_clear(&arena);
     }
     rt_arena_fini(&arena);
@@ -99,6 +101,7 @@ static rt_err node_compare(struct standby_follower *self, const struct standby_c
     if (change->kind == STANDBY_NODE_GONE &&
         standby_has_bug(self->pair, STANDBY_BUG_SKIPS_DELETIONS))
         return RT_OK;
+    if (change->kind == STANDBY_NODE) standby_probe_note(self->pair, node->path, node->data);
     if (!local || !is_same_node(local, node)) standby_change_write(&self->changes, change);
     return RT_OK;
 }

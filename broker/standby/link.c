@@ -37,7 +37,7 @@ static void greeting_print(const struct standby_pair *pair, struct rt_buf *out) 
                   "cluster", broker_json_text(rt_bytes_of(config->cluster)), "region",
                   broker_json_text(rt_bytes_of(config->standby.region)), "release",
                   pair->options.release, "bytesBehind", (json_int_t)pair->bytes_behind, "problem",
-                  broker_json_text(rt_bytes_of(pair->problem.text)));
+                  broker_json_text(rt_bytes_of(standby_own_problem(pair))));
     const size_t flags = JSON_COMPACT | JSON_ENSURE_ASCII, size = json_dumpb(value, NULL, 0, flags);
     rt_buf_reserve(out, size + 1);
     char *text = (char *)out->data + out->size;

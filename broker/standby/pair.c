@@ -2,16 +2,13 @@
 #include <string.h>
 
 #include "broker/backup/service.h"
-#include "broker/config/offload.h"
-#include "broker/config/stores.h"
 #include "broker/standby/drill.h"
 #include "broker/standby/pair_internal.h"
 #include "broker/storage/backup/key.h"
-#include "broker/storage/offload/storage.h"
 #include "meta/client/security.h"
 #include "runtime/log.h"
 
-enum { TICK_MS = 250, GREETING_MS = 1000, SILENCE_MS = 2000, CACHE_SHARE = 4 };
+enum { TICK_MS = 250, GREETING_MS = 1000, SILENCE_MS = 2000 };
 
 // THE WORKER
 
@@ -88,6 +85,7 @@ static void access_closed(struct rt_task *task) {
     rt_defer(pair->loop, pair->closed);
     standby_membership_fini(pair);
     json_decref(pair->drills);
+    rt_buf_fini(&pair->probe.topic);
     meta_security_free(pair->security);
     rt_free(pair);
 }
@@ -99,6 +97,7 @@ static void review_run(struct rt_task *task) {
     standby_role_flush(pair);
     worker_review(pair);
     standby_drill_review(pair);
+    standby_probe_review(pair);
     if (!pair->closed) {
         standby_membership_advance(pair);
         greeting_review(pair);
@@ -147,51 +146,6 @@ rt_err standby_config_check_now(struct rt_machine *machine, const struct broker_
     if (config->standby.key_file[0]) return key_read_now(machine, config, &key, why);
     if (!config->standby.starts_as_standby) return RT_OK;
     return rt_why_set(why, RT_EINVAL, "geminga.startAsStandby needs geminga.standbyKeyFile");
-}
-
-struct ledger_access_options standby_access_options(const struct standby_pair *pair,
-                                                    struct rt_tls *tls) {
-    const struct broker_config *config = pair->options.config;
-    return (struct ledger_access_options){.servers = config->metadata,
-                                          .root = broker_config_ledgers(config),
-                                          .reporter = "standby",
-                                          .session_timeout_ms = config->session_timeout_ms,
-                                          .security = pair->security,
-                                          .bookie_tls = broker_config_bookie_tls(config, tls),
-                                          .ledgers.spread = broker_config_spread(config)};
-}
-
-static void places_guard(const struct broker_config *files, const json_t *values,
-                         struct offload_storage *offload) {
-    struct offload_places places = broker_config_offload_places(files);
-    const char *list =
-        json_string_value(json_object_get(values, "managedLedgerOffloadOperatorPlaces"));
-    if (list) places.operators = list;
-    list = json_string_value(json_object_get(values, "managedLedgerOffloadTenantPlaces"));
-    if (list) places.tenants = list;
-    offload_storage_guard(offload, &places);
-}
-
-void standby_offload_configure(const struct standby_pair *pair, struct rt_bytes dynamic,
-                               struct offload_storage *offload) {
-    const struct broker_config *files = pair->options.config;
-    struct rt_machine *machine = rt_loop_machine(pair->loop);
-    const struct offload_limits limits = {.cluster = files->cluster,
-                                          .version = "geminga",
-                                          .uploads_max = 1,
-                                          .cache_bytes = machine->budget.limit_bytes / CACHE_SHARE};
-    struct rt_why why = {{0}}, former_why = {{0}};
-    json_t *values = NULL, *layer, *formers;
-    if (broker_json_parse(dynamic, &values, NULL)) values = NULL;
-    rt_loop_may_block(pair->loop);
-    if (broker_stores_layer_now(machine, files, values, &layer, &why))
-        rt_log_warn("standby", "a dynamic option is not usable: %s", why.text);
-    if (broker_stores_formers_now(machine, files, values, &formers, &former_why))
-        rt_log_warn("standby", "a dynamic option is not usable: %s", former_why.text);
-    offload_storage_configure(offload, &limits, json_object());
-    offload_storage_move(offload, layer, formers);
-    places_guard(files, values, offload);
-    json_decref(values);
 }
 
 static rt_err access_open_now(struct standby_pair *pair, struct rt_why *why) {

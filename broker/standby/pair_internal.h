@@ -65,6 +65,16 @@ struct standby_membership {
     uint64_t paused_until_ns;
 };
 
+// probe.c: the offloaded ledger that a standby opens again and again.
+struct standby_probe {
+    struct rt_buf topic;  // the name of its managed ledger; empty: none is known
+    int64_t ledger;
+    bool is_busy, is_unfit;  // the last attempt has ended with STANDBY_PROBE_UNFIT
+    unsigned failures;       // in a row
+    uint64_t next_ns;
+    struct rt_why problem;  // empty until attempts have failed in a row
+};
+
 struct standby_pair {
     struct rt_loop *loop;
     struct standby_pair_options options;
@@ -104,6 +114,8 @@ struct standby_pair {
     struct rt_why problem;
     int64_t bytes_behind, foreign_ledgers;
 
+    struct standby_probe probe;
+
     struct standby_drill *drill;  // the running backup; NULL: none
     json_t *drills;               // the results of the last ones; may be NULL
     struct backup_key backup_key;
@@ -115,11 +127,15 @@ struct standby_pair {
     bool is_review_due;
 };
 
+static inline const char *standby_own_problem(const struct standby_pair *pair) {
+    return pair->problem.text[0] ? pair->problem.text : pair->probe.problem.text;
+}
+
 static inline bool standby_has_bug(const struct standby_pair *pair, unsigned bug) {
     return rt_planted(pair->options.planted_bugs & bug);
 }
 
-// pair.c. The options borrow `tls`.
+// settings.c. The options borrow `tls`.
 struct ledger_access_options standby_access_options(const struct standby_pair *pair,
                                                     struct rt_tls *tls);
 // Gives the broker's settings to an object storage that has no custody, and so only reads.
@@ -171,6 +187,18 @@ void standby_request_refuse(struct standby_pair *pair, struct rt_http_request *r
 void standby_report_relay(struct standby_pair *pair, struct rt_http_request *request);
 // Compares the first two numbers of each release, like strcmp.
 int standby_release_compare(const char *one, const char *other);
+
+// probe.c
+// Looks at a node of the primary for an offloaded ledger.
+void standby_probe_note(struct standby_pair *pair, struct rt_bytes path, struct rt_bytes data);
+void standby_probe_review(struct standby_pair *pair);
+
+// tail.c: opens the ledger of `pair->probe`. `done` runs once, in a later turn.
+// UNFIT: the standby's metadata lack the ledger, or it is in a tenant's own store.
+enum standby_probe_result { STANDBY_PROBE_UNFIT, STANDBY_PROBE_READ, STANDBY_PROBE_FAILED };
+typedef void standby_probed_fn(struct standby_pair *pair, enum standby_probe_result result,
+                               const char *why);
+void standby_tail_probe(struct standby_pair *pair, standby_probed_fn *done);
 
 // report.c: takes the status, and adds the verdict. The answer has no token.
 void standby_report_reply(struct rt_http_request *request, json_t *status);

@@ -28,7 +28,8 @@ json_t *standby_pair_status(const struct standby_pair *pair) {
     const struct standby_role *role = &pair->stored;
     const bool is_paired = role->state != STANDBY_UNPAIRED;
     const bool asks_partner = role->state != STANDBY_FOLLOWING && pair->has_partner;
-    const char *problem = pair->link_problem.text[0] ? pair->link_problem.text : pair->problem.text;
+    const char *problem =
+        pair->link_problem.text[0] ? pair->link_problem.text : standby_own_problem(pair);
     if (!*problem && pair->has_partner) problem = pair->partner.problem.text;
     json_t *status =
         json_pack("{s:o, s:o, s:s, s:I, s:b, s:b}", "cluster", text_of(config->cluster), "region",

@@ -1,4 +1,5 @@
-// The routes of export.h that only read stored bytes: the fork, and entries.
+// The routes of export.h that only read stored bytes: the fork, and entries. The probe of
+// a standby opens an offloaded ledger in the same way.
 #include <inttypes.h>
 
 #include "broker/backup/reader.h"
@@ -8,6 +9,7 @@
 #include "broker/storage/backup/fields.h"
 #include "broker/storage/backup/piece.h"
 #include "broker/storage/log/pages/walk.h"
+#include "broker/storage/offload/routes.h"
 #include "broker/storage/offload/storage.h"
 #include "broker/storage/offload/tiered.h"
 
@@ -17,6 +19,8 @@ enum { STORE_PATIENCE_MS = 10000 };  // less than a relay to the leader waits
 struct reading {
     struct standby_pair *pair;
     struct rt_http_request *request;
+    standby_probed_fn *probed;  // in place of the request
+    struct rt_arena arena;
     struct meta_record_op op;
     struct rt_buf body;
     int64_t id;  // of the ledger, or of the fork's part
@@ -35,7 +39,7 @@ struct reading {
     struct backup_reader reader;
     struct rt_timer poll;
     uint64_t deadline_ns;
-    bool is_canceled;
+    bool is_canceled, is_foreign;  // the latter: the place may need the keys of a topic's policy
     struct rt_task closing;
 };
 
@@ -52,6 +56,7 @@ static void reading_free(struct rt_task *task) {
     standby_drop(self->pair);
     rt_buf_fini(&self->body);
     rt_buf_fini(&self->piece.bytes);
+    rt_arena_fini(&self->arena);
     rt_free(self);
 }
 
@@ -70,7 +75,13 @@ static void reading_end(struct reading *self, const char *problem) {
         backup_reader_close(&self->reader);
     else if (self->source)
         self->source->kind->release(self->source);
-    if (problem)
+    if (!self->request)
+        self->probed(pair,
+                     !self->context.offload || self->is_foreign ? STANDBY_PROBE_UNFIT
+                     : problem                                  ? STANDBY_PROBE_FAILED
+                                                                : STANDBY_PROBE_READ,
+                     problem);
+    else if (problem)
         standby_request_refuse(pair, self->request, 500, "%s", problem);
     else
         standby_request_reply(pair, self->request, 200, "application/octet-stream",
@@ -81,8 +92,8 @@ static void reading_end(struct reading *self, const char *problem) {
 }
 
 static void record_read(struct reading *self, const char *path, meta_record_done_fn *done) {
-    meta_record_read(self->pair->access.records, &self->op, rt_bytes_of(path),
-                     rt_http_arena(self->request), NULL, done);
+    meta_record_read(self->pair->access.records, &self->op, rt_bytes_of(path), &self->arena, NULL,
+                     done);
 }
 
 // THE FORK
@@ -91,10 +102,8 @@ static void on_part(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     if (err) return reading_end(self, err == RT_ENOTFOUND ? NULL : rt_err_text(err));
     rt_buf_append(&self->body, op->data);
-    record_read(
-        self,
-        rt_arena_print(rt_http_arena(self->request), STANDBY_FORK_PATH "/%" PRId64, ++self->id),
-        on_part);
+    record_read(self, rt_arena_print(&self->arena, STANDBY_FORK_PATH "/%" PRId64, ++self->id),
+                on_part);
 }
 
 void standby_fork_answer(struct standby_pair *pair, struct rt_http_request *request) {
@@ -159,6 +168,7 @@ static void on_read(struct ledger_read *read, rt_err err) {
 static void on_object(struct backup_reader *reader, rt_err err) {
     struct reading *self = rt_container_of(reader, struct reading, reader);
     if (err) return reading_fail(self, err);
+    if (!self->request) return reading_end(self, NULL);
     self->source = reader->source;
     entries_read(self);
 }
@@ -173,7 +183,7 @@ static void rows_visit(struct broker_ledger_walk *walk, const struct proto_ml_in
     for (size_t i = 0; i < rows->ledger_count; i++) {
         const struct proto_ml_ledger *row = &rows->ledgers[i];
         if (row->ledger != self->id || !row->offload.complete) continue;
-        self->row = managed_source_copy(rt_http_arena(self->request), row);
+        self->row = managed_source_copy(&self->arena, row);
         self->entries = row->entries;
         self->job.offloaded = &self->row;
     }
@@ -190,6 +200,8 @@ static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
                                              .offload = offload_storage_open(pair->loop)};
     standby_offload_configure(pair, self->dynamic, self->context.offload);
     self->reader = (struct backup_reader){.context = &self->context, .opened = on_object};
+    self->is_foreign = !offload_place_is_brokers(self->context.offload, &self->row.offload.driver);
+    if (self->is_foreign && !self->request) return reading_end(self, NULL);
     backup_reader_open(&self->reader, &self->job);
 }
 
@@ -215,11 +227,19 @@ static void on_dynamic(struct meta_record_op *op, rt_err err) {
     rt_timer_after(&self->poll, POLL_MS * RT_NS_PER_MS);
     self->walk = (struct broker_ledger_walk){
         .records = pair->access.records,
-        .path = broker_record_path(rt_bytes_of(self->job.topic), rt_http_arena(self->request)),
+        .path = broker_record_path(rt_bytes_of(self->job.topic), &self->arena),
         .wants = page_is_wanted,
         .visit = rows_visit,
         .done = on_walked};
     broker_ledger_walk_start(&self->walk);
+}
+
+void standby_tail_probe(struct standby_pair *pair, standby_probed_fn *done) {
+    struct reading *self = reading_new(pair, NULL);
+    self->probed = done;
+    self->id = pair->probe.ledger;
+    self->job.topic = rt_arena_text(&self->arena, rt_buf_bytes(&pair->probe.topic));
+    record_read(self, BROKER_DYNAMIC_PATH, on_dynamic);
 }
 
 // ON THE BOOKIES
@@ -238,7 +258,7 @@ static void on_metadata(struct meta_record_op *op, rt_err err) {
     struct rt_why why = {{0}};
     if (err == RT_ENOTFOUND) return record_read(self, BROKER_DYNAMIC_PATH, on_dynamic);
     if (err) return reading_end(self, rt_err_text(err));
-    if (proto_ledger_metadata_decode(op->data, rt_http_arena(self->request), &metadata, &why))
+    if (proto_ledger_metadata_decode(op->data, &self->arena, &metadata, &why))
         return reading_end(self, why.text);
     if (self->pair->closed || self->pair->role.state != STANDBY_FENCED)
         return reading_end(self, "the broker stops, or the cluster is no longer fenced");
@@ -258,8 +278,7 @@ void standby_tail_answer(struct standby_pair *pair, struct rt_http_request *requ
     struct reading *self = reading_new(pair, request);
     self->id = id;
     self->next = first;
-    self->job.topic = rt_arena_text(rt_http_arena(request), name);
+    self->job.topic = rt_arena_text(&self->arena, name);
     proto_ledger_path(id, path);
-    record_read(self, rt_arena_print(rt_http_arena(request), "%s%s", pair->access.root, path),
-                on_metadata);
+    record_read(self, rt_arena_print(&self->arena, "%s%s", pair->access.root, path), on_metadata);
 }

@@ -221,6 +221,7 @@ static rt_err node_run(struct process *p, struct rt_why *why) {
                                                 .version = cli_version(),
                                                 .host = p->host,
                                                 .open_ports = cli_open_ports_text(&p->open_ports),
+                                                .has_own_process = true,
                                                 .shards_advised = shards,
                                                 .repairer = &p->repairer.base,
                                                 .failed = on_failed,

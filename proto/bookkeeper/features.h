@@ -14,6 +14,8 @@
 #define PROTO_BOOKIE_OPEN_PORTS "geminga.openPorts"
 // The earliest end of the bookie's certificates, as "TIME FILE". Missing: it has none.
 #define PROTO_BOOKIE_CERTIFICATE_END "geminga.certificateEnd"
+// What the bookie's process is short of, as in runtime/metrics/scarcity.h. Missing: nothing.
+#define PROTO_BOOKIE_SHORT_OF "geminga.shortOf"
 // The bookie's nettyMaxFrameSizeBytes, in decimal.
 #define PROTO_BOOKIE_FRAME_SIZE "geminga.maxFrameSize"
 

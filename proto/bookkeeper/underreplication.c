@@ -66,6 +66,25 @@ int64_t proto_check_time_decode(struct rt_bytes bytes) {
     return proto_pb_decode(&check_time_message, bytes, NULL, &check) ? 0 : check.time_ms;
 }
 
+static const struct proto_pb_field rack_check_fields[] = {
+    PROTO_PB_ALWAYS(struct proto_rack_check, time_ms, 1, "placementPolicyCheckCTime", INT64),
+    PROTO_PB_ALWAYS(struct proto_rack_check, ledgers, 1001, "gemingaLedgers", INT64),
+    PROTO_PB_ALWAYS(struct proto_rack_check, valid_to_ms, 1002, "gemingaValidTo", INT64),
+};
+static const struct proto_pb_message rack_check_message =
+    PROTO_PB_MESSAGE_OF(struct proto_rack_check, rack_check_fields);
+
+void proto_rack_check_encode(const struct proto_rack_check *check, struct rt_buf *out) {
+    struct rt_writer w = rt_writer_into(out);
+    proto_pb_encode(&rack_check_message, check, &w);
+}
+
+struct proto_rack_check proto_rack_check_decode(struct rt_bytes bytes) {
+    struct proto_rack_check check;
+    return proto_pb_decode(&rack_check_message, bytes, NULL, &check) ? (struct proto_rack_check){0}
+                                                                     : check;
+}
+
 struct recoverer {
     struct rt_bytes id;
 };

@@ -32,6 +32,17 @@ bool proto_underreplicated_name_parse(struct rt_bytes name, int64_t *ledger);
 void proto_check_time_encode(int64_t time_ms, struct rt_buf *out);
 int64_t proto_check_time_decode(struct rt_bytes bytes);
 
+// The last check of racks (PlacementPolicyCheckFormat, binary). The members after the time are
+// Geminga's additions. Decodes to zeros if the record is invalid.
+#define PROTO_RACK_CHECK_PATH "/underreplication/placementpolicycheckctime"
+struct proto_rack_check {
+    int64_t time_ms;
+    int64_t ledgers;      // with replicas in too few racks
+    int64_t valid_to_ms;  // if no other check has ended by then, checks were turned off
+};
+void proto_rack_check_encode(const struct proto_rack_check *check, struct rt_buf *out);
+struct proto_rack_check proto_rack_check_decode(struct rt_bytes bytes);
+
 // The pin of a backup, an ephemeral record. While it exists, bookies keep the entries of ledgers
 // that have been deleted since its creation. Only Geminga reads it.
 #define PROTO_PIN_PATH "/underreplication/pin"

@@ -1,10 +1,14 @@
 """A healthy cluster under load of Pulsar, Kafka, MQTT, AMQP and RocketMQ shows no finding.
 
-    build/venv/bin/python -m tests.interop.health_drill [--seconds 600]
+    build/venv/bin/python -m tests.interop.health_drill [--seconds 600] [--batch 4]
 
 Three brokers, bookies and metadata servers run on this machine. Each protocol has a producer and a consumer at
-different brokers, and `geminga status` asks the brokers in turn. The drill fails on any finding, except findings that
-depend on the machine, and if a consumer does not get each message.
+different brokers, and `geminga status` asks the brokers in turn. The drill fails on any finding, and if a consumer
+does not get each message.
+
+The servers share this machine, so it must be healthy too. TMPDIR must be on a disk with 15 % free. Each producer sends
+at most 20 batches a second; with larger batches than the default, a broker can pass 1,000 messages a second, and then
+has the note brokerBusy if the processors are busy.
 """
 
 import argparse
@@ -19,7 +23,7 @@ from contextlib import closing
 
 from confluent_kafka import Consumer
 
-from tests.interop.support.ailments import findings, wait_enlisted
+from tests.interop.support.ailments import status, wait_enlisted
 from tests.interop.support.all_listeners import RunningListeners
 from tests.interop.support.kafka_servers import QUICK
 from tests.interop.support.protocol_clients import (PATIENCE_S, POLL_S, AmqpClient, KafkaClient, Message, MqttClient,
@@ -27,7 +31,7 @@ from tests.interop.support.protocol_clients import (PATIENCE_S, POLL_S, AmqpClie
 from tests.interop.support.servers import free_ports, wait_until
 from tests.interop.support.tiers import Tiers
 
-BATCH, PAUSE_S = 20, 0.05
+PAUSE_S = 0.05
 
 
 class KafkaMember(KafkaClient):
@@ -63,14 +67,14 @@ def listeners_add(broker):
     return ports
 
 
-def load(name, source, target, started, ended):
+def load(name, source, target, batch, started, ended):
     """Returns the number of messages."""
     topic, numbers = f"public/default/{name}", itertools.count()
     with CLIENTS[name](source, topic) as producer, CLIENTS[name](target, topic) as consumer:
         consumer.subscribe()
         started.wait(PATIENCE_S)
         while not ended.wait(PAUSE_S):
-            payloads = [str(next(numbers)).encode().ljust(1000) for _ in range(BATCH)]
+            payloads = [str(next(numbers)).encode().ljust(1000) for _ in range(batch)]
             producer.send(*map(Message, payloads))
             for payload in payloads:
                 got = consumer.receive()
@@ -81,13 +85,14 @@ def load(name, source, target, started, ended):
 def watch(tiers, seconds, loads):
     seen, calls, deadline = Counter(), 0, time.monotonic() + seconds
     while time.monotonic() < deadline and not any(one.done() for one in loads):
-        seen.update(f"{kind}: {found['text']}" for kind, found in findings(tiers.brokers[calls % 3].http).items())
+        state = status(tiers.brokers[calls % 3].http)
+        seen.update(f"{found['kind']}: {found['text']}" for found in state["problems"] + state["notes"])
         calls += 1
         time.sleep(10 * POLL_S)
     return seen, calls
 
 
-def drill(tiers, seconds):
+def drill(tiers, seconds, batch):
     servers = [listeners_add(broker) for broker in tiers.brokers]
     tiers.start()
     wait_enlisted(tiers)
@@ -97,7 +102,7 @@ def drill(tiers, seconds):
         client.wire.create("rocketmq").ok()
     started, ended = threading.Barrier(len(CLIENTS) + 1), threading.Event()
     with ThreadPoolExecutor(len(CLIENTS)) as pool:
-        loads = {name: pool.submit(load, name, servers[at % 3], servers[(at + 1) % 3], started, ended)
+        loads = {name: pool.submit(load, name, servers[at % 3], servers[(at + 1) % 3], batch, started, ended)
                  for at, name in enumerate(CLIENTS)}
         try:
             started.wait(PATIENCE_S)
@@ -114,9 +119,10 @@ def drill(tiers, seconds):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seconds", type=int, default=600)
-    seconds = parser.parse_args().seconds
+    parser.add_argument("--batch", type=int, default=4)
+    flags = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, closing(Tiers(folder, metas=3, bookies=3, brokers=3)) as tiers:
-        return 0 if drill(tiers, seconds) else 1
+        return 0 if drill(tiers, flags.seconds, flags.batch) else 1
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Each alert has a finding of `geminga status`, or a reason why it has none."""
+"""Each alert has a finding of `geminga status`, or a reason why it has none, and a test causes that finding."""
 
 import re
 import sys
@@ -39,7 +39,13 @@ class Alerts(unittest.TestCase):
             self.assertRegex(RULES[alert], r"\b(deriv|increase)\(")
         for alert in of_sort("outside"):
             self.assertRegex(RULES[alert], "geminga_canary_|metrics_withheld")
-        self.assertEqual(of_sort("untold"), ["GemingaLedgersInTooFewRacks"])
+
+    def test_a_condition_of_the_tables_causes_a_finding_of_each_alert(self):
+        """The tables are read as text, since their modules need the clients of all protocols."""
+        tables = "".join(path.read_text() for path in (ROOT / "tests/interop/support").glob("*ailments.py"))
+        caused = set(re.findall(r'^    \("(\w+)", "Geminga\w+", ', tables, re.MULTILINE))
+        self.assertEqual([alert for alert, row in ALERTS.items()
+                          if not isinstance(row, NoFinding) and not caused & set(row)], [])
 
 
 if __name__ == "__main__":

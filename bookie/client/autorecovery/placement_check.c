@@ -66,7 +66,11 @@ static void all_marked(struct mark_pool *pool) {
                 "racks of closed ledgers checked ledgers_in_too_few_racks=%llu marked=%llu",
                 (unsigned long long)check->ledgers, (unsigned long long)check->marked);
     rt_buf_clear(&check->record_data);
-    proto_check_time_encode((int64_t)wall_ms(check), &check->record_data);
+    const uint64_t valid_ms = 2 * check->options.interval_ms + TIME_MAX_MS;
+    const struct proto_rack_check result = {.time_ms = (int64_t)wall_ms(check),
+                                            .ledgers = (int64_t)check->ledgers,
+                                            .valid_to_ms = (int64_t)(wall_ms(check) + valid_ms)};
+    proto_rack_check_encode(&result, &check->record_data);
     meta_record_write(check->access->records, &check->record, rt_buf_bytes(&check->record_path),
                       rt_buf_bytes(&check->record_data), -1, time_written);
 }
@@ -133,7 +137,7 @@ static void page_list(struct placement_check *check, int64_t after) {
 static void time_read(struct meta_record_op *op, rt_err err) {
     struct placement_check *check = rt_container_of(op, struct placement_check, record);
     if ((err && err != RT_ENOTFOUND) || !may_continue(check)) return check_end(check, NOT_READY_MS);
-    int64_t time_ms = err ? 0 : proto_check_time_decode(op->data);
+    int64_t time_ms = err ? 0 : proto_rack_check_decode(op->data).time_ms;
     uint64_t now_ms = wall_ms(check), due_ms = (uint64_t)time_ms + check->options.interval_ms;
     // A time in the future was written by a machine with a wrong clock.
     bool is_past = time_ms > 0 && (uint64_t)time_ms <= now_ms;
@@ -160,8 +164,7 @@ void placement_check_open(struct placement_check *check, struct ledger_access *a
                           const struct placement_check_options *options) {
     *check = (struct placement_check){.access = access, .auditor = auditor, .options = *options};
     mark_pool_open(&check->marks, access);
-    rt_buf_print(&check->record_path, "%s/underreplication/placementpolicycheckctime",
-                 access->root);
+    rt_buf_print(&check->record_path, "%s" PROTO_RACK_CHECK_PATH, access->root);
     rt_timer_init(&check->due, access->loop, check_due, "autorecovery.placement_check");
     if (options->interval_ms) rt_timer_after(&check->due, 0);
 }

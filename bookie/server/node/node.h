@@ -27,6 +27,7 @@ struct bookie_node_options {
     const char *host;        // host name or address for clients, if the configuration has none
     bool has_no_port;        // only clients in this process connect, to `host` and port 0
     const char *open_ports;  // names the ports that need no login; borrowed; NULL: none
+    bool has_own_process;    // so its registration tells what the process is short of
     // Copies lost entries back from other bookies (bookie/repair); borrowed during the life of the
     // node. NULL: lost and damaged entries are not restored.
     struct bookie_repairer *repairer;

@@ -12,6 +12,7 @@
 #include "bookie/server/node/shard_visit.h"
 #include "meta/client/damage_record.h"
 #include "runtime/http/http_gate.h"
+#include "runtime/metrics/scarcity.h"
 
 enum bookie_phase { BOOKIE_CHECKING_COOKIES, BOOKIE_OPENING, BOOKIE_RUNNING, BOOKIE_CLOSING };
 
@@ -56,6 +57,7 @@ struct bookie_node {
     struct rt_http_closing http_closing;
 
     char certificate_end[256];  // as it is registered
+    struct rt_scarcity scarcity;  // likewise
 
     bool is_in_doubt;     // of any shard; `doubt_timer` and `doubt_visit` look for its end
     bool has_seen_doubt;  // belongs to the visit that looks
@@ -102,7 +104,8 @@ bool bookie_node_shards_close(struct bookie_node *node);
 // serve.c: starts the background work, listens, and registers.
 void bookie_node_storage_opened(struct bookie_node *node);
 enum { BOOKIE_NODE_ADDRESS_SIZE = 320 };
-void bookie_node_certificate_check(struct bookie_node *node);  // registers the end of a new one
+// Registers the end of a new certificate, and what the process is short of.
+void bookie_node_registration_review(struct bookie_node *node);
 void bookie_node_address(char address[BOOKIE_NODE_ADDRESS_SIZE], const char *host, int64_t port);
 
 // admin_read_only.c: must be called when the registration has changed, and when closing begins.

@@ -110,7 +110,7 @@ static void info_make(const struct bookie_node *node, struct rt_buf *out) {
     char frame_size[sizeof("-9223372036854775808")];
     snprintf(frame_size, sizeof(frame_size), "%lld",
              (long long)node->options.config->values.frame_size_max);
-    struct proto_ledger_custom properties[5] = {
+    struct proto_ledger_custom properties[6] = {
         {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_FRAME_SIZE), .value = rt_bytes_of(frame_size)},
         {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_LISTS_ENTRIES)}};
     size_t count = 2;
@@ -123,6 +123,10 @@ static void info_make(const struct bookie_node *node, struct rt_buf *out) {
         properties[count++] =
             (struct proto_ledger_custom){.key = RT_BYTES_LITERAL(PROTO_BOOKIE_CERTIFICATE_END),
                                          .value = rt_bytes_of(node->certificate_end)};
+    if (node->scarcity.text)
+        properties[count++] =
+            (struct proto_ledger_custom){.key = RT_BYTES_LITERAL(PROTO_BOOKIE_SHORT_OF),
+                                         .value = rt_bytes_of(node->scarcity.text)};
     const struct proto_bookie_info info = {.properties = properties,
                                            .property_count = count,
                                            .endpoints = endpoints,
@@ -149,9 +153,11 @@ static bool certificate_end_read(struct bookie_node *node) {
     return is_new;
 }
 
-void bookie_node_certificate_check(struct bookie_node *node) {
-    if (node->served && !node->closed && !node->has_failed && certificate_end_read(node))
-        info_publish(node);
+void bookie_node_registration_review(struct bookie_node *node) {
+    if (!node->served || node->closed || node->has_failed) return;
+    const bool has_changed =
+        node->options.has_own_process && rt_scarcity_follow(&node->scarcity, node->loop);
+    if (certificate_end_read(node) || has_changed) info_publish(node);
 }
 
 static rt_err register_start(struct bookie_node *node, struct rt_why *why) {

@@ -1,11 +1,13 @@
 // GET /admin/v2/bookies/status: all bookies with their state and free disk space, and the ledgers
-// that lack copies.
+// that lack copies or are in too few racks.
 #include "bookie/client/autorecovery/marks.h"
 #include "bookie/client/registry.h"
 #include "broker/http/call/call.h"
 #include "broker/http/call/fields.h"
 #include "proto/bookkeeper/features.h"
 #include "proto/bookkeeper/ledger_metadata.h"
+#include "proto/bookkeeper/underreplication.h"
+#include "runtime/machine.h"
 #include "runtime/random.h"
 
 enum { PATIENCE_MS = 4000, LEDGERS_MAX = 100 };  // LEDGERS_MAX: ids in the answer; all are counted
@@ -24,9 +26,12 @@ struct status {
     json_t *list, *ledgers;
     size_t left, marked;
     struct mark_scan scan;
+    struct meta_record_op rack_check;
+    uint64_t in_few_racks;
     struct rt_random random;
     bool is_late;
     bool is_scanned;  // all marks were found
+    bool is_rack_check_unknown;
     struct rt_timer patience;
 };
 
@@ -42,6 +47,8 @@ static void part_end(struct status *self) {
         json_pack("{s:o, s:o}", "bookies", self->list, "underReplicatedLedgers", self->ledgers);
     // Without this member the number is not known.
     if (self->is_scanned) field_int(out, "underReplicatedCount", self->marked);
+    if (self->in_few_racks) field_int(out, "ledgersInTooFewRacks", self->in_few_racks);
+    if (self->is_rack_check_unknown) field_bool(out, "isRackCheckUnknown", true);
     admin_reply_json(&self->call, out);
 }
 
@@ -66,6 +73,27 @@ static void marks_find(struct status *self) {
     mark_scan_start(&self->scan);
 }
 
+// RACKS
+
+static void on_rack_check(struct meta_record_op *op, rt_err err) {
+    struct status *self = rt_container_of(op, struct status, rack_check);
+    const struct proto_rack_check check =
+        err ? (struct proto_rack_check){0} : proto_rack_check_decode(op->data);
+    const uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(access_of(self)->loop));
+    if (check.ledgers > 0 && check.valid_to_ms > (int64_t)(now_ns / RT_NS_PER_MS))
+        self->in_few_racks = (uint64_t)check.ledgers;
+    self->is_rack_check_unknown = err && err != RT_ENOTFOUND;
+    part_end(self);
+}
+
+static void rack_check_read(struct status *self) {
+    const char *path =
+        rt_arena_print(self->call.arena, "%s" PROTO_RACK_CHECK_PATH, access_of(self)->root);
+    self->left++;
+    meta_record_read(access_of(self)->records, &self->rack_check, rt_bytes_of(path),
+                     self->call.arena, NULL, on_rack_check);
+}
+
 // DISKS AND DOUBT
 
 static void registration_read(struct bookie *bookie, struct rt_bytes data) {
@@ -78,6 +106,8 @@ static void registration_read(struct bookie *bookie, struct rt_bytes data) {
             field_text(bookie->json, "openPorts", info.properties[i].value);
         if (rt_bytes_equal(info.properties[i].key, RT_BYTES_LITERAL(PROTO_BOOKIE_CERTIFICATE_END)))
             field_text(bookie->json, "certificateEnd", info.properties[i].value);
+        if (rt_bytes_equal(info.properties[i].key, RT_BYTES_LITERAL(PROTO_BOOKIE_SHORT_OF)))
+            field_text(bookie->json, "shortOf", info.properties[i].value);
     }
 }
 
@@ -135,6 +165,7 @@ static void bookie_ask(struct status *self, struct bookie *bookie, const char *i
 static void on_patience(struct rt_timer *timer) {
     struct status *self = rt_container_of(timer, struct status, patience);
     meta_record_cancel(&self->scan.op);
+    meta_record_cancel(&self->rack_check);
     self->is_late = true;
     for (size_t i = 0; i < json_array_size(self->list); i++) {
         bookies_cancel(access_of(self)->bookies, &self->bookies[i].op);
@@ -157,6 +188,7 @@ static void bookies_listed(struct admin_call *call, rt_err err) {
     json_array_foreach(names, i, name) bookie_ask(
         self, &self->bookies[i], rt_arena_text(call->arena, rt_bytes_of(json_string_value(name))));
     json_decref(names);
+    rack_check_read(self);
     marks_find(self);
 }
 

@@ -26,7 +26,9 @@ struct admin_roster {
     const struct rt_bytes *names;  // of the records that are left to look at, for a place
     size_t name_count;
     const char *candidate, *replaced;  // paths: the record being read; the one to delete
-    bool was_registered, is_busy, is_leaving, is_signing_off;
+    int64_t session;  // of the registration for which the record is written; 0: there is none
+    bool is_enlisted, was_enlisted;  // for that registration; for any
+    bool is_busy, is_leaving, is_signing_off;
 };
 
 static const char *path_of(const char *id, struct rt_arena *arena) {
@@ -93,7 +95,9 @@ static void on_enlisted(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
     self->is_busy = false;
     if (self->is_leaving) return end_if_idle(self);
-    if (err) rt_timer_after(&self->timer, ENLIST_MS * RT_NS_PER_MS);
+    self->is_enlisted = !err;
+    self->was_enlisted |= !err;
+    rt_timer_after(&self->timer, ENLIST_MS * RT_NS_PER_MS);
 }
 
 // After RT_ENOTFOUND another new broker has taken that place, and the next attempt seeks another.
@@ -146,6 +150,7 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
 static void on_written(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
     if (err != RT_ENOTFOUND || self->is_leaving) return on_enlisted(op, err);
+    if (self->was_enlisted) return on_replaced(op, RT_OK);  // it is no successor of another broker
     meta_record_list(self->records, op, RT_BYTES_LITERAL(ROSTER_PATH), &self->arena, NULL,
                      on_listed);
 }
@@ -156,11 +161,16 @@ static void on_timer(struct rt_timer *timer) {
         if (self->is_signing_off) meta_record_cancel(&self->sign_off);
         return;
     }
-    if (!self->was_registered) {
-        self->was_registered = broker_owners_peers(self->admin->site->owners)->is_known &&
-                               is_registered(self->admin, admin_broker_id(self->admin));
-        return rt_timer_after(timer, (self->was_registered ? ENLIST_MS : 100) * RT_NS_PER_MS);
-    }
+    // While a broker is not registered, it can be forgotten or replaced.
+    const struct broker_peers *peers = broker_owners_peers(self->admin->site->owners);
+    const struct broker_peer *own =
+        peers->is_known ? broker_peers_find(peers, admin_broker_id(self->admin)) : NULL;
+    const int64_t session = own ? own->session : 0;
+    const bool is_new = session != self->session;
+    self->session = session;
+    if (is_new) self->is_enlisted = false;
+    if (is_new || !session || self->is_enlisted)
+        return rt_timer_after(timer, (session ? ENLIST_MS : 100) * RT_NS_PER_MS);
     self->is_busy = true;
     meta_record_write(self->records, &self->op, self->path, RT_BYTES_LITERAL("{}"), -1, on_written);
 }

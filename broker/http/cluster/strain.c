@@ -9,8 +9,9 @@
 #include "runtime/machine.h"
 #include "runtime/mem.h"
 #include "runtime/metrics/metrics.h"
+#include "runtime/metrics/scarcity.h"
 
-enum { SAMPLE_S = 5, MEMORY_FULL = 90, FILES_FULL = 80, QUOTA_NEAR = 90 };  // the last in percent
+enum { SAMPLE_S = 5, QUOTA_NEAR = 90 };  // the last in percent
 
 // A signal is active while its counter rises, or while its gauge is above 0 or nearly at `limit`.
 static const struct signal {
@@ -49,7 +50,7 @@ static void signal_sample(struct admin_strain *self, const struct signal *signal
     int64_t value = rt_metrics_sum(self->metrics, signal->metric);
     if (signal->limit) value = percent_of(value, rt_metrics_sum(self->metrics, signal->limit));
     const bool is_active = signal->is_counter ? value > course->value
-                           : signal->limit    ? value >= MEMORY_FULL
+                           : signal->limit    ? value >= RT_MEMORY_FULL_PERCENT
                                               : value > 0;
     course->value = value;
     course->samples = is_active ? course->samples + 1 : 0;
@@ -85,7 +86,7 @@ void admin_strain_describe(const struct broker_admin *admin, json_t *view) {
     if (!self) return;
     const int64_t files = percent_of(rt_metrics_sum(self->metrics, "process_open_fds"),
                                      rt_metrics_sum(self->metrics, "process_max_fds"));
-    if (files >= FILES_FULL)
+    if (files >= RT_FILES_FULL_PERCENT)
         json_object_set_new(view, "filesFull", json_pack("{s:I}", "count", (json_int_t)files));
     for (size_t i = 0; i < SIGNALS; i++) {
         const struct course *course = &self->courses[i];

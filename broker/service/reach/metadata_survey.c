@@ -77,6 +77,7 @@ static json_t *server_json(const struct server *server) {
     line_put(hlth, "problem ", out, "problem");
     line_put(hlth, "open_ports ", out, "openPorts");
     line_put(hlth, "certificate_end ", out, "certificateEnd");
+    line_put(hlth, "short_of ", out, "shortOf");
     line_put(hlth, "unreachable ", out, "unreachablePeers");
     return out;
 }

@@ -174,7 +174,7 @@ static rt_err folder_open(struct object_store *store, const struct object_store_
     if (strncmp(path, scheme, sizeof(scheme) - 1) == 0) path += sizeof(scheme) - 1;
     if (path[0] != '/') {
         return rt_why_set(why, RT_EINVAL, "'%s' is not the absolute path of a mounted folder",
-                          settings->folder ? settings->folder : "");
+                          strchr(path, '@') ? "a URL with a login" : path);
     }
     struct folder *folder = store->state = RT_NEW(struct folder);
     rt_list_init(&folder->waiting);

@@ -148,6 +148,15 @@ static rt_err refuse(const char *name, const char *key, struct rt_why *why) {
     return rt_why_set(why, RT_EACCESS, "the operator has not listed in %s: %s", key, name);
 }
 
+// An address with a login or a query may hold a secret, and no store can be opened there.
+static rt_err place_refuse(const struct offload_settings *settings, const char *name,
+                           const char *key, struct rt_arena *arena, struct rt_why *why) {
+    if (has_driver(settings, "filesystem") ? !offload_folder_path(settings->folder, arena)
+                                           : strpbrk(settings->endpoint, "@?#") != NULL)
+        name = "an address that is neither a plain endpoint nor a folder";
+    return refuse(name, key, why);
+}
+
 static rt_err place_check(const struct judging *self, struct rt_why *why) {
     static const char operators[] = "managedLedgerOffloadOperatorPlaces",
                       tenants[] = "managedLedgerOffloadTenantPlaces";
@@ -161,8 +170,8 @@ static rt_err place_check(const struct judging *self, struct rt_why *why) {
     if (is_brokers_place(self, name) || list_has(self->places->operators, settings->tenant, name))
         return RT_OK;
     if (!has_driver(settings, "filesystem") && !has_own_keys(self))
-        return refuse(name, operators, why);
-    return is_listed(self, name) ? RT_OK : refuse(name, tenants, why);
+        return place_refuse(settings, name, operators, self->arena, why);
+    return is_listed(self, name) ? RT_OK : place_refuse(settings, name, tenants, self->arena, why);
 }
 
 rt_err offload_places_check(const struct offload_places *places, const json_t *broker,

@@ -60,6 +60,21 @@ struct proto_ml_offload_driver offload_place_make(const struct offload_storage *
         .name = rt_bytes_of(settings->driver), .properties = items, .property_count = count};
 }
 
+// Settings without a bucket lack the store, so then the mark of the writer's endpoint counts.
+bool offload_place_is_brokers(const struct offload_storage *storage,
+                              const struct proto_ml_offload_driver *place) {
+    struct rt_arena arena = {0};
+    struct offload_settings own;
+    const char *driver = rt_arena_text(&arena, place->name);
+    offload_settings_of_broker(storage->broker, driver, &arena, &own);
+    const bool is_brokers =
+        is_folder(driver) ||
+        (*own.bucket ? strcmp(own.bucket, property_or(place, "bucket", "", &arena)) == 0
+                     : property_or(place, operators_key, NULL, &arena) != NULL);
+    rt_arena_fini(&arena);
+    return is_brokers;
+}
+
 void offload_place_borrow(struct proto_ml_offload_driver *place, const char *instance,
                           int64_t ledger, struct rt_arena *arena) {
     size_t count = place->property_count;
@@ -164,9 +179,9 @@ static void route_add(struct finding *self, const json_t *broker, struct offload
     route.is_restricted =
         offload_places_restrict(&storage->places, broker, was_operators, &settings, &self->arena);
     if (is_folder(settings.driver) && !offload_folder_path(settings.folder, &self->arena))
-        route.err = rt_why_set(&route.why, RT_EUNSUPPORTED,
-                               "it is in Hadoop's format, which is not supported, at '%s'",
-                               settings.folder);
+        route.err = rt_why_set(
+            &route.why, RT_EUNSUPPORTED, "it is in Hadoop's format, which is not supported, at %s",
+            strchr(settings.folder, '@') ? "a URL with a login" : settings.folder);
     else
         route.err = offload_store_at(storage, &settings, mark, &route.store, &route.why);
     if (route.err) route.store = NULL;

@@ -35,6 +35,9 @@ void offload_routes_find(struct offload_storage *storage, const struct offload_s
 struct proto_ml_offload_driver offload_place_make(const struct offload_storage *storage,
                                                   const struct offload_settings *settings,
                                                   const char *folder_id, struct rt_arena *arena);
+// Whether the place is a folder, which needs no credentials, or a store of the brokers' settings.
+bool offload_place_is_brokers(const struct offload_storage *storage,
+                              const struct proto_ml_offload_driver *place);
 // A BORROWED ledger was restored from the objects of another installation. It has a new id, so its
 // place names the one in the keys. Its objects are deleted only after an adoption (custody.h).
 void offload_place_borrow(struct proto_ml_offload_driver *place, const char *instance,

@@ -221,10 +221,10 @@ rt_err offload_settings_check(const struct offload_settings *settings, struct rt
         bool is_path = offload_folder_path(settings->folder, &arena) != NULL;
         rt_arena_fini(&arena);
         if (is_path || !*settings->folder) return RT_OK;  // policies may name folders
+        // The value is not quoted, since a URL may have a password.
         return rt_why_set(why, RT_EINVAL,
                           "fileSystemURI must be a mounted folder such as file:///mnt/offload; "
-                          "'%s' is not supported",
-                          settings->folder);
+                          "other addresses are not supported");
     }
     if (!*settings->bucket)
         return rt_why_set(why, RT_EINVAL, "the offload driver %s needs managedLedgerOffloadBucket",

@@ -29,6 +29,7 @@ struct meta_node {
     struct meta_replica *replica;
     struct meta_server *server;
     struct meta_metrics *metrics;
+    struct rt_scarcity scarcity;
     struct rt_http_server *admin, *metrics_server;  // metricsProvider.httpPort
     struct rt_http_server *metrics_tls;
     struct rt_http_owner admin_owner;

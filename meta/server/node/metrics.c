@@ -119,6 +119,7 @@ enum { ROW_COUNT = sizeof(rows) / sizeof(rows[0]) };
 // UPDATING
 
 struct meta_metrics {
+    struct rt_scarcity *scarcity;
     struct rt_loop *loop;
     struct meta_replica *replica;
     struct meta_server *server;
@@ -159,6 +160,7 @@ static void figures_take(struct meta_metrics *metrics) {
 static void tick(struct rt_timer *timer) {
     struct meta_metrics *metrics = rt_container_of(timer, struct meta_metrics, timer);
     figures_take(metrics);
+    if (metrics->scarcity) rt_scarcity_follow(metrics->scarcity, metrics->loop);
     rt_timer_after(timer, EVERY_MS * RT_NS_PER_MS);
 }
 
@@ -171,11 +173,13 @@ static void series_register(struct series *series, const struct row *row,
 }
 
 struct meta_metrics *meta_metrics_new(struct rt_machine *machine, struct rt_loop *loop,
-                                      struct meta_replica *replica, struct meta_server *server) {
+                                      struct meta_replica *replica, struct meta_server *server,
+                                      struct rt_scarcity *scarcity) {
     struct meta_metrics *metrics = RT_NEW(struct meta_metrics);
     metrics->loop = loop;
     metrics->replica = replica;
     metrics->server = server;
+    metrics->scarcity = scarcity;
     metrics->opened_ns = rt_loop_now(loop);
     for (size_t i = 0; i < ROW_COUNT; i++)
         series_register(&metrics->series[i], &rows[i], machine->metrics);

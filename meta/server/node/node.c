@@ -145,6 +145,7 @@ static rt_err server_open(struct meta_node *node, struct rt_why *why) {
     struct meta_server_options options = {
         .client_listen = values->client_port >= 0 ? client : node->options.listen,
         .open_ports = node->options.open_ports,
+        .scarcity = &node->scarcity,
         .budget = node->options.budget,
         .secure_listen = values->secure_client_port >= 0 ? secure : NULL,
         .secure_tls = config->has_client_tls ? &config->client_tls : NULL,
@@ -250,7 +251,9 @@ rt_err meta_node_open_now(struct rt_machine *machine, const struct meta_node_opt
         return err;
     }
     *node = self;
-    self->metrics = meta_metrics_new(machine, self->loop, self->replica, self->server);
+    // In a standalone, the broker tells what the process is short of.
+    self->metrics = meta_metrics_new(machine, self->loop, self->replica, self->server,
+                                     options->no_admin ? NULL : &self->scarcity);
     admin_open(self);
     metrics_server_open(self);
     return meta_replica_start(self->replica, why);

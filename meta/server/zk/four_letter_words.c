@@ -5,6 +5,7 @@
 
 #include "meta/server/zk/conn.h"
 #include "runtime/file.h"
+#include "runtime/metrics/scarcity.h"
 #include "runtime/tls/tls_expiry.h"
 
 // Build date of META_ZOOKEEPER_VERSION, in the format of ZooKeeper before 3.7: the Go client reads
@@ -277,6 +278,8 @@ static void word_hlth(struct meta_server *server, struct rt_buf *out) {
     if (server->options.open_ports)
         rt_buf_print(out, "open_ports %s\n", server->options.open_ports);
     certificate_end_print(out);
+    if (server->options.scarcity && server->options.scarcity->text)
+        rt_buf_print(out, "short_of %s\n", server->options.scarcity->text);
     unreachable_print(server, out);
     if (server->options.damage) rt_damage_log_print(server->options.damage, out);
 }

@@ -18,6 +18,8 @@
 struct meta_server;
 
 // Names and defaults are those of ZooKeeper; 0 selects the default in brackets.
+struct rt_scarcity;
+
 struct meta_server_options {
     const char *client_listen;  // "tcp://0.0.0.0:2181"; NULL: none
     const char *secure_listen;  // "tls+tcp://..."; NULL: none
@@ -50,6 +52,7 @@ struct meta_server_options {
     uint64_t server_id;
     struct rt_budget *budget;      // [the machine's] for the buffers of the clients' connections
     struct rt_damage_log *damage;  // for `hlth`; may be NULL
+    const struct rt_scarcity *scarcity;  // likewise
     const char
         *open_ports;  // for `hlth`: names the ports that need no login; borrowed; may be NULL
 };

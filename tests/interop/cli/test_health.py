@@ -19,6 +19,7 @@ from tests.interop.support.ailments import (AILMENTS, IGNORED, cluster, findings
                                             wait_enlisted)
 from tests.interop.support.more_ailments import QUICK
 from tests.interop.support.servers import START_TIMEOUT_S, free_ports, freeze, wait_until
+from tests.interop.support.tier_ailments import linked_cluster
 
 PATIENCE_S = 3 * START_TIMEOUT_S
 ROSTER = "/loadbalance/geminga-brokers"
@@ -53,9 +54,9 @@ def check(case, kind, entry, text, ailment):
     go_through(ailment, on_healthy, on_ill)
 
 
-def check_all(case, rows):
-    with ThreadPoolExecutor(6) as pool:  # they mostly wait
-        for row, result in [(row, pool.submit(check, case, *row)) for row in rows]:
+def check_all(case, rows, check_one=check, at_once=6):
+    with ThreadPoolExecutor(at_once) as pool:  # they mostly wait
+        for row, result in [(row, pool.submit(check_one, case, *row)) for row in rows]:
             with case.subTest(row[0], text=row[2]):
                 result.result()
 
@@ -113,6 +114,19 @@ class Brokers(unittest.TestCase):
         found = wait_until("it is missing", lambda: findings(self.first.http).get("brokerMissing"), PATIENCE_S)
         run(*found["command"].replace("'", "").split()[1:], "--url", self.first.http, check=False)
         self.assertEqual(findings(self.first.http), {})
+
+    def test_a_broker_that_was_forgotten_while_cut_off_enlists_again_in_no_other_place(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        tiers, links = linked_cluster(self.enterContext(ExitStack()), folder, session_ms=6000)
+        judge, lost_id = tiers.brokers[0].http, tiers.brokers[1].http.removeprefix("http://")
+        run("zk", "--server", tiers.hosts, "create", f"{ROSTER}/other", "{}")
+        links["metadata"].cut()
+        wait_until("it is missing", lambda: len(status(judge)["absentBrokers"] or []) == 2, PATIENCE_S)
+        run("status", "--url", judge, "--forget-broker", lost_id, check=False)
+        self.assertEqual([row["id"] for row in status(judge)["absentBrokers"]], ["other"])
+        links["metadata"].join()
+        wait_enlisted(tiers)
+        self.assertEqual([row["id"] for row in status(judge)["absentBrokers"]], ["other"])
 
     def test_a_new_broker_replaces_a_stopped_one_and_a_failure_is_no_shutdown(self):
         self.start()

@@ -3,6 +3,7 @@ it yields the HTTP address of a healthy cluster, causes the condition and yields
 
 import http.server
 import json
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -16,8 +17,9 @@ from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import START_TIMEOUT_S, freeze, program, wait_until
 from tests.interop.support.tiers import Tiers
 
-# These depend on the machine that runs the test, or are facts of its set-up.
-IGNORED = {"diskFull", "brokerBusy", "openPorts"}
+# These findings are true of the machine that runs the test.
+DISK = shutil.disk_usage(tempfile.gettempdir())
+IGNORED = {"brokerBusy"} | ({"diskFull"} if DISK.free < DISK.total * 0.17 else set())
 
 
 def run(*words, check=True):
@@ -36,12 +38,13 @@ def findings(url):
     return {found["kind"]: found for found in state["problems"] + state["notes"] if found["kind"] not in IGNORED}
 
 
-def cluster(stack, folder, bookies=1, session_ms=120_000):
-    """Two brokers, of which the first leads."""
+def cluster(stack, folder, bookies=1, session_ms=120_000, prepare=lambda _: None):
+    """Two brokers, of which the first leads. `prepare` gets the tiers before they start."""
     tiers = Tiers(folder, bookies=bookies, brokers=2)
     stack.callback(tiers.close)
     for broker in tiers.brokers:
         broker.keys["metadataStoreSessionTimeoutMillis"] = session_ms
+    prepare(tiers)
     second = tiers.brokers.pop()
     tiers.start()
     tiers.brokers.append(second)
@@ -124,17 +127,23 @@ class RefusingStore(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def failing_backups(stack, folder):
-    """A backup to another place does not end the condition."""
+def refusing_store(stack):
+    """Returns its port."""
     store = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), RefusingStore))
     threading.Thread(target=store.serve_forever, daemon=True).start()
     stack.callback(store.shutdown)
+    return store.server_port
+
+
+def failing_backups(stack, folder):
+    """A backup to another place does not end the condition."""
+    port = refusing_store(stack)
     keys = {"geminga.backupCredentialId": "made-up", "geminga.backupCredentialSecret": "made-up"}
     server = standalone(stack, backup_keys(folder) | keys)
     conf = Path(server.folder.name, "broker.conf")
     working = conf.read_text()
     yield server.http
-    conf.write_text(working.replace(f"{folder}/place", f"s3://safe/c?endpoint=http://127.0.0.1:{store.server_port}"))
+    conf.write_text(working.replace(f"{folder}/place", f"s3://safe/c?endpoint=http://127.0.0.1:{port}"))
     server.restart(signal.SIGTERM)
     wait_until("failures", lambda: server.metric("geminga_backup_failures") >= 3)
     age = server.metric("geminga_backup_age_seconds")

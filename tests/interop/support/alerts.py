@@ -18,11 +18,6 @@ def outside(reason):
     return NoFinding("outside", reason)
 
 
-def untold(reason):
-    """The condition is a present state of a server that does not tell it to the brokers."""
-    return NoFinding("untold", reason)
-
-
 GROWTH = trend("it compares 30 minutes of samples, and a large backlog that advances is no fault")
 CANARY = outside("the canary is a client that need not run, and only it knows what it has sent and received")
 STUCK_GROUP = ("groupSilent", "subscriptionBlocked")
@@ -47,7 +42,7 @@ ALERTS = {
     "GemingaBookieDiskFull": ("diskFull",),
     "GemingaLedgersNotDeleted": trend("it counts a bookie's failed collections of an hour; their effect is diskFull"),
     "GemingaLedgersLackCopies": ("ledgersLackCopies",),
-    "GemingaLedgersInTooFewRacks": untold("the auditor has the result of its periodic check only in its metrics"),
+    "GemingaLedgersInTooFewRacks": ("ledgersInTooFewRacks",),
     "GemingaDamagedData": ("dataDamaged",),
     "GemingaDataLost": ("dataLost",),
     "GemingaDamageReported": ("dataDamaged", "dataRepaired", "damageOmitted"),
@@ -69,8 +64,8 @@ ALERTS = {
     "GemingaPrimaryWaits": ("standby",),
     "GemingaClusterIsCopy": ("copy",),
     "GemingaSlowStorage": trend("it counts single slow writes of 5 minutes; writes that hang are topicsStalled"),
-    "GemingaMemoryFull": ("memoryFull",),  # only that of brokers
-    "GemingaFileDescriptors": ("fileDescriptors",),  # likewise
+    "GemingaMemoryFull": ("memoryFull",),
+    "GemingaFileDescriptors": ("fileDescriptors",),
     "GemingaDeadLettersStuck": ("subscriptionBlocked",),
     "GemingaHalfMessagesParked": ("halfMessagesParked",),
     "GemingaHalfMessagesStuck": ("halfMessagesStuck", "delayedMessagesStuck"),

@@ -81,15 +81,20 @@ def each_second(action):
 
 # SERVERS
 
-def few_descriptors(stack, _):
-    server = standalone(stack, {})
-    pid = server.process.pid
+@contextlib.contextmanager
+def descriptors_taken(pid, port):
     limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
-    yield server.http
     resource.prlimit(pid, resource.RLIMIT_NOFILE, (400, limits[1]))
     with contextlib.ExitStack() as idle:
         for _ in range(350 - len(os.listdir(f"/proc/{pid}/fd"))):
-            idle.enter_context(socket.create_connection(("127.0.0.1", server.port)))
+            idle.enter_context(socket.create_connection(("127.0.0.1", port)))
+        yield
+
+
+def few_descriptors(stack, _):
+    server = standalone(stack, {})
+    yield server.http
+    with descriptors_taken(server.process.pid, server.port):
         yield
 
 
@@ -229,9 +234,9 @@ def restored_copy(stack, folder):
 
 # A CLUSTER AND ITS STANDBY
 
-def pair(stack, folder):
+def pair(stack, folder, *config):
     (folder / "key").write_text("k" * 40)
-    keys = [f"geminga.standbyKeyFile={folder}/key", "geminga.standbyIntervalMs=100"]
+    keys = [f"geminga.standbyKeyFile={folder}/key", "geminga.standbyIntervalMs=100", *config]
     east = stack.enter_context(Standby("c", [*keys, "geminga.regionName=east"]))
     west = stack.enter_context(Standby("c", [*keys, "geminga.regionName=west", "geminga.startAsStandby=true"]))
 

@@ -83,6 +83,26 @@ Test(broker_offload_places, a_policy_without_a_driver_is_checked_for_each) {
     cr_expect_not(permits(&places, "", "shop", "'gcsManagedLedgerOffloadBucket': 'b',"));
 }
 
+Test(broker_offload_places, a_refusal_quotes_no_secret_of_an_address) {
+    static const char *const policies[] = {
+        ENDPOINT("https://ann:hush@elsewhere"), ENDPOINT("https://ann:hush/x@elsewhere") KEYS,
+        ENDPOINT("https://elsewhere?sig=hush"), FOLDER("hdfs://ann:hush@elsewhere/x")};
+    json_t *broker = object_of(conf);
+    for (size_t i = 0; i < sizeof(policies) / sizeof(policies[0]); i++) {
+        struct rt_why why = {{0}};
+        json_t *policy = object_of(policies[i]);
+        cr_expect_eq(offload_places_check_policy(&places, broker, policy, "shop", &why),
+                     RT_EACCESS);
+        cr_expect_null(strstr(why.text, "hush"), "%s", why.text);
+        json_decref(policy);
+    }
+    json_decref(broker);
+    struct rt_why why = {{0}};
+    const struct offload_settings hadoop = {.driver = "filesystem", .folder = "hdfs://a:hush@b/c"};
+    cr_expect_eq(offload_settings_check(&hadoop, &why), RT_EINVAL);
+    cr_expect_null(strstr(why.text, "hush"), "%s", why.text);
+}
+
 static struct offload_settings restricted(const char *members, bool was_operators,
                                           struct rt_arena *arena) {
     json_t *broker = object_of(conf), *policy = object_of(members);

@@ -1,0 +1,61 @@
+// Offloaded ledgers are not copied, so a standby that cannot read them would lack them after a
+// promotion. It opens the newest one at intervals, which reads its index from the store.
+#include "broker/standby/pair_internal.h"
+#include "broker/storage/log/pages/pages.h"
+#include "broker/storage/log/pages/walk.h"
+
+enum { INTERVAL_S = 15, FAILURES_SHOWN = 2 };
+
+// Returns -1 if the record names none.
+static int64_t newest_offloaded(struct rt_bytes data) {
+    struct rt_arena arena = {0};
+    struct broker_log_record record;
+    int64_t id = -1;
+    const size_t count = broker_record_decode(data, &arena, &record) ? 0 : record.info.ledger_count;
+    for (size_t i = 0; i < count; i++) {
+        if (record.info.ledgers[i].offload.complete) id = record.info.ledgers[i].ledger;
+    }
+    rt_arena_fini(&arena);
+    return id;
+}
+
+void standby_probe_note(struct standby_pair *pair, struct rt_bytes path, struct rt_bytes data) {
+    struct standby_probe *self = &pair->probe;
+    const int64_t id = broker_record_is_topic(path) ? newest_offloaded(data) : -1;
+    if (id < 0 || (self->topic.size && !self->is_unfit && id <= self->ledger)) return;
+    rt_buf_clear(&self->topic);
+    rt_buf_append(&self->topic, broker_record_name(path));
+    self->ledger = id;
+    self->is_unfit = false;
+}
+
+static bool is_wanted(const struct standby_pair *pair) {
+    return pair->leads && !pair->closed && pair->role.state == STANDBY_FOLLOWING;
+}
+
+static void on_probed(struct standby_pair *pair, enum standby_probe_result result,
+                      const char *why) {
+    struct standby_probe *self = &pair->probe;
+    self->is_busy = false;
+    self->is_unfit = result == STANDBY_PROBE_UNFIT;
+    self->next_ns = rt_loop_now(pair->loop) + INTERVAL_S * RT_NS_PER_S;
+    self->failures = result == STANDBY_PROBE_FAILED && is_wanted(pair) ? self->failures + 1 : 0;
+    self->problem.text[0] = '\0';
+    if (self->failures < FAILURES_SHOWN) return;
+    rt_why_write(&self->problem,
+                 "the standby cannot read offloaded ledgers (%s). Give its brokers access to the "
+                 "offload store",
+                 why);
+    if (self->failures == FAILURES_SHOWN) rt_log_warn("standby", "%s", self->problem.text);
+}
+
+void standby_probe_review(struct standby_pair *pair) {
+    struct standby_probe *self = &pair->probe;
+    if (!is_wanted(pair)) {
+        self->failures = 0;
+        self->problem.text[0] = '\0';
+    } else if (self->topic.size && !self->is_busy && rt_loop_now(pair->loop) >= self->next_ns) {
+        self->is_busy = true;
+        standby_tail_probe(pair, on_probed);
+    }
+}

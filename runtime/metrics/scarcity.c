@@ -1,0 +1,27 @@
+#include "runtime/metrics/scarcity.h"
+
+#include "runtime/loop.h"
+#include "runtime/metrics/metrics.h"
+
+enum { SAMPLE_S = 5, LASTING_S = 20 };
+
+static bool is_full(struct rt_metrics *metrics, const char *used, const char *limit, int percent) {
+    const double most = (double)rt_metrics_sum(metrics, limit);
+    return most > 0 && 100 * (double)rt_metrics_sum(metrics, used) >= percent * most;
+}
+
+bool rt_scarcity_follow(struct rt_scarcity *self, struct rt_loop *loop) {
+    static const char *const texts[2][2] = {{NULL, "files"}, {"memory", "memory files"}};
+    struct rt_metrics *metrics = rt_loop_machine(loop)->metrics;
+    const char *former = self->text;
+    if (rt_loop_now(loop) < self->next_ns) return false;
+    self->next_ns = rt_loop_now(loop) + SAMPLE_S * RT_NS_PER_S;
+    const bool is_memory_full =
+        is_full(metrics, "geminga_memory_budget_used_bytes", "geminga_memory_budget_limit_bytes",
+                RT_MEMORY_FULL_PERCENT);
+    const bool lacks_files =
+        is_full(metrics, "process_open_fds", "process_max_fds", RT_FILES_FULL_PERCENT);
+    self->full_samples = is_memory_full ? self->full_samples + 1 : 0;
+    self->text = texts[self->full_samples > LASTING_S / SAMPLE_S][lacks_files];
+    return self->text != former;
+}
