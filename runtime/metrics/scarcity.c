@@ -1,7 +1,6 @@
 #include "runtime/metrics/scarcity.h"
 
 #include "runtime/loop.h"
-#include "runtime/metrics/metrics.h"
 
 enum { SAMPLE_S = 5, LASTING_S = 20 };
 
@@ -10,12 +9,11 @@ static bool is_full(struct rt_metrics *metrics, const char *used, const char *li
     return most > 0 && 100 * (double)rt_metrics_sum(metrics, used) >= percent * most;
 }
 
-bool rt_scarcity_follow(struct rt_scarcity *self, struct rt_loop *loop) {
+bool rt_scarcity_follow(struct rt_scarcity *self, struct rt_metrics *metrics, uint64_t now_ns) {
     static const char *const texts[2][2] = {{NULL, "files"}, {"memory", "memory files"}};
-    struct rt_metrics *metrics = rt_loop_machine(loop)->metrics;
     const char *former = self->text;
-    if (rt_loop_now(loop) < self->next_ns) return false;
-    self->next_ns = rt_loop_now(loop) + SAMPLE_S * RT_NS_PER_S;
+    if (now_ns < self->next_ns) return false;
+    self->next_ns = now_ns + SAMPLE_S * RT_NS_PER_S;
     const bool is_memory_full =
         is_full(metrics, "geminga_memory_budget_used_bytes", "geminga_memory_budget_limit_bytes",
                 RT_MEMORY_FULL_PERCENT);

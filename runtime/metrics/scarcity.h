@@ -5,7 +5,7 @@
 #ifndef GEMINGA_RUNTIME_METRICS_SCARCITY_H
 #define GEMINGA_RUNTIME_METRICS_SCARCITY_H
 
-#include "runtime/machine.h"
+#include "runtime/metrics/metrics.h"
 
 enum { RT_MEMORY_FULL_PERCENT = 90, RT_FILES_FULL_PERCENT = 80 };
 
@@ -19,7 +19,7 @@ struct rt_scarcity {
 };
 
 // Must be called every few seconds or more often, and samples every 5 s. Returns whether `text` has
-// changed. The loop's machine must have metrics.
-bool rt_scarcity_follow(struct rt_scarcity *self, struct rt_loop *loop);
+// changed.
+bool rt_scarcity_follow(struct rt_scarcity *self, struct rt_metrics *metrics, uint64_t now_ns);
 
 #endif

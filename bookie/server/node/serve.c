@@ -156,7 +156,8 @@ static bool certificate_end_read(struct bookie_node *node) {
 void bookie_node_registration_review(struct bookie_node *node) {
     if (!node->served || node->closed || node->has_failed) return;
     const bool has_changed =
-        node->options.has_own_process && rt_scarcity_follow(&node->scarcity, node->loop);
+        node->options.has_own_process &&
+        rt_scarcity_follow(&node->scarcity, node->machine->metrics, rt_loop_now(node->loop));
     if (certificate_end_read(node) || has_changed) info_publish(node);
 }
 

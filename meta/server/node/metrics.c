@@ -160,7 +160,9 @@ static void figures_take(struct meta_metrics *metrics) {
 static void tick(struct rt_timer *timer) {
     struct meta_metrics *metrics = rt_container_of(timer, struct meta_metrics, timer);
     figures_take(metrics);
-    if (metrics->scarcity) rt_scarcity_follow(metrics->scarcity, metrics->loop);
+    if (metrics->scarcity)
+        rt_scarcity_follow(metrics->scarcity, rt_loop_machine(metrics->loop)->metrics,
+                           rt_loop_now(metrics->loop));
     rt_timer_after(timer, EVERY_MS * RT_NS_PER_MS);
 }
 

@@ -2,7 +2,7 @@
 gem_unit_test(runtime
     SOURCES
         test_account.c test_address.c test_arena.c test_bytes.c test_codec.c config/test_config.c config/test_config_environment.c config/test_config_foreign.c digest/test_crc32.c digest/test_crc32c.c test_err.c
-        test_file.c test_file_real.c test_file_threads.c test_frame.c metrics/test_histogram.c
+        test_file.c test_file_real.c test_file_threads.c test_frame.c metrics/test_histogram.c metrics/test_scarcity.c
         http/test_http_client.c http/test_http_origin.c http/test_http_parse.c http/test_http_route.c http/test_http_server.c http/test_http_storm.c
         test_kv.c test_kv_real.c test_log.c test_loop.c test_loop_conformance.c test_mem.c test_nng_socket.c
         metrics/test_metrics.c http/test_metrics_http.c config/test_nearest.c text/test_pattern.c test_random.c

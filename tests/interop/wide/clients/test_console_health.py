@@ -39,6 +39,8 @@ class Overview(Browser):
 
 
 def check(_, kind, __, text, ailment):
+    if kind == "standby":  # a cluster that serves no clients refuses the question, and names its state
+        kind, text = "noAnswer", f"serves no clients ({text})"
     with Overview() as page:
         go_through(ailment, page.wait_healthy, lambda _: page.wait_ill(kind, text))
 
