@@ -10,6 +10,7 @@ from pathlib import Path
 
 from tests.interop.support.ailments import IGNORED, backup_keys, cluster, refusing_store, standalone
 from tests.interop.support.balancer import Balancer
+from tests.interop.support.memory_bucket import MemoryBucket
 from tests.interop.support.more_ailments import admin, descriptors_taken, pair, produce
 from tests.interop.support.pulsar_wire import CONNECT, frame, message_frame, read_command
 from tests.interop.support.regions import introduce, replicate
@@ -172,9 +173,9 @@ def late_region(stack, _):
 
 
 def blind_standby(stack, folder):
-    """The primary has no reason to use the store while it is away."""
-    (folder / "cold").mkdir()
-    east, _, _ = pair(stack, folder, "managedLedgerOffloadDriver=filesystem", f"fileSystemURI=file://{folder}/cold",
+    """The primary has no reason to use the store while it refuses the key."""
+    bucket = stack.enter_context(MemoryBucket("made-up"))
+    east, _, _ = pair(stack, folder, *(f"{key}={value}" for key, value in bucket.policy().items()),
                       "defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1")
     ledger_close(east)
     produce(east, "t")
@@ -182,9 +183,9 @@ def blind_standby(stack, folder):
     admin(east, "topics", "offload", "t", "--size-threshold", 0)
     admin(east, "topics", "offload-status", "t", "--wait-complete")
     yield east.http
-    (folder / "cold").rename(folder / "away")
+    bucket.key_id = "another"
     yield
-    (folder / "away").rename(folder / "cold")
+    bucket.key_id = "made-up"
 
 
 TIERS = (
