@@ -85,6 +85,7 @@ void store_choose(unsigned region, unsigned store) {
              elasticity_offloads_lazily() ? ""
                                           : ",\"managedLedgerOffloadThresholdInBytes\":0,"
                                             "\"managedLedgerOffloadDeletionLagInMillis\":0");
+    run.has_offload_policy = true;
     rest_insist(region, "POST", body, SPACE_PATH "/offloadPolicies");
 }
 

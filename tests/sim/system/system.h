@@ -44,6 +44,7 @@ struct run {
     struct rt_sim_node *mqtt_node, *amqp_node,
         *rocketmq_node;          // of their clients; NULL: there are none
     bool has_used_mqtt_or_amqp;  // in a step
+    bool has_offload_policy;     // with credentials of its own
     bool has_full_disk;          // of a bookie, now or earlier
     unsigned regions;
     bool are_sites_swapped;       // see site_of

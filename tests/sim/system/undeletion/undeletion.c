@@ -17,9 +17,9 @@ enum { ID_SIZE = 24, SWEEPS_MS = 5000, RETURN_MS = 40, TRIES_MAX = 60 };
 
 // These topics are not kept, do not return into their namespace, or return without some state.
 static bool is_exempt(const struct step *step) {
-    const uint64_t features = WITH(REPLICATION) | WITH(SHADOWS) | WITH(OFFLOAD_BY_POLICY) |
-                              WITH(HALVES) | WITH(RETRIES) | WITH(TRACE);
-    return (run.plan->features & features) || has_trait(FULL_BOOKIES) ||
+    const uint64_t features =
+        WITH(REPLICATION) | WITH(SHADOWS) | WITH(HALVES) | WITH(RETRIES) | WITH(TRACE);
+    return (run.plan->features & features) || run.has_offload_policy || has_trait(FULL_BOOKIES) ||
            (has_guests() && step->topic == 0);
 }
 
