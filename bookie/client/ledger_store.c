@@ -141,6 +141,10 @@ void ledger_store_suspend(struct ledger_store *store, bool is_suspended) {
     store->high = 0;
 }
 
+bool ledger_store_is_suspended(const struct ledger_store *store) {
+    return store->is_suspended;
+}
+
 void ledger_store_close(struct ledger_store *store, struct rt_task *closed) {
     assert(!store->closed && closed);
     requests_cancel(store);

@@ -29,6 +29,7 @@ void ledger_store_set_client(struct ledger_store *store, struct meta_client *cli
 bool ledger_store_is_reachable(const struct ledger_store *store);  // its metadata service
 // While the store is suspended, all operations end with RT_ECANCELED, also those under way.
 void ledger_store_suspend(struct ledger_store *store, bool is_suspended);
+bool ledger_store_is_suspended(const struct ledger_store *store);
 // Operations end with RT_ECANCELED. `closed` is posted when their requests to the metadata service
 // have ended too: when they are answered or the client is closed.
 void ledger_store_close(struct ledger_store *store, struct rt_task *closed);

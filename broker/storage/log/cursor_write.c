@@ -317,6 +317,7 @@ static void on_created(struct ledger_open *open, rt_err err) {
     if (err) {  // tries again later, when enough bookies may be available
         rt_log_warn("managed", "could not create a ledger for a cursor path=%s err=%s",
                     cursor->path, rt_err_name(err));
+        managed_lose_if_suspended(cursor->ledger);
         // A seek, for example, cannot wait for so long.
         bool is_awaited = !cursor->is_closing && !rt_list_is_empty(&cursor->flushes);
         if (is_awaited && state_record(cursor, on_record)) return;
@@ -360,7 +361,6 @@ static void on_record_deleted(struct meta_record_op *op, rt_err err) {
 static void on_final_record(struct meta_record_op *op, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(op, struct cursor_work, record)->owner;
     cursor->is_writing = false;
-    if (err == RT_EACCESS) return record_failed(cursor, err);  // no new ledger could be named
     if (err && err != RT_EAGAIN && err != RT_ENOTFOUND) {
         cursor->stored = cursor->former;
         cursor->avoids_record = true;

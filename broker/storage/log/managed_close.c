@@ -34,6 +34,11 @@ void managed_topic_lost(struct managed_ledger *ledger, rt_err err) {
     rt_defer(ledger->context->loop, &losing->task);
 }
 
+void managed_lose_if_suspended(struct managed_ledger *ledger) {
+    const struct ledger_store *store = ledger->context->store;
+    if (store && ledger_store_is_suspended(store)) managed_topic_lost(ledger, RT_ELOCKED);
+}
+
 // CLOSING
 
 static void managed_free(struct managed_ledger *ledger) {

@@ -359,6 +359,9 @@ void managed_appends_fail(struct managed_ledger *ledger, rt_err err);
 
 // managed_close.c
 void managed_topic_lost(struct managed_ledger *ledger, rt_err err);
+// Called before the creation of a ledger is retried. A broker whose store of ledgers is suspended
+// owns no topic any more, and retries would keep it from closing.
+void managed_lose_if_suspended(struct managed_ledger *ledger);
 // Writes the end of the current ledger, which was closed, and frees the managed ledger.
 void managed_close_run(struct managed_ledger *ledger, rt_err err);
 // Frees a managed ledger that is closing and has lost its topic, once all operations have ended.

@@ -60,6 +60,7 @@ void managed_current_close(struct managed_ledger *ledger,
 static void rollover_failed(struct managed_ledger *ledger, rt_err err, const char *what) {
     rt_log_warn("managed", "could not replace the current ledger topic=%s step=%s err=%s",
                 ledger->name, what, rt_err_name(err));
+    managed_lose_if_suspended(ledger);
     ledger->rollover_failed_ms = managed_now_ms(ledger);
     ledger->is_paused = false;
     ledger->exceeds_limits = true;
