@@ -313,6 +313,7 @@ def parked_half(stack, _):
     yield server.http
     produce(server, HALVES, "-p", "half.id=1")
     yield
+    wait_until("the dead letter", lambda: f"{HALVES}-DLQ" in str(server.ask("GET", "persistent/public/default")))
     admin(server, "queues", "rollback-half", HALVES, "--id", 1)
     delete(server, f"{HALVES}-DLQ")
 

@@ -33,6 +33,11 @@ class Link:
             self.balancer.close()
         self.balancer = None
 
+    def wait_used(self):
+        """Waits for several frames, so that a request has been answered."""
+        for _ in range(4):
+            wait_until("traffic", lambda before=self.balancer.forwarded: self.balancer.forwarded > before)
+
     def join(self, target=None):
         self.cut()
         self.balancer = Balancer([target or self.target], self.port)
@@ -54,6 +59,7 @@ def linked_cluster(stack, folder, session_ms=120_000):
 def cut(name):
     def ailment(stack, folder):
         tiers, links = linked_cluster(stack, folder)
+        links["brokerServicePort"].wait_used()  # a link that has never worked does not count as cut
         yield tiers.brokers[0].http
         links[name].cut()
         yield
