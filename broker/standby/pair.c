@@ -190,7 +190,8 @@ rt_err standby_pair_open_now(struct rt_loop *loop, const struct standby_pair_opt
     return RT_OK;
 }
 
-// The end of the session ends its requests, also while the metadata service is away.
+// The end of the session ends its requests, also while the metadata service is away. Operations of
+// meta/client/records.h outlast it, so their owners must cancel them.
 void standby_pair_close(struct standby_pair *pair, struct rt_task *closed) {
     pair->closed = closed;
     rt_timer_cancel(&pair->tick);

@@ -43,10 +43,27 @@ struct reading {
     struct rt_task closing;
 };
 
+// Neither a silent store nor an absent metadata service must delay the close of the pair, or the
+// export of other ledgers. A step may have ended already, so each tick cancels again.
+static void poll_fire(struct rt_timer *timer) {
+    struct reading *self = rt_container_of(timer, struct reading, poll);
+    rt_timer_after(timer, POLL_MS * RT_NS_PER_MS);
+    if (!self->pair->closed && rt_loop_now(self->pair->loop) < self->deadline_ns) return;
+    self->is_canceled = true;
+    meta_record_cancel(&self->op);
+    if (self->context.offload)
+        backup_reader_cancel(&self->reader);
+    else
+        broker_ledger_walk_cancel(&self->walk);
+}
+
 static struct reading *reading_new(struct standby_pair *pair, struct rt_http_request *request) {
     struct reading *self = RT_NEW(struct reading);
     self->pair = pair;
     self->request = request;
+    self->deadline_ns = UINT64_MAX;
+    rt_timer_init(&self->poll, pair->loop, poll_fire, "standby.tail_poll");
+    rt_timer_after(&self->poll, POLL_MS * RT_NS_PER_MS);
     pair->holds++;
     return self;
 }
@@ -70,7 +87,7 @@ static void storage_close(struct rt_task *task) {
 // `problem` NULL: the body is the answer.
 static void reading_end(struct reading *self, const char *problem) {
     struct standby_pair *pair = self->pair;
-    if (self->deadline_ns) rt_timer_cancel(&self->poll);
+    rt_timer_cancel(&self->poll);
     if (self->context.offload)
         backup_reader_close(&self->reader);
     else if (self->source)
@@ -205,26 +222,12 @@ static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
     backup_reader_open(&self->reader, &self->job);
 }
 
-// A silent store must delay neither the close of the pair, nor the export of other ledgers.
-static void poll_fire(struct rt_timer *timer) {
-    struct reading *self = rt_container_of(timer, struct reading, poll);
-    if (!self->pair->closed && rt_loop_now(self->pair->loop) < self->deadline_ns)
-        return rt_timer_after(timer, POLL_MS * RT_NS_PER_MS);
-    self->is_canceled = true;
-    if (self->context.offload)
-        backup_reader_cancel(&self->reader);
-    else
-        broker_ledger_walk_cancel(&self->walk);
-}
-
 static void on_dynamic(struct meta_record_op *op, rt_err err) {
     struct reading *self = rt_container_of(op, struct reading, op);
     struct standby_pair *pair = self->pair;
     if (err && err != RT_ENOTFOUND) return reading_end(self, rt_err_text(err));
     if (!err) self->dynamic = op->data;
     self->deadline_ns = rt_loop_now(pair->loop) + STORE_PATIENCE_MS * RT_NS_PER_MS;
-    rt_timer_init(&self->poll, pair->loop, poll_fire, "standby.tail_poll");
-    rt_timer_after(&self->poll, POLL_MS * RT_NS_PER_MS);
     self->walk = (struct broker_ledger_walk){
         .records = pair->access.records,
         .path = broker_record_path(rt_bytes_of(self->job.topic), &self->arena),

@@ -6,9 +6,11 @@ import hmac
 import json
 import re
 import signal
+import socket
 import subprocess
 import tempfile
 import time
+import unittest
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -19,6 +21,7 @@ from tests.interop.storage.test_copies import (DEFERRED, KEEPS_ALL, TOPICS, copy
 from tests.interop.support.kafka_servers import KafkaStandalone
 from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program, wait_until
+from tests.interop.support.tiers import Tiers
 
 KEY = "k" * 64
 TOKEN = hmac.new(hashlib.sha256(KEY.encode()).digest(), b"standbyrequest", "sha256").hexdigest()
@@ -135,6 +138,33 @@ class PairCase(test_copies.StoreCase):
 
     def await_deletion(self, objects):
         wait_until("the objects are deleted", lambda: not objects & set(self.objects()))
+
+
+class Closing(unittest.TestCase):
+    def test_a_read_that_waits_for_the_metadata_service_does_not_delay_the_end_of_a_standby(self):
+        """The route `fork` reads a record like the probe of the offload store, and needs no interval to pass."""
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "key").write_text(KEY)
+        tiers = Tiers(folder)
+        self.addCleanup(tiers.close)
+        broker, = tiers.brokers
+        broker.keys |= {"geminga.standbyKeyFile": folder / "key", "geminga.startAsStandby": "true"}
+        tiers.brokers.clear()
+        tiers.start()
+        tiers.brokers.append(broker)
+        broker.launch()
+
+        def is_standby():
+            with contextlib.suppress(OSError):
+                return ask(broker, "status").get("role") == "standby"
+        wait_until("the broker is a standby", is_standby)
+        tiers.metas[0].stop()
+        with socket.create_connection(("127.0.0.1", broker.keys["webServicePort"])) as connection:
+            connection.sendall(b"POST /admin/v2/standby/fork HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 0\r\n"
+                               + f"X-Geminga-Standby-Token: {TOKEN}\r\n\r\n".encode())
+            ask(broker, "status")  # the broker has taken the earlier request
+            broker.stop()
+        self.assertRegex(broker.log(), r"(?m)broker: stopped$")  # not "stopped before everything was closed"
 
 
 class Deletions(PairCase):
