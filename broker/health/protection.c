@@ -63,8 +63,8 @@ static void region_check(json_t *views, const char *cluster, json_t *problems) {
                            health_text_of(held.example, "reason"));
     else if (health_number_of(late.example, "seconds") >= BEHIND_S)
         health_finding_add(problems, "replicationBehind",
-                           "Replication to cluster %s is %.0f s behind on %s. Check the link, and "
-                           "the limits of that cluster.",
+                           "Replication to cluster %s is %.0f s behind on %s. Check the link, "
+                           "replicatorDispatchRate, and the limits of that cluster.",
                            cluster, health_number_of(late.example, "seconds"),
                            health_text_of(late.example, "topic"));
 }

@@ -30,7 +30,7 @@ struct broker_replication_view {
     bool is_connected;
     uint64_t connected_ms;  // wall clock; 0: not connected
     uint64_t dropped;       // entries of a non-persistent topic that could not be sent
-    uint64_t delay_s;       // age of the oldest entry that is on its way
+    uint64_t delay_s;       // age of the oldest entry in flight, or of the next one to be sent
     uint64_t held_up_ns;    // since the trouble was logged; 0: there is none
     bool has_confirmed;     // any message, ever
     enum replicated_queue queue;

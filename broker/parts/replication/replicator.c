@@ -422,12 +422,25 @@ void broker_replicator_close(struct broker_replicator *self) {
 
 // WHAT OPERATORS SEE
 
+// Under a rate limit nothing is in flight most of the time, and the next entry waits in `read`.
+// Returns UINT64_MAX if there is no entry.
+static uint64_t oldest_publish_ms(const struct broker_replicator *self) {
+    if (!rt_list_is_empty(&self->sends))
+        return rt_container_of(self->sends.next, struct replicated_send, link)->published_ms;
+    for (unsigned i = self->read_at; self->has_entries && i < self->read.count; i++) {
+        const struct managed_entry *entry = &self->read.entries[i];
+        struct broker_entry_facts facts;
+        if (replicator_entry_is_due(self, entry) &&
+            !broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
+            return facts.publish_ms;
+    }
+    return UINT64_MAX;
+}
+
 uint64_t broker_replicator_delay_s(const struct broker_replicator *self) {
-    if (rt_list_is_empty(&self->sends)) return 0;
-    const struct replicated_send *first =
-        rt_container_of(self->sends.next, struct replicated_send, link);
-    uint64_t now_ms = broker_stats_now_ms(self->topic->topics);
-    return now_ms > first->published_ms ? (now_ms - first->published_ms) / 1000 : 0;
+    const uint64_t then_ms = oldest_publish_ms(self);
+    const uint64_t now_ms = broker_stats_now_ms(self->topic->topics);
+    return now_ms > then_ms ? (now_ms - then_ms) / 1000 : 0;
 }
 
 const char *broker_replicator_trouble(const struct broker_replicator *self) {

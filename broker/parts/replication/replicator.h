@@ -132,7 +132,7 @@ void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns);
 static inline bool broker_replicator_has_additions(const struct broker_replicator *self) {
     return self->state == REPLICATOR_STARTED && client_producer_replication_level(self->producer);
 }
-// Age of the oldest entry that is on its way; 0: there is none.
+// Age of the oldest entry that is in flight, or was read and waits to be sent; 0: there is none.
 uint64_t broker_replicator_delay_s(const struct broker_replicator *self);
 const char *broker_replicator_trouble(const struct broker_replicator *self);  // "": none
 // Sends nothing more, does not use the cursor any more, and frees itself later. Reads under way

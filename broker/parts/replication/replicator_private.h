@@ -42,6 +42,9 @@ void replicator_patience_begin(struct broker_replicator *self);
 void replicator_unanswered_note(struct broker_replicator *self);
 void replicator_unanswered_recover(struct broker_replicator *self);  // those of a former owner
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal);
+// False if the cursor has passed the entry since it was read.
+bool replicator_entry_is_due(const struct broker_replicator *self,
+                             const struct managed_entry *entry);
 bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry);
 bool replicator_has_room(const struct broker_replicator *self);
 bool replicator_is_memory_scarce(const struct broker_replicator *self);

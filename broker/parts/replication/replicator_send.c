@@ -257,13 +257,18 @@ static client_result copy_send(struct broker_replicator *self, const struct mana
 
 // ENTRIES OF THE TOPIC
 
+bool replicator_entry_is_due(const struct broker_replicator *self,
+                             const struct managed_entry *entry) {
+    const struct broker_acks *acks = managed_cursor_acks(self->cursor->cursor);
+    return entry->ordinal ? !broker_acks_has(acks, entry->ordinal)
+                          : acks->done == self->compacted.done;
+}
+
 // Returns false if the entry cannot be sent now.
 bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     struct rt_bytes schema = {0}, remote = {0};
-    const struct broker_acks *acks = managed_cursor_acks(self->cursor->cursor);
-    if (entry->ordinal ? broker_acks_has(acks, entry->ordinal) : acks->done != self->compacted.done)
-        return true;
+    if (!replicator_entry_is_due(self, entry)) return true;
     if (self->doubts_copies && self->in_flight) return false;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) {
         rt_log_error("broker", "an unreadable entry is not replicated topic=%s entry=%lld:%lld",

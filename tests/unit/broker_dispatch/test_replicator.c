@@ -206,6 +206,44 @@ Test(broker_replicator, a_relative_rate_keeps_up_with_producers) {
     stage_close(&stage);
 }
 
+static uint64_t delay_s;
+
+static void delay_read(struct stage *stage) {
+    (void)stage;
+    delay_s = broker_replicator_delay_s(remote.replicator);
+}
+
+static void backlog_clear(struct stage *stage) {
+    (void)stage;
+    cr_assert(managed_cursor_ack_upto(remote.cursor->cursor, 10));
+}
+
+Test(broker_replicator, an_entry_that_waits_for_the_rate_limit_is_late) {
+    struct stage stage;
+    struct replication_policy policy = {0};
+    stage_open(&stage);
+    stage_append(&stage, 10, (struct stage_message){.publish_ms = stage.now_ms});
+    stage_turn(&stage, begin);
+    replication_policy_read(RT_BYTES(NULL, 0),
+                            RT_BYTES_LITERAL("{\"replicatorDispatchRate\":{"
+                                             "\"dispatchThrottlingRateInMsg\":1,"
+                                             "\"ratePeriodInSecond\":3600}}"),
+                            "east", &policy);
+    remote.replicator->limit = policy.rate;
+    stage_turn(&stage, open_producer);
+    stage_turn(&stage, confirm);
+    stage_pass_ms(&stage, 400000);
+    stage_turn(&stage, confirm);
+    cr_assert_lt(remote.sent_count, 10);
+    stage_turn(&stage, delay_read);
+    cr_expect_eq(delay_s, 400, "%llu", (unsigned long long)delay_s);
+    stage_turn(&stage, backlog_clear);
+    stage_turn(&stage, delay_read);
+    cr_expect_eq(delay_s, 0);
+    stage_turn(&stage, end);
+    stage_close(&stage);
+}
+
 Test(broker_replicator, a_read_for_the_former_producer_does_not_skip_entries) {
     struct stage stage;
     stage_open(&stage);
