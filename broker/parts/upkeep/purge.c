@@ -242,6 +242,8 @@ static void due_add(struct rounds *self, const struct broker_kept_name *names, s
     for (size_t i = 0; i < count; i++) self->due.items[self->due.count++] = names[i];
 }
 
+// Without retention no time is compared, since a deletion may have been dated by a clock that is
+// ahead.
 static void due_find(struct rounds *self, struct broker_kept_names names) {
     const struct broker_topics *topics = self->common.topics;
     const uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(topics->loop)) / RT_NS_PER_MS;
@@ -252,7 +254,7 @@ static void due_find(struct rounds *self, struct broker_kept_names names) {
     for (size_t first = 0, end; first < names.count; first = end) {
         const struct broker_kept_name *own = &names.items[first];
         struct broker_kept_topic topic = broker_kept_topic_at(names, first);
-        const bool is_void = topic.is_empty && own->deleted_ms + EMPTY_MS <= now_ms;
+        const bool is_void = !keep_ms || (topic.is_empty && own->deleted_ms + EMPTY_MS <= now_ms);
         end = first + topic.logs;
         while (topic.logs && (is_void || own[topic.logs - 1].deleted_ms + keep_ms <= now_ms))
             due_add(self, &own[--topic.logs], 1);

@@ -226,7 +226,6 @@ void everything_delete(void) {
     uint64_t began_ns = now_ns();
     time_pass(MILLISECONDS(100));
     for (const char *found = NULL; (found = leftover_find());) {
-        time_pass(now_ns() - began_ns);
         if (wait_more(began_ns, OF_DELETIONS)) continue;
         rule_overdue(strstr(found, "://")                   ? "no object is left"
                      : strstr(found, "/ledgers/0") == found ? "no ledger is left"
