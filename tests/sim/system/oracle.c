@@ -395,6 +395,7 @@ void oracle_delivery(struct audience_place place, const struct client_message *d
     struct rt_bytes version = delivered->schema_version;
     if (version.size) message->in[place.region].schema_version = version.data[version.size - 1];
     fate->has_come = true;
+    fate->was_held = false;
     fate->is_done |= !txn;
     fate->txn = txn;
     fate->done_ns = now_ns();
@@ -654,8 +655,10 @@ void oracle_restore(unsigned region) {
             struct fate *fate = &presence->fates[a];
             const struct fate *then = &saved->fates[a];
             bool is_done = then->is_done || fate->is_done;
+            bool is_held = then->txn || then->was_held;
             *fate = (struct fate){.is_excused = fate->is_excused || then->is_excused || is_done,
-                                  .has_come = then->txn != NULL};
+                                  .has_come = is_held,
+                                  .was_held = is_held};
         }
     }
 }

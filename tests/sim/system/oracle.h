@@ -77,6 +77,7 @@ struct attempt {
 struct fate {
     bool is_excused;
     bool has_come;
+    bool was_held;           // by a transaction at a restore, and has not come since
     bool is_done;            // acknowledged
     struct position stored;  // where its acknowledgement must last, as far as is known now
     uint64_t done_ns;

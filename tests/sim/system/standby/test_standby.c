@@ -262,6 +262,7 @@ Test(sim_system, standby_keeps_its_rules_with_all_protocols, .timeout = 100000,
         1400366,      // and that broker's cursors can store nothing as they close
         1400934,      // the promoted cluster restarts a broker during the export
         1410690,      // or its topics wait for a new ledger
+        1601515,      // a transaction holds messages through two promotions
         1300475,      // pages are older than the root of topics, by the clock of the partner
         600320,       // a broker begins a switch before the leader does
         1300176,      // a doubtful packet id of MQTT is in flight at an interruption
